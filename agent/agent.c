@@ -57,12 +57,12 @@ struct agent {
     struct tt_informer *volumes;       /* PersistentVolumes; closed first */
     struct tt_informer *pods;          /* pods bound to this node; closed second */
     struct identity_files files;
-    struct identity identity;          /* same lifetime as the client */
-    struct revoked revoked;            /* same lifetime as the client */
-    uv_signal_t signals[SIGNALS];      /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
-    struct tt_timer tick;              /* renews and reloads certificates */
+    struct identity identity;     /* same lifetime as the client */
+    struct revoked revoked;       /* same lifetime as the client */
+    uv_signal_t signals[SIGNALS]; /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
+    struct tt_timer tick;         /* renews and reloads certificates */
     unsigned ticks;
-    struct tt_err failure;             /* startup error raised on the loop */
+    struct tt_err failure; /* startup error raised on the loop */
 };
 
 /* ---- identity ---- */
@@ -96,7 +96,8 @@ static int check_identity(const struct agent *agent, struct tt_err *err)
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r,
-                       "--cert %s (create one with `tuttictl pki issue agent %s`, or request one with --token-file)",
+                       "--cert %s (create one with `tuttictl pki issue agent %s`, or request one "
+                       "with --token-file)",
                        o->cert_path, o->name);
     }
     if (info.identity.role != TT_IDENTITY_AGENT || strcmp(info.identity.name, o->name) != 0) {
@@ -115,8 +116,8 @@ static bool reload_context(struct tt_tls_context *context)
     bool changed = false;
     tt_err_init(&err);
     if (tt_tls_context_reload(context, &changed, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "agent", "failed to load the new certificates; keeping the current ones",
-               TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "agent",
+               "failed to load the new certificates; keeping the current ones", TT_F_ERR(&err));
         return false;
     }
     return changed;
@@ -491,8 +492,8 @@ static void driver_closed(void *ctx)
     struct agent *agent = ctx;
     agent->driver = NULL;
     if (agent->events != NULL) {
-        events_close(agent->events, events_closed,
-                     agent); /* closing the client cancels its requests */
+        /* Closing the client cancels its requests. */
+        events_close(agent->events, events_closed, agent);
     }
     if (agent->refs != NULL) {
         refs_close(agent->refs, refs_closed, agent);

@@ -103,8 +103,9 @@ static int read_servers(struct agent_options *o, struct tt_err *err)
         TT_AUTO(tt_kubeconfig) config = NULL;
         r = tt_kubeconfig_load(o->kubeconfig, NULL, &config, err);
         if (r == TT_OK && config->path != NULL) {
-            r = TT_FAIL(err, TT_EBADREQUEST,
-                        "the server URL must not have a path: an agent connects directly to the servers");
+            r = TT_FAIL(
+                err, TT_EBADREQUEST,
+                "the server URL must not have a path: an agent connects directly to the servers");
         }
         for (uint32_t i = 0; r == TT_OK && i < config->endpoint_count; i++) {
             r = add_endpoint(o->endpoint, &o->endpoint_count, &config->endpoint[i], err);

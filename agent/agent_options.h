@@ -31,8 +31,8 @@ struct agent_options {
     uint32_t endpoint_count; /* at least 1; from server, then kubeconfig */
     char listen_host[128];
     uint16_t listen_port;
-    char address[128];       /* advertised address */
-    char root[400];          /* absolute path of data_dir, which exists */
+    char address[128]; /* advertised address */
+    char root[400];    /* absolute path of data_dir, which exists */
     /* Paths as given, or agent.crt, agent.key and ca.crt in root. */
     char cert_path[512], key_path[512], ca_path[512];
     enum tt_log_level level; /* parsed log_level */

@@ -16,14 +16,14 @@ enum { FLUSH_MS = 100, RETRY_MS = 2000, REQUESTS_MAX = 4, TEXT_MAX = 16 << 10 };
 #define COMPONENT "tutti-agent"
 
 struct events {
-    struct events_config config; /* copy; its pointers are borrowed */
-    struct tt_event_aggregator *aggregator;  /* owned */
-    struct tt_timer timer;       /* next flush or retry */
-    size_t requests;             /* number in flight */
+    struct events_config config;            /* copy; its pointers are borrowed */
+    struct tt_event_aggregator *aggregator; /* owned */
+    struct tt_timer timer;                  /* next flush or retry */
+    size_t requests;                        /* number in flight */
     bool is_armed;
-    bool is_closing;             /* no new Events or requests */
-    bool timer_closed;           /* the timer's close callback has run */
-    void (*closed)(void *ctx);   /* called once closing is complete */
+    bool is_closing;           /* no new Events or requests */
+    bool timer_closed;         /* the timer's close callback has run */
+    void (*closed)(void *ctx); /* called once closing is complete */
     void *closed_ctx;
 };
 struct pending_write {
@@ -46,7 +46,8 @@ static void free_when_done(struct events *events)
 
 static void arm(struct events *events, uint64_t delay_ms)
 {
-    if (!events->is_armed && !events->is_closing && tt_event_aggregator_has_pending(events->aggregator)) {
+    if (!events->is_armed && !events->is_closing &&
+        tt_event_aggregator_has_pending(events->aggregator)) {
         events->is_armed = true;
         tt_timer_start(&events->timer, delay_ms, 0);
     }
@@ -88,7 +89,8 @@ static void write_one(struct events *events, const struct tt_event *event)
     struct pending_write *pending_write = TT_NEW(struct pending_write);
     tt_err_init(&err);
     tt_buf_init(&body, TEXT_MAX);
-    *pending_write = (struct pending_write){.events = events, .event = event, .is_patch = event->exists};
+    *pending_write =
+        (struct pending_write){.events = events, .event = event, .is_patch = event->exists};
     if (event->exists) {
         tt_event_write_patch(event, &body);
     } else {
@@ -106,7 +108,8 @@ static void write_one(struct events *events, const struct tt_event *event)
         events->requests++;
         return;
     }
-    tt_event_aggregator_complete(events->aggregator, event, tt_buf_ok(&body) ? TT_EVENT_RETRY : TT_EVENT_DROPPED);
+    tt_event_aggregator_complete(events->aggregator, event,
+                                 tt_buf_ok(&body) ? TT_EVENT_RETRY : TT_EVENT_DROPPED);
     tt_free(pending_write);
 }
 
@@ -127,7 +130,8 @@ static void timer_fired(struct tt_timer *timer)
 static void note(struct events *events, const struct tt_event_occurrence *record)
 {
     if (!events->is_closing) {
-        tt_event_aggregator_record(events->aggregator, record, tt_clock_wall_ms(events->config.clock));
+        tt_event_aggregator_record(events->aggregator, record,
+                                   tt_clock_wall_ms(events->config.clock));
         arm(events, FLUSH_MS);
     }
 }
@@ -152,15 +156,15 @@ void events_pod(struct events *events, struct events_subject subject, enum event
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
     const struct tt_event_occurrence event = {.api_version = TT_STR("v1"),
-                                       .kind = TT_STR("Pod"),
-                                       .ns = tt_str_c(pod->namespace),
-                                       .name = tt_str_c(pod->name),
-                                       .uid = tt_str_c(pod->uid),
-                                       .field_path = tt_str_c(path),
-                                       .component = COMPONENT,
-                                       .warning = type == EVENTS_WARNING,
-                                       .reason = reason,
-                                       .message = tt_buf_view(&text)};
+                                              .kind = TT_STR("Pod"),
+                                              .ns = tt_str_c(pod->namespace),
+                                              .name = tt_str_c(pod->name),
+                                              .uid = tt_str_c(pod->uid),
+                                              .field_path = tt_str_c(path),
+                                              .component = COMPONENT,
+                                              .warning = type == EVENTS_WARNING,
+                                              .reason = reason,
+                                              .message = tt_buf_view(&text)};
     note(events, &event);
 }
 
@@ -171,13 +175,13 @@ void events_node(struct events *events, const char *uid, enum events_type type, 
         return;
     }
     const struct tt_event_occurrence event = {.api_version = TT_STR("v1"),
-                                       .kind = TT_STR("Node"),
-                                       .name = tt_str_c(events->config.node_name),
-                                       .uid = tt_str_c(uid),
-                                       .component = COMPONENT,
-                                       .warning = type == EVENTS_WARNING,
-                                       .reason = reason,
-                                       .message = tt_str_c(message)};
+                                              .kind = TT_STR("Node"),
+                                              .name = tt_str_c(events->config.node_name),
+                                              .uid = tt_str_c(uid),
+                                              .component = COMPONENT,
+                                              .warning = type == EVENTS_WARNING,
+                                              .reason = reason,
+                                              .message = tt_str_c(message)};
     note(events, &event);
 }
 

@@ -68,8 +68,7 @@ static int save(const struct identity_files *files, struct tt_str response, stru
     r = tt_pki_cert_info(cert, &info, err);
     if (r == TT_OK && (info.identity.role != files->role ||
                        strcmp(info.identity.name, files->name) != 0 || ca.len == 0)) {
-        r = TT_FAIL(err, TT_EPROTO, "the server returned a certificate for %s",
-                    info.identity.uri);
+        r = TT_FAIL(err, TT_EPROTO, "the server returned a certificate for %s", info.identity.uri);
     }
     if (r == TT_OK && with_ca) {
         r = tt_file_write_atomic(files->ca_path, ca, CERT_MODE, err);
@@ -97,8 +96,9 @@ static void write_body(struct tt_buf *body, const char *token, const char *name,
 
 /* ---- joining ---- */
 
-static int send_join_request(const struct agent_options *o, struct tt_tls_context *tls, struct tt_str body,
-               struct tt_api_result *ret_result, struct tt_err *err)
+static int send_join_request(const struct agent_options *o, struct tt_tls_context *tls,
+                             struct tt_str body, struct tt_api_result *ret_result,
+                             struct tt_err *err)
 {
     struct tt_kubeconfig servers = {.endpoint_count = o->endpoint_count};
     memcpy(servers.endpoint, o->endpoint, sizeof servers.endpoint);
@@ -172,8 +172,8 @@ static uint64_t read_cert(const char *path, struct tt_pki_info *ret_info)
 {
     TT_AUTO_BUF struct tt_buf pem = {0};
     bool is_readable = tt_path_exists(path) &&
-                    tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &pem, NULL) == TT_OK &&
-                    tt_pki_cert_info(tt_buf_view(&pem), ret_info, NULL) == TT_OK;
+                       tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &pem, NULL) == TT_OK &&
+                       tt_pki_cert_info(tt_buf_view(&pem), ret_info, NULL) == TT_OK;
     return is_readable ? ret_info->not_after_ms : 0;
 }
 
@@ -196,10 +196,10 @@ int identity_join(const struct agent_options *options, struct tt_err *err)
         return TT_OK;
     }
     if (has_expired) {
-        TT_LOG(
-            TT_LOG_ERROR, "agent",
-            "the certificate has expired and --token-file failed to obtain a new one: the pods of this node are left unchanged; write a new token to that file and restart",
-            TT_F_ERR(&cause));
+        TT_LOG(TT_LOG_ERROR, "agent",
+               "the certificate has expired and --token-file failed to obtain a new one: the pods "
+               "of this node are left unchanged; write a new token to that file and restart",
+               TT_F_ERR(&cause));
         return TT_OK;
     }
     if (err != NULL) {
@@ -242,11 +242,14 @@ static void log_rejoin_required(const struct identity *identity, const char *why
     TT_AUTO_FREE char *text = NULL;
     if (files->role == TT_IDENTITY_AGENT) {
         text = tt_xasprintf(
-            "%s, so the servers reject this node. Its pods are left unchanged. Remove %s; then have an administrator run playbooks/site.yml --limit %s, or `tuttictl pki token agent --name %s`, and start this agent with that token (option token-file)",
+            "%s, so the servers reject this node. Its pods are left unchanged. Remove %s; then "
+            "have an administrator run playbooks/site.yml --limit %s, or `tuttictl pki token agent "
+            "--name %s`, and start this agent with that token (option token-file)",
             why, files->cert_path, files->name, files->name);
     } else {
         bool is_site = files->role == TT_IDENTITY_SITE;
-        text = tt_xasprintf("%s, so the servers reject it. Local workloads keep running. An administrator %s must issue a new one: tuttictl %s %s",
+        text = tt_xasprintf("%s, so the servers reject it. Local workloads keep running. An "
+                            "administrator %s must issue a new one: tuttictl %s %s",
                             why, is_site ? "of the hub" : "of this site",
                             is_site ? "site invite" : "pki issue user", files->name);
     }
@@ -267,8 +270,7 @@ static void log_renewal_failed(struct identity *identity, const struct tt_err *e
     }
     (void)tt_time_format(identity->expires_ms, end);
     (void)snprintf(text, sizeof text,
-                   "failed to renew the certificate, which is valid until %s; will retry",
-                   end);
+                   "failed to renew the certificate, which is valid until %s; will retry", end);
     TT_LOG(TT_LOG_WARN, "agent", text, TT_F_ERR(err));
 }
 
@@ -279,7 +281,8 @@ static void renewed(void *ctx, int status, struct tt_str response, const struct 
     tt_err_init(&local_err);
     (void)status; /* err has more detail */
     identity->is_renewing = false;
-    if (err == NULL && save(identity->files, response, tt_buf_view(&identity->key), false, &local_err)) {
+    if (err == NULL &&
+        save(identity->files, response, tt_buf_view(&identity->key), false, &local_err)) {
         err = &local_err;
     }
     tt_pki_buf_wipe(&identity->key);

@@ -36,7 +36,7 @@ struct identity {
     struct tt_api_client *client;       /* borrowed */
     struct tt_buf key;                  /* key of the pending CSR; wiped after use */
     uint64_t renew_at_ms;               /* Unix time; 0 = unknown */
-    uint64_t expires_ms;                   /* Unix time; 0 = unknown */
+    uint64_t expires_ms;                /* Unix time; 0 = unknown */
     uint64_t next_try_ms;               /* monotonic */
     uint64_t retry_ms;                  /* retry interval */
     bool is_renewing;                   /* a request is in flight (at most one) */

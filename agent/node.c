@@ -274,7 +274,8 @@ static void free_when_done(struct node *node)
     }
 }
 
-static bool send_request(struct node *node, const struct request *request, const char *failure_message)
+static bool send_request(struct node *node, const struct request *request,
+                         const char *failure_message)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -293,7 +294,8 @@ static void created(void *ctx, int status, struct tt_str response, const struct 
     if (err == NULL || status == 409) {
         node->is_present = true;
         node->is_stale = true;
-        TT_LOG(TT_LOG_INFO, "node", err == NULL ? "the node is registered" : "the node is already registered",
+        TT_LOG(TT_LOG_INFO, "node",
+               err == NULL ? "the node is registered" : "the node is already registered",
                TT_F_C("name", node->config.name));
     } else if (!node->is_closing) {
         TT_LOG(TT_LOG_WARN, "node", "failed to register the node; will retry", TT_F_ERR(err));

@@ -33,7 +33,7 @@ static const char FILE_NAME[] = "revoked.json";
 struct list {
     struct tt_revocation *items; /* in the arena */
     size_t count;
-    struct tt_str store_id;      /* default for entries without one */
+    struct tt_str store_id; /* default for entries without one */
 };
 
 static int read_identity(struct tt_arena *arena, yyjson_val *entry, struct list *list,
@@ -84,7 +84,7 @@ static int read_list(struct tt_arena *arena, yyjson_val *root, struct list *list
 
 /* Applies a response or the stored file. Sets *ret_changed if it contained a list. */
 static int apply_list(struct revoked *revoked, struct tt_str text, bool *ret_changed,
-                     struct tt_err *err)
+                      struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_doc *doc = NULL;
@@ -136,12 +136,14 @@ static void poll_done(void *ctx, int status, struct tt_str response, const struc
         err = &local_err;
     }
     file_path(revoked->root, path);
-    if (err == NULL && changed && tt_file_write_atomic(path, response, FILE_MODE, &local_err) != TT_OK) {
+    if (err == NULL && changed &&
+        tt_file_write_atomic(path, response, FILE_MODE, &local_err) != TT_OK) {
         err = &local_err;
     }
     if (err != NULL && err->code != TT_ECANCELED && !revoked->is_failure_logged) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "failed to fetch the revocation list: the last known list remains in effect, and this node's port does not enforce new revocations",
+               "failed to fetch the revocation list: the last known list remains in effect, and "
+               "this node's port does not enforce new revocations",
                TT_F_ERR(err));
     }
     revoked->is_failure_logged = err != NULL;
@@ -159,7 +161,8 @@ void revoked_joined(const char *root, const char *store_id)
         !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "storeId"), store_id) &&
         (unlink(path) != 0 || tt_dir_sync(root, NULL) != TT_OK)) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "failed to remove the revocation list of a previous cluster: remove it, or this cluster's servers may be rejected",
+               "failed to remove the revocation list of a previous cluster: remove it, or this "
+               "cluster's servers may be rejected",
                TT_F_C("path", path));
     }
 }
@@ -185,7 +188,8 @@ void revoked_init(struct revoked *revoked, struct tt_api_client *client,
     }
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "failed to read the revocation list file: this node's port rejects all clients until a server responds",
+               "failed to read the revocation list file: this node's port rejects all clients "
+               "until a server responds",
                TT_F_C("path", path), TT_F_ERR(&err));
     }
 }

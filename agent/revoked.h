@@ -21,8 +21,8 @@ struct revoked {
     uint64_t revision;                 /* store revision of the list; 0 = no list */
     char store_id[TT_STORE_ID_SIZE];   /* store that the revision belongs to */
     uint64_t next_ms;                  /* monotonic time of the next poll */
-    bool is_polling;                    /* a request is in flight (at most one) */
-    bool is_failure_logged;                    /* the current failure has been logged */
+    bool is_polling;                   /* a request is in flight (at most one) */
+    bool is_failure_logged;            /* the current failure has been logged */
 };
 /* Deletes the list on disk unless it comes from `store_id`, the store that the node has just joined
  * with a token, so that the node can connect to a recreated cluster. Call before revoked_init. */

@@ -46,8 +46,8 @@ void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args) TT_PRINTF
  * limit. The caller adds the number of bytes written to `len`. */
 char *tt_buf_reserve(struct tt_buf *buf, size_t size);
 void tt_buf_consume(struct tt_buf *buf, size_t size); /* removes leading bytes (memmove) */
-char *tt_buf_take(struct tt_buf *buf,
-                  size_t *ret_size); /* Empties the buffer and returns its bytes, which the caller frees with tt_free. */
+/* Empties the buffer and returns its bytes, which the caller frees with tt_free. */
+char *tt_buf_take(struct tt_buf *buf, size_t *ret_size);
 static inline bool tt_buf_ok(const struct tt_buf *buf)
 {
     return !buf->failed;
@@ -61,8 +61,8 @@ static inline void tt_buf_auto_(struct tt_buf *buf)
     tt_buf_fini(buf);
 }
 #define TT_AUTO_BUF                                                                                \
-    __attribute__((                                                                                \
-        cleanup(tt_buf_auto_))) /* call tt_buf_init before the first return, or initialize with {0} */
+    __attribute__((cleanup(                                                                        \
+        tt_buf_auto_))) /* call tt_buf_init before the first return, or initialize with {0} */
 
 /* An immutable, reference-counted byte string, used to share payloads between threads without
  * copying. */
@@ -70,17 +70,18 @@ struct tt_bytes {
     const uint8_t *ptr; /* valid until the last reference is released */
     size_t size;
 };
-struct tt_bytes *
-tt_bytes_new(const void *bytes,
-             size_t size); /* Copies the bytes into a new byte string, in a single allocation. */
+/* Copies the bytes into a new byte string, in a single allocation. */
+struct tt_bytes *tt_bytes_new(const void *bytes, size_t size);
 /* Returns the range [from, from + size) of `of` without copying. The slice holds a reference, so
  * the whole underlying byte string stays in memory until the slice is released. */
 struct tt_bytes *tt_bytes_slice(struct tt_bytes *of, size_t from, size_t size);
-struct tt_bytes *tt_bytes_join(struct tt_bytes *const *parts, size_t count); /* concatenates into a copy */
+/* Concatenates into a copy. */
+struct tt_bytes *tt_bytes_join(struct tt_bytes *const *parts, size_t count);
 /* Allocates an uninitialized byte string. Fill it through *ret_data before sharing it, and do not
  * modify it afterwards. */
 struct tt_bytes *tt_bytes_new_uninit(size_t size, uint8_t **ret_data);
-void tt_bytes_shorten(struct tt_bytes *unshared, size_t size); /* truncates a partly filled payload */
+/* Truncates a partly filled payload. */
+void tt_bytes_shorten(struct tt_bytes *unshared, size_t size);
 static inline struct tt_str tt_bytes_view(const struct tt_bytes *bytes)
 {
     return (struct tt_str){(const char *)bytes->ptr, bytes->size};

@@ -42,13 +42,13 @@ struct tt_date {
 struct tt_date tt_date_of_days(int64_t days);
 
 enum { TT_TIME_TEXT_SIZE = 40 };
-size_t tt_time_format(uint64_t wall_ms,
-                      char out[TT_TIME_TEXT_SIZE]); /* "2026-01-02T03:04:05Z" (metav1.Time) */
-size_t tt_time_format_micro(uint64_t wall_us,
-                            char out[TT_TIME_TEXT_SIZE]); /* "...05.000006Z" (metav1.MicroTime) */
+/* "2026-01-02T03:04:05Z" (metav1.Time). */
+size_t tt_time_format(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]);
+/* "...05.000006Z" (metav1.MicroTime). */
+size_t tt_time_format_micro(uint64_t wall_us, char out[TT_TIME_TEXT_SIZE]);
 size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]); /* "...05.004Z" (logs) */
-bool tt_time_parse(struct tt_str rfc3339,
-                   uint64_t *ret_wall_ms); /* accepts fractions and offsets */
+/* Accepts fractions and offsets. */
+bool tt_time_parse(struct tt_str rfc3339, uint64_t *ret_wall_ms);
 
 /* A timestamp that may precede 1970, as user-supplied timestamps can. */
 struct tt_time {

@@ -36,7 +36,7 @@ struct tt_cold_extent {
     struct tt_cold_extent *next; /* in cold->dead */
     char *bytes;                 /* mapping of EXTENT_SIZE bytes */
     size_t used;                 /* bytes; constant once the extent is full */
-    atomic_uint ref_count;            /* one per value, plus one until it is written */
+    atomic_uint ref_count;       /* one per value, plus one until it is written */
     bool is_written;             /* file-backed; worker only */
     size_t slot;                 /* position in the file */
 };
@@ -45,22 +45,22 @@ struct tt_cold {
     struct tt_pool *pool;           /* retained */
     struct tt_pace *pace;           /* retained; NULL: unthrottled */
     char *path;                     /* owned; the file's path until it is unlinked */
-    uint64_t disk_reserve;            /* bytes */
+    uint64_t disk_reserve;          /* bytes */
     struct tt_cold_extent *open;    /* used only by tt_cold_put; NULL: none yet */
     atomic_uint_least64_t retry_ms; /* monotonic time of the next retry; 0: disk is healthy */
     atomic_uint_least64_t size;     /* bytes in the file */
     pthread_mutex_t lock;           /* guards the members through `ref_count` */
     struct tt_work work;            /* in the pool while is_scheduled */
-    bool is_scheduled;                    /* the work item is queued or running */
+    bool is_scheduled;              /* the work item is queued or running */
     bool is_closed;                 /* after tt_cold_free: dead extents are freed inline */
     bool is_trimming;               /* a trim was requested */
     struct tt_list full;            /* extents waiting to be written, oldest first */
     size_t full_count;
-    struct tt_cold_extent *dead;    /* to be freed by the worker */
-    size_t ref_count;                 /* one per extent, plus one for the owner */
+    struct tt_cold_extent *dead; /* to be freed by the worker */
+    size_t ref_count;            /* one per extent, plus one for the owner */
     /* Used only by the worker: */
     int fd;                                  /* -1: the file does not exist yet */
-    bool is_stopping;                          /* the server is stopping; no more writes */
+    bool is_stopping;                        /* the server is stopping; no more writes */
     struct tt_list written;                  /* list of extents */
     uint64_t slots[EXTENTS_MAX / SLOT_BITS]; /* bitmap of used file slots */
 };
@@ -256,7 +256,8 @@ static void record_write_result(struct tt_cold *cold, int r, const struct tt_err
 {
     uint64_t before_ms = atomic_exchange(&cold->retry_ms, r == TT_OK ? 0 : now_ms() + RETRY_MS);
     if (r != TT_OK && before_ms == 0) {
-        TT_LOG(TT_LOG_WARN, "cold", "cannot write to cold storage; keeping cold data in memory", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "cold", "cannot write to cold storage; keeping cold data in memory",
+               TT_F_ERR(err));
     } else if (r == TT_OK && before_ms != 0) {
         TT_LOG(TT_LOG_INFO, "cold", "writes to cold storage resumed");
     }
@@ -294,10 +295,10 @@ static bool next_tasks(struct tt_cold *cold, struct tasks *ret)
     struct tt_list *full = writes ? tt_list_pop_front(&cold->full) : NULL;
     cold->full_count -= full != NULL;
     *ret = (struct tasks){.dead = cold->dead,
-                         .full = full != NULL ? TT_CONTAINER_OF(full, struct tt_cold_extent, link)
-                                              : NULL,
-                         .is_behind = cold->full_count > BEHIND_MAX,
-                         .is_trimming = cold->is_trimming};
+                          .full = full != NULL ? TT_CONTAINER_OF(full, struct tt_cold_extent, link)
+                                               : NULL,
+                          .is_behind = cold->full_count > BEHIND_MAX,
+                          .is_trimming = cold->is_trimming};
     cold->dead = NULL;
     cold->is_trimming = false;
     bool has_work = ret->dead != NULL || ret->full != NULL || ret->is_trimming;
@@ -385,7 +386,8 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
     char *at = extent->bytes + extent->used;
     memcpy(at, bytes.ptr, bytes.len);
     extent->used += bytes.len;
-    (void)atomic_fetch_add_explicit(&extent->ref_count, 1, memory_order_relaxed); /* a reference is already held */
+    /* A reference is already held. */
+    (void)atomic_fetch_add_explicit(&extent->ref_count, 1, memory_order_relaxed);
     *ret_extent = extent;
     return at;
 }

@@ -19,7 +19,8 @@ struct tt_cold_config {
     const char *dir;      /* copied; must exist when the first extent fills */
     struct tt_pool *pool; /* retained; runs the file writes */
     struct tt_pace *pace; /* retained; throttles the writer; NULL: unthrottled */
-    uint64_t disk_reserve;  /* Disk bytes reserved for other users. The file leaves this much free, plus its own size. */
+    /* Disk bytes reserved for other users. The file leaves this much free, plus its own size. */
+    uint64_t disk_reserve;
 };
 struct tt_cold;
 struct tt_cold_extent;

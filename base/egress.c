@@ -33,8 +33,8 @@ static bool host_matches(struct tt_str host, struct tt_str allowed)
     struct tt_str tail = tt_str_skip(allowed, 1); /* ".example.com" for "*.example.com" */
     bool is_wildcard = tt_str_starts(allowed, TT_STR("*."));
     return is_wildcard ? host.len > tail.len &&
-                        tt_str_eq_nocase(tt_str_skip(host, host.len - tail.len), tail)
-                  : tt_str_eq_nocase(host, allowed);
+                             tt_str_eq_nocase(tt_str_skip(host, host.len - tail.len), tail)
+                       : tt_str_eq_nocase(host, allowed);
 }
 
 bool tt_egress_allows(struct tt_str url, const char *allowed)

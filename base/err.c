@@ -16,8 +16,8 @@
  * allocates, so errors can be reported when memory is exhausted. */
 
 struct err_code_info {
-    int code;           /* TT_OK or negative; never reused */
-    const char *name;   /* static; "TT_E..." */
+    int code;         /* TT_OK or negative; never reused */
+    const char *name; /* static; "TT_E..." */
     int http_status;
     const char *reason; /* static; Kubernetes Status reason; "" for TT_OK */
     bool retryable;     /* the unchanged request may succeed later */

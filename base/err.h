@@ -29,7 +29,7 @@
 enum { TT_ERR_FRAME_MAX = 6, TT_ERR_MSG_SIZE = 232 };
 
 struct tt_err_frame {
-    const char *file;          /* static; __FILE__ of the reporting code */
+    const char *file; /* static; __FILE__ of the reporting code */
     int line;
     char msg[TT_ERR_MSG_SIZE]; /* NUL-terminated; may be truncated */
 };
@@ -62,7 +62,8 @@ int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const 
 #define TT_FAIL(err, code, ...) tt_err_fail((err), __FILE__, __LINE__, (code), __VA_ARGS__)
 #define TT_WRAP(err, code, ...) tt_err_wrap((err), __FILE__, __LINE__, (code), __VA_ARGS__)
 #endif
-/* Fails with TT_ETOOLARGE because `subject`, such as "the plan", does not fit its arena or buffer. */
+/* Fails with TT_ETOOLARGE because `subject`, such as "the plan", does not fit its arena or
+ * buffer. */
 #define TT_TOO_LARGE(err, subject) TT_FAIL(err, TT_ETOOLARGE, "%s is too large", subject)
 
 /* Converts the positive `errno_value` to an error code (ENOSPC to TT_ENOSPACE, ENOENT to

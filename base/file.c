@@ -48,7 +48,8 @@ static int read_all(int fd, const char *path, struct tt_buf *buf, struct tt_err 
         }
         tt_buf_append(buf, chunk, (size_t)count);
         if (!tt_buf_ok(buf)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "read %s: the file exceeds %zu bytes", path, buf->size_max);
+            return TT_FAIL(err, TT_ETOOLARGE, "read %s: the file exceeds %zu bytes", path,
+                           buf->size_max);
         }
     }
     return TT_OK;
@@ -208,8 +209,7 @@ static int open_no_xdev(int dir_fd, const char *name, uint64_t flags)
 
 static int fail_mount_point(struct tt_err *err, const char *name)
 {
-    return TT_FAIL(err, TT_EBUSY, "%s is a mount point and was not removed: unmount it",
-                   name);
+    return TT_FAIL(err, TT_EBUSY, "%s is a mount point and was not removed: unmount it", name);
 }
 
 static void empty_dir(struct removal *removal, int dir_fd, const char *name, unsigned depth);

@@ -9,15 +9,17 @@
 
 #include "base/buf.h"
 
-int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf, struct tt_err *err)
-    TT_MUST_USE; /* Reads a whole file. Initializes `ret_buf` with `size_max`; the caller must call tt_buf_fini. */
+/* Reads a whole file. Initializes `ret_buf` with `size_max`; the caller must call tt_buf_fini. */
+int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf,
+                 struct tt_err *err) TT_MUST_USE;
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,
                          struct tt_err *err) TT_MUST_USE;
-int tt_dir_create(const char *path, unsigned mode,
-                struct tt_err *err) TT_MUST_USE; /* Creates a directory and its parents. Succeeds if the directory already exists. */
+/* Creates a directory and its parents. Succeeds if the directory already exists. */
+int tt_dir_create(const char *path, unsigned mode, struct tt_err *err) TT_MUST_USE;
 int tt_dir_sync(const char *path, struct tt_err *err) TT_MUST_USE;
-int tt_dir_remove_tree(const char *path, struct tt_err *err)
-    TT_MUST_USE; /* Removes a tree of any depth, and succeeds if it does not exist. Never follows symbolic links or enters mount points (TT_EBUSY). Removes as much as possible and returns the first failure. */
+/* Removes a tree of any depth, and succeeds if it does not exist. Never follows symbolic links or
+ * enters mount points (TT_EBUSY). Removes as much as possible and returns the first failure. */
+int tt_dir_remove_tree(const char *path, struct tt_err *err) TT_MUST_USE;
 bool tt_path_exists(const char *path);
 
 #endif

@@ -81,7 +81,8 @@ int tt_host_port_check(const char *text, struct tt_err *err)
         reason = host_error(host, text[0] == '[');
     }
     return reason == NULL ? TT_OK
-                         : TT_FAIL(err, TT_EBADREQUEST,
-                                   "\"%s\" is not a valid server address: %s; use HOST:PORT, such as 10.0.0.4:7443 or [fd00::4]:7443",
-                                   text, reason);
+                          : TT_FAIL(err, TT_EBADREQUEST,
+                                    "\"%s\" is not a valid server address: %s; use HOST:PORT, such "
+                                    "as 10.0.0.4:7443 or [fd00::4]:7443",
+                                    text, reason);
 }

@@ -33,7 +33,7 @@ void tt_json_u64(struct tt_json_writer *w, const char *key, uint64_t value);
 void tt_json_i64(struct tt_json_writer *w, const char *key, int64_t value);
 void tt_json_double(struct tt_json_writer *w, const char *key, double value);
 void tt_json_bool(struct tt_json_writer *w, const char *key, bool value);
-void tt_json_raw(struct tt_json_writer *w, const char *key,
-                 struct tt_str json); /* trusted JSON, verbatim */
+/* Trusted JSON, verbatim. */
+void tt_json_raw(struct tt_json_writer *w, const char *key, struct tt_str json);
 
 #endif

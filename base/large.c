@@ -23,11 +23,11 @@ enum {
     WARM_MIN = 1 << 5,    /* units (128 KiB): warm_max while idle */
     WARM_MAX = 1 << 10,   /* 4 MiB: warm_max while busy */
     COOLED_MAX = 1 << 13, /* 32 MiB: releasing this much switches to WARM_MAX */
-    BUSY_MIN = 1 << 8,    /* 1 MiB: freeing less per second (at most 256 page faults) counts as idle */
-    SIZE_COUNT = 88,      /* size classes: four per power of two up to UNIT_COUNT */
-    AGED = SIZE_COUNT,    /* head of the list ordered by age */
-    SPARSE_MIN = 16,      /* units: zeroed blocks this large are assumed to be sparsely used */
-    TRIES = 4,            /* spans to try in a size class that may have too small ones */
+    BUSY_MIN = 1 << 8, /* 1 MiB: freeing less per second (at most 256 page faults) counts as idle */
+    SIZE_COUNT = 88,   /* size classes: four per power of two up to UNIT_COUNT */
+    AGED = SIZE_COUNT, /* head of the list ordered by age */
+    SPARSE_MIN = 16,   /* units: zeroed blocks this large are assumed to be sparsely used */
+    TRIES = 4,         /* spans to try in a size class that may have too small ones */
 };
 enum order { BY_SIZE, BY_AGE, ORDERS };
 
@@ -86,8 +86,7 @@ void tt_large_start(void)
     if (start == MAP_FAILED) {
         return;
     }
-    (void)madvise(start, size,
-                  MADV_NOHUGEPAGE); /* may fail on kernels without huge pages */
+    (void)madvise(start, size, MADV_NOHUGEPAGE); /* may fail on kernels without huge pages */
     range = start;
     int r = pthread_mutex_init(&range->lock, NULL);
     TT_ASSERT(r == 0);
@@ -263,7 +262,8 @@ void *tt_large_alloc_zeroed(size_t size)
 
 size_t tt_large_size(const void *block)
 {
-    return (size_t)range->spans[unit_of(block)].count * UNIT_SIZE; /* only the block's owner changes it */
+    /* Only the block's owner changes it. */
+    return (size_t)range->spans[unit_of(block)].count * UNIT_SIZE;
 }
 
 /* Returns the last units of the oldest free span to the kernel, until at most `warm_max` units are

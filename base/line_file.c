@@ -28,7 +28,7 @@ struct chunk {
     struct tt_work work;       /* freed with the chunk */
     struct tt_line_file *file; /* borrowed; outlives the pool */
     size_t len;
-    char text[];               /* whole lines */
+    char text[]; /* whole lines */
 };
 
 struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max)

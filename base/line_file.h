@@ -13,11 +13,13 @@
 #include "base/str.h"
 
 struct tt_line_file;
-struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max); /* size_max: bytes per file */
+/* size_max: bytes per file. */
+struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
 void tt_line_file_free(struct tt_line_file *file); /* flushes pending lines; accepts NULL */
 /* Queues newline-terminated lines to be written contiguously. Returns false if the queue is
  * full. */
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines);
-uint64_t tt_line_file_failed(const struct tt_line_file *file); /* number of additions that failed to be written */
+/* Number of additions that failed to be written. */
+uint64_t tt_line_file_failed(const struct tt_line_file *file);
 
 #endif

@@ -30,7 +30,7 @@ struct tt_log_field {
     enum tt_log_field_type type; /* selects the member of v */
     const char *key;             /* NUL-terminated, borrowed; NULL only in TT_F_END */
     union {
-        struct tt_str str;        /* borrowed; truncated to 4096 bytes */
+        struct tt_str str; /* borrowed; truncated to 4096 bytes */
         uint64_t u64;
         int64_t i64;
         bool boolean;

@@ -41,7 +41,7 @@ struct tt_loop {
     pthread_t thread;             /* valid when `started` */
     bool started;                 /* there is a thread to join */
     bool ran;                     /* the loop has finished */
-    atomic_bool stop_requested;       /* set from any thread; stop_msg was posted */
+    atomic_bool stop_requested;   /* set from any thread; stop_msg was posted */
     struct tt_msg stop_msg;       /* requests a stop on the loop's thread */
     bool joined;                  /* the thread has exited; owner's thread only */
     bool stopping;                /* on_stop was called; loop's thread only */
@@ -297,7 +297,8 @@ void tt_loop_stop(struct tt_loop *loop)
 {
     if (!atomic_exchange(&loop->stop_requested, true)) {
         loop->stop_msg.run = run_stop;
-        TT_IGNORE(tt_mailbox_post_response(loop->box, &loop->stop_msg)); /* fails if already stopped */
+        /* Fails if already stopped. */
+        TT_IGNORE(tt_mailbox_post_response(loop->box, &loop->stop_msg));
     }
 }
 

@@ -21,8 +21,8 @@ struct tt_loop_config {
     const char *name;            /* thread name, at most 15 bytes; copied */
     size_t mailbox_max;          /* messages */
     void (*on_start)(void *ctx); /* runs on the loop's thread first; may be NULL */
-    void (*on_stop)(
-        void *ctx); /* Runs on the loop's thread and must close every handle that keeps it alive. May be NULL. */
+    /* Runs on the loop's thread and must close every handle that keeps it alive. May be NULL. */
+    void (*on_stop)(void *ctx);
     /* Runs on the loop's thread after each batch of callbacks, before it blocks; use it to coalesce
      * writes. May be NULL. */
     void (*on_turn)(void *ctx);
@@ -35,15 +35,17 @@ void tt_loop_stop(struct tt_loop *loop); /* any thread, idempotent */
 /* Stops the loop and waits for its thread. The closed mailbox remains until tt_loop_free. Call it
  * only on the owner's thread. */
 void tt_loop_join(struct tt_loop *loop);
-void tt_loop_free(struct tt_loop *loop);     /* stops and joins; accepts NULL */
-void tt_loop_run_here(struct tt_loop *loop); /* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for the main thread and tests. */
+void tt_loop_free(struct tt_loop *loop); /* stops and joins; accepts NULL */
+/* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for
+ * the main thread and tests. */
+void tt_loop_run_here(struct tt_loop *loop);
 uv_loop_t *tt_loop_uv(struct tt_loop *loop);
 struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);
 int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
 bool tt_loop_is_current(const struct tt_loop *loop); /* for assertions */
 uint64_t tt_loop_now_ms(struct tt_loop *loop);       /* monotonic, cached per turn */
-void tt_loop_mark(struct tt_loop *loop,
-                  const char *operation); /* Names the current operation for the stall watchdog. `operation` must be a static string. */
+/* Names the current operation for the stall watchdog. `operation` must be a static string. */
+void tt_loop_mark(struct tt_loop *loop, const char *operation);
 
 /* An embeddable timer. All calls and callbacks happen on the loop. Close the timer before freeing
  * its memory, which is safe once `closed` (may be NULL) is called. */
@@ -54,8 +56,8 @@ struct tt_timer {
 };
 void tt_timer_init(struct tt_timer *timer, struct tt_loop *loop,
                    void (*fire)(struct tt_timer *timer));
-void tt_timer_start(struct tt_timer *timer, uint64_t delay_ms,
-                    uint64_t repeat_ms); /* restarts a running timer */
+/* Restarts a running timer. */
+void tt_timer_start(struct tt_timer *timer, uint64_t delay_ms, uint64_t repeat_ms);
 void tt_timer_stop(struct tt_timer *timer);
 void tt_timer_close(struct tt_timer *timer, void (*closed)(struct tt_timer *timer));
 

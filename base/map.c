@@ -32,7 +32,7 @@ struct tt_map {
     struct map_slot *slots;          /* NULL before the first insertion */
     size_t slot_count;               /* a power of two */
     size_t used;                     /* slots in use */
-    size_t tombstones;                   /* slots of removed entries */
+    size_t tombstones;               /* slots of removed entries */
     size_t count_max;                /* limit of used */
     void (*free_value)(void *value); /* may be NULL */
 };

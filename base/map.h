@@ -17,8 +17,8 @@ void *tt_map_get(const struct tt_map *map, struct tt_str key); /* borrowed, NULL
 /* Returns the map's own copy of `key`, valid while the entry exists, or TT_STR_NONE if the key is
  * absent. */
 struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key);
-int tt_map_set(struct tt_map *map, struct tt_str key, void *value,
-               struct tt_err *err) TT_MUST_USE; /* value non-NULL; TT_EBUSY when full */
+/* Value non-NULL; TT_EBUSY when full. */
+int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err) TT_MUST_USE;
 bool tt_map_remove(struct tt_map *map, struct tt_str key);
 size_t tt_map_count(const struct tt_map *map);
 /* Returns the next entry, or false at the end. The current entry may be removed during iteration.

@@ -21,8 +21,8 @@ void *tt_xrealloc(void *p, size_t size) __attribute__((returns_nonnull));
 void *tt_xaligned(size_t alignment, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xmemdup(const void *p, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
-char *tt_xstrndup(const char *s, size_t size)
-    __attribute__((malloc, returns_nonnull)); /* always NUL-terminated */
+/* Always NUL-terminated. */
+char *tt_xstrndup(const char *s, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));
 void tt_free(void *p); /* accepts NULL */
@@ -70,8 +70,8 @@ static inline void tt_free_auto_(void *p)
 struct tt_arena;
 struct tt_arena *tt_arena_new(size_t chunk_size, size_t size_max);
 void tt_arena_free(struct tt_arena *arena);
-void tt_arena_reset(
-    struct tt_arena *arena); /* keeps one chunk, so a reused arena does not allocate */
+/* Keeps one chunk, so a reused arena does not allocate. */
+void tt_arena_reset(struct tt_arena *arena);
 /* Allocates 16-byte aligned memory. Returns NULL if the arena's limit would be exceeded. */
 void *tt_arena_alloc(struct tt_arena *arena, size_t size) TT_MUST_USE;
 char *tt_arena_strndup(struct tt_arena *arena, const char *s, size_t size) TT_MUST_USE;

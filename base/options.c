@@ -52,8 +52,8 @@ static int set_value(const struct tt_option *option, const char *value, struct t
     if (option->kind == TT_OPTION_LIST) {
         struct tt_option_values *values = option->target;
         if (values->count == TT_OPTION_VALUES_MAX) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--%s can be specified at most %d times", option->name,
-                           TT_OPTION_VALUES_MAX);
+            return TT_FAIL(err, TT_EBADREQUEST, "--%s can be specified at most %d times",
+                           option->name, TT_OPTION_VALUES_MAX);
         }
         values->items[values->count++] = value;
         return TT_OK;
@@ -68,7 +68,8 @@ static int set_value(const struct tt_option *option, const char *value, struct t
 
 /* Finds the option that `arg` names, and its value if that is attached to `arg`. */
 static int find_option(const struct tt_option *options, size_t count, const char *arg,
-                   const struct tt_option **ret_option, const char **ret_value, struct tt_err *err)
+                       const struct tt_option **ret_option, const char **ret_value,
+                       struct tt_err *err)
 {
     struct tt_str rest = tt_str_c(arg);
     const struct tt_option *option = NULL;
@@ -163,8 +164,8 @@ static int read_line(const struct tt_option_set *set, char *line, uint64_t *seen
     value = tt_str_trim(value); /* still NUL-terminated: the line was already trimmed */
     const struct tt_option *option = find_long(set->options, set->count, name);
     if (option == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "option \"%.*s\" is not allowed in a configuration file",
-                       TT_STR_ARG(name));
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "option \"%.*s\" is not allowed in a configuration file", TT_STR_ARG(name));
     }
     uint64_t bit = 1ULL << (option - set->options);
     if ((*seen & bit) != 0) {
@@ -211,7 +212,7 @@ static int read_file(const struct tt_option_set *set, struct tt_option_file *fil
 }
 
 static int parse_options_only(const struct tt_option_set *set, int argc, char **argv,
-                          struct tt_err *err)
+                              struct tt_err *err)
 {
     const char *words[DAEMON_WORDS_MAX];
     size_t word_count = 0;
@@ -219,7 +220,8 @@ static int parse_options_only(const struct tt_option_set *set, int argc, char **
         return TT_FAIL(err, TT_EBADREQUEST, "too many arguments");
     }
     for (size_t i = 0; i < set->count; i++) {
-        TT_ASSERT(set->options[i].kind != TT_OPTION_LIST); /* parsing twice would duplicate its values */
+        /* Parsing twice would duplicate its values. */
+        TT_ASSERT(set->options[i].kind != TT_OPTION_LIST);
     }
     int r = tt_options_parse(set, argc, argv, words, &word_count, err);
     return r == TT_OK && word_count > 0

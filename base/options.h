@@ -28,7 +28,9 @@ struct tt_option {
     const char *name;         /* without the dashes */
     char letter;              /* 0: no short form */
     enum tt_option_kind kind; /* determines the type of target */
-    void *target; /* const char **, uint64_t *, bool * or struct tt_option_values *; unchanged if the option is absent */
+    /* Const char **, uint64_t *, bool * or struct tt_option_values *; unchanged if the option is
+     * absent. */
+    void *target;
     const char *metavar; /* "HOST:PORT"; NULL for flags */
     const char *help;    /* one sentence that includes the default */
 };

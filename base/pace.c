@@ -76,7 +76,8 @@ bool tt_pace_sleep(struct tt_pace *pace, uint64_t worked_ns)
     const struct timespec until = {.tv_sec = (time_t)(until_ns / NS_PER_S),
                                    .tv_nsec = (long)(until_ns % NS_PER_S)};
     while (!pace->cancel && now_ns < until_ns) {
-        (void)pthread_cond_timedwait(&pace->cancelled, &pace->lock, &until); /* the loop rechecks the clock */
+        /* The loop rechecks the clock. */
+        (void)pthread_cond_timedwait(&pace->cancelled, &pace->lock, &until);
         now_ns = tt_clock_ns(tt_clock_real());
     }
     bool is_active = !pace->cancel;

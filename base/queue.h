@@ -57,7 +57,7 @@ static inline struct tt_list *tt_list_pop_front(struct tt_list *head)
 /* The header to embed in a message. `run` is called on the consumer's thread and takes ownership of
  * the message. */
 struct tt_msg {
-    struct tt_msg *next; /* used by the queue that holds the message */
+    struct tt_msg *next;             /* used by the queue that holds the message */
     void (*run)(struct tt_msg *msg); /* called once */
 };
 
@@ -72,9 +72,9 @@ int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 /* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup. */
 int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first,
-                            struct tt_msg *last) TT_MUST_USE;
-size_t tt_mailbox_drain(
-    struct tt_mailbox *box); /* Runs the messages that were queued at the time of the call and returns their number. */
+                              struct tt_msg *last) TT_MUST_USE;
+/* Runs the messages that were queued at the time of the call and returns their number. */
+size_t tt_mailbox_drain(struct tt_mailbox *box);
 /* Drains the mailbox and suppresses wakeups until tt_mailbox_sleep returns true. Use it in a
  * consumer that checks the mailbox again before sleeping. */
 size_t tt_mailbox_drain_awake(struct tt_mailbox *box);

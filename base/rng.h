@@ -13,8 +13,8 @@
 struct tt_rng {
     uint64_t s[4]; /* xoshiro256** state */
 };
-void tt_rng_seed(struct tt_rng *rng,
-                 uint64_t seed); /* Seeds the generator with splitmix64, so similar seeds produce unrelated streams. */
+/* Seeds the generator with splitmix64, so similar seeds produce unrelated streams. */
+void tt_rng_seed(struct tt_rng *rng, uint64_t seed);
 uint64_t tt_rng_u64(struct tt_rng *rng);
 uint64_t tt_rng_below(struct tt_rng *rng, uint64_t bound); /* uniform in [0, bound); bound > 0 */
 uint64_t tt_rng_range(struct tt_rng *rng, uint64_t low, uint64_t high); /* uniform in [low, high] */

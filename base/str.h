@@ -39,15 +39,15 @@ static inline bool tt_str_eq_c(struct tt_str a, const char *b)
 {
     return tt_str_eq(a, tt_str_c(b));
 }
-int tt_str_cmp(struct tt_str a,
-               struct tt_str b); /* bytewise, shorter first: the store's key order */
+/* Bytewise, shorter first: the store's key order. */
+int tt_str_cmp(struct tt_str a, struct tt_str b);
 bool tt_str_eq_nocase(struct tt_str a, struct tt_str b); /* ASCII */
 bool tt_str_starts(struct tt_str s, struct tt_str prefix);
 bool tt_str_ends(struct tt_str s, struct tt_str suffix);
 struct tt_str tt_str_skip(struct tt_str s, size_t count); /* count is clamped */
 struct tt_str tt_str_head(struct tt_str s, size_t count); /* count is clamped */
-struct tt_str tt_str_trim(struct tt_str s);               /* strips ASCII whitespace from both ends */
-ptrdiff_t tt_str_find(struct tt_str s, char c);           /* index or -1 */
+struct tt_str tt_str_trim(struct tt_str s);     /* strips ASCII whitespace from both ends */
+ptrdiff_t tt_str_find(struct tt_str s, char c); /* index or -1 */
 ptrdiff_t tt_str_find_str(struct tt_str s, struct tt_str needle);
 /* Splits *s at the first `sep`: *ret_part receives the text before it and *s the text after it.
  * Without a `sep`, *ret_part receives all of *s and *s becomes TT_STR_NONE. Returns false only if
@@ -68,10 +68,10 @@ uint64_t tt_str_hash(struct tt_str s); /* not stable across versions: never pers
 size_t tt_hex_encode(const void *bytes, size_t size, char *out); /* writes 2*size chars + NUL */
 ptrdiff_t tt_hex_decode(struct tt_str text, void *out, size_t out_size);
 size_t tt_base64_encoded_size(size_t size); /* with padding, without NUL */
-size_t tt_base64_encode(const void *bytes, size_t size,
-                        char *out); /* writes tt_base64_encoded_size chars + NUL */
-ptrdiff_t tt_base64_decode(struct tt_str text, void *out,
-                           size_t out_size); /* standard alphabet, strict padding */
+/* Writes tt_base64_encoded_size chars + NUL. */
+size_t tt_base64_encode(const void *bytes, size_t size, char *out);
+/* Standard alphabet, strict padding. */
+ptrdiff_t tt_base64_decode(struct tt_str text, void *out, size_t out_size);
 /* Encode and decode unpadded base64url (RFC 4648, section 5). The encoder's `out` must be large
  * enough for padded output. */
 size_t tt_base64url_encode(const void *bytes, size_t size, char *out);

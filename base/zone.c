@@ -101,7 +101,7 @@ static bool is_zone_name(struct tt_str name)
     for (size_t i = 0; is_valid && i < name.len; i++) {
         char c = name.ptr[i];
         is_valid = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-               c == '_' || c == '-' || c == '+' || c == '/';
+                   c == '_' || c == '-' || c == '+' || c == '/';
     }
     return is_valid;
 }

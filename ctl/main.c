@@ -24,8 +24,8 @@ static int run_family(int argc, char **argv, struct tt_err *err)
     bool is_help = argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0;
     if (!is_help) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "unknown command \"%s %s\"; run \"tuttictl %s --help\" for usage", argv[0], argv[1],
-                       argv[0]);
+                       "unknown command \"%s %s\"; run \"tuttictl %s --help\" for usage", argv[0],
+                       argv[1], argv[0]);
     }
     ctl_print("Usage: tuttictl %s COMMAND …\n\n", argv[0]);
     (void)ctl_commands_family(argv[0], stdout);

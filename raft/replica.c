@@ -20,17 +20,17 @@ enum {
 };
 
 struct tt_replica {
-    struct replica_core core;       /* thread-free part; created first, freed last */
-    struct tt_wal_thread *log;      /* owned */
-    struct tt_transport *transport; /* owned */
-    struct tt_loop *loop;           /* the core thread; owned */
-    struct tt_timer timer;          /* the node's timer */
-    struct tt_timer housekeeping;   /* every HOUSEKEEPING_MS, or less often when idle */
-    uint64_t checked_index;          /* last log index at the previous is_quiet call */
-    bool is_idle;                     /* housekeeping runs every HOUSEKEEPING_IDLE_MS */
-    struct tt_cell *stats;          /* struct tt_replica_stats */
+    struct replica_core core;                  /* thread-free part; created first, freed last */
+    struct tt_wal_thread *log;                 /* owned */
+    struct tt_transport *transport;            /* owned */
+    struct tt_loop *loop;                      /* the core thread; owned */
+    struct tt_timer timer;                     /* the node's timer */
+    struct tt_timer housekeeping;              /* every HOUSEKEEPING_MS, or less often when idle */
+    uint64_t checked_index;                    /* last log index at the previous is_quiet call */
+    bool is_idle;                              /* housekeeping runs every HOUSEKEEPING_IDLE_MS */
+    struct tt_cell *stats;                     /* struct tt_replica_stats */
     struct tt_transport_stats transport_stats; /* last reported by the transport */
-    bool log_is_stopped;                            /* the STOP request has completed */
+    bool log_is_stopped;                       /* the STOP request has completed */
     bool removed;                              /* removed from the cluster; has no peers */
     struct tt_wal_req stop_req;                /* final log request, submitted at stop */
 };
@@ -80,7 +80,9 @@ static void env_removed(void *ctx, uint64_t index)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECONFLICT,
-                  "this server was removed from the cluster (configuration at index %llu): stop it; to rejoin, empty %s, issue a new certificate, add the server again and start it with --join (docs/ops/joining.md)",
+                  "this server was removed from the cluster (configuration at index %llu): stop "
+                  "it; to rejoin, empty %s, issue a new certificate, add the server again and "
+                  "start it with --join (docs/ops/joining.md)",
                   (unsigned long long)index, replica->core.config.data_dir);
     TT_LOG(TT_LOG_ERROR, "raft", "removed", TT_F_ERR(&err));
     replica->removed = true;
@@ -150,11 +152,12 @@ static void transport_mismatch(void *ctx, uint64_t peer_id)
     struct tt_replica *replica = ctx;
     struct tt_err err;
     tt_err_init(&err);
-    (void)TT_FAIL(
-        &err, TT_ECONFLICT,
-        "member %llu knows this server (member %llu) by another data directory, whose data is lost: remove %s from the cluster, empty its directory and add it again (docs/ops/recovery.md)",
-        (unsigned long long)peer_id, (unsigned long long)replica->core.identity.member_id,
-        replica->core.config.name);
+    (void)TT_FAIL(&err, TT_ECONFLICT,
+                  "member %llu knows this server (member %llu) by another data directory, whose "
+                  "data is lost: remove %s from the cluster, empty its directory and add it again "
+                  "(docs/ops/recovery.md)",
+                  (unsigned long long)peer_id, (unsigned long long)replica->core.identity.member_id,
+                  replica->core.config.name);
     env_fault(replica, &err);
 }
 
@@ -391,9 +394,9 @@ uint64_t tt_replica_member_id(const struct tt_replica *replica)
 }
 
 struct introduction {
-    struct tt_msg msg;               /* posted to the core */
+    struct tt_msg msg; /* posted to the core */
     struct tt_replica *replica;
-    uint64_t index;                  /* index of the configuration */
+    uint64_t index; /* index of the configuration */
     struct tt_membership membership;
 };
 

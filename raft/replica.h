@@ -18,17 +18,17 @@
 #include "raft/wal/log_thread.h"
 
 struct tt_replica_config {
-    const char *data_dir;              /* all strings are copied */
-    const char *name;                  /* this server's name, as in its certificate */
-    const char *cluster;               /* SPIFFE trust domain */
-    const char *api_address;           /* host:port for clients, advertised to the members */
-    const char *peer_host;             /* numeric listen address */
-    uint16_t peer_port;                /* listen port; 0 = any free port */
-    struct tt_tls_context *server_tls; /* takes a reference; ALPN TT_TRANSPORT_ALPN */
-    struct tt_tls_context *client_tls; /* takes a reference */
-    struct tt_pool *pool;              /* borrowed: log reads, segment preallocation, freeing */
-    struct tt_pool *slow_pool;         /* borrowed: snapshots (niced) */
-    const struct tt_clock *clock;      /* borrowed */
+    const char *data_dir;                 /* all strings are copied */
+    const char *name;                     /* this server's name, as in its certificate */
+    const char *cluster;                  /* SPIFFE trust domain */
+    const char *api_address;              /* host:port for clients, advertised to the members */
+    const char *peer_host;                /* numeric listen address */
+    uint16_t peer_port;                   /* listen port; 0 = any free port */
+    struct tt_tls_context *server_tls;    /* takes a reference; ALPN TT_TRANSPORT_ALPN */
+    struct tt_tls_context *client_tls;    /* takes a reference */
+    struct tt_pool *pool;                 /* borrowed: log reads, segment preallocation, freeing */
+    struct tt_pool *slow_pool;            /* borrowed: snapshots (niced) */
+    const struct tt_clock *clock;         /* borrowed */
     struct tt_store_reclaimer *reclaimer; /* borrowed while any version lives; NULL: free inline */
     uint64_t snapshot_log_size_min;       /* bytes; 0 = default */
     uint32_t snapshot_trailing;           /* trailing entries kept after a snapshot; 0 = default */
@@ -37,11 +37,13 @@ struct tt_replica_config {
     uint64_t member_id;              /* this server's ID */
     const struct tt_member *initial; /* all initial members, including this one; borrowed */
     size_t initial_count;            /* 0: joins an existing cluster with an empty log */
-    const struct tt_member *known;   /* joining: peers to accept until the log has a configuration; borrowed */
+    /* Joining: peers to accept until the log has a configuration; borrowed. */
+    const struct tt_member *known;
     size_t known_count;
-    uint64_t known_index;            /* index of the configuration that `known` is from */
-    void (*fatal)(void *ctx, const struct tt_err *err); /* called once, on any thread; must exit the process */
-    void *ctx;                                          /* passed to `fatal` */
+    uint64_t known_index; /* index of the configuration that `known` is from */
+    /* Called once, on any thread; must exit the process. */
+    void (*fatal)(void *ctx, const struct tt_err *err);
+    void *ctx; /* passed to `fatal` */
 };
 
 struct tt_replica;

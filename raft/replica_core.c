@@ -399,15 +399,18 @@ static void log_leaderless(struct replica_core *core)
 {
     uint64_t now_ms = tt_clock_ms(core->config.clock);
     if (core->published.leader_id != 0 && core->is_leaderless) {
-        TT_LOG(TT_LOG_INFO, "raft", "the cluster has a leader again", TT_F_U64("peer", core->published.leader_id));
+        TT_LOG(TT_LOG_INFO, "raft", "the cluster has a leader again",
+               TT_F_U64("peer", core->published.leader_id));
     }
     if (core->published.leader_id != 0 || core->leader_ms == 0) {
         core->leader_ms = now_ms;
         core->is_leaderless = false;
     } else if (!core->is_leaderless && now_ms - core->leader_ms >= LEADERLESS_MS) {
         core->is_leaderless = true;
-        TT_LOG(TT_LOG_WARN, "raft",
-               "no leader, so writes fail: a quorum of servers must be running and able to reach each other (run tuttictl doctor; if they are permanently lost, see docs/ops/recovery.md)");
+        TT_LOG(
+            TT_LOG_WARN, "raft",
+            "no leader, so writes fail: a quorum of servers must be running and able to reach each "
+            "other (run tuttictl doctor; if they are permanently lost, see docs/ops/recovery.md)");
     }
 }
 

@@ -72,9 +72,9 @@ struct replica_marks {
     struct tt_marks written; /* as stored on disk */
     struct tt_marks writing; /* used by the pool while in flight */
     struct tt_work work;     /* one at a time */
-    uint64_t started_ms;       /* start time of the last write */
+    uint64_t started_ms;     /* start time of the last write */
     int code;                /* result of the last write */
-    bool in_flight;                /* `work` has not completed */
+    bool in_flight;          /* `work` has not completed */
 };
 
 /* The leadership state last published in the status. */
@@ -85,38 +85,38 @@ struct leader_status {
 };
 
 struct replica_core {
-    struct tt_replica_config config;     /* strings are owned copies */
-    struct replica_env env;              /* copied; its pointers are borrowed */
-    struct tt_proposer proposer;         /* returned by tt_replica_proposer; any thread */
-    struct tt_cluster cluster;           /* returned by tt_replica_cluster; any thread */
-    struct tt_list leadership_listeners; /* struct tt_leadership_listener */
-    struct tt_datadir *datadir;          /* owned */
-    struct tt_datadir_identity identity; /* as stored in datadir */
-    struct tt_peer_directory *peer_directory;           /* owned; lent to the transport */
-    struct tt_store *store;              /* owned */
-    struct tt_node_store fsm;            /* the store as the node's state machine */
-    struct tt_wal *wal;                  /* owned until the owner takes it */
-    struct tt_node_disk disk;            /* until start */
-    struct tt_membership known;          /* config.known, until start */
-    struct tt_node *node;                /* owned; created by the owner */
-    struct tt_cell *status;              /* struct tt_cluster_status; owned */
-    struct leader_status published;             /* a change triggers a status update */
+    struct tt_replica_config config;          /* strings are owned copies */
+    struct replica_env env;                   /* copied; its pointers are borrowed */
+    struct tt_proposer proposer;              /* returned by tt_replica_proposer; any thread */
+    struct tt_cluster cluster;                /* returned by tt_replica_cluster; any thread */
+    struct tt_list leadership_listeners;      /* struct tt_leadership_listener */
+    struct tt_datadir *datadir;               /* owned */
+    struct tt_datadir_identity identity;      /* as stored in datadir */
+    struct tt_peer_directory *peer_directory; /* owned; lent to the transport */
+    struct tt_store *store;                   /* owned */
+    struct tt_node_store fsm;                 /* the store as the node's state machine */
+    struct tt_wal *wal;                       /* owned until the owner takes it */
+    struct tt_node_disk disk;                 /* until start */
+    struct tt_membership known;               /* config.known, until start */
+    struct tt_node *node;                     /* owned; created by the owner */
+    struct tt_cell *status;                   /* struct tt_cluster_status; owned */
+    struct leader_status published;           /* a change triggers a status update */
     struct reply_chain replies[REPLICA_REPLY_BOXES_MAX]; /* [0, reply_count); one per mailbox */
     size_t reply_count;                                  /* 0 at the end of each turn */
-    struct snapshot_stage stage;                         /* the snapshot being received from a leader */
+    struct snapshot_stage stage;     /* the snapshot being received from a leader */
     struct tt_list jobs;             /* snapshot jobs in flight */
     struct replica_marks marks;      /* the other members' watermarks */
     struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
     struct tt_propose_op compaction; /* at most one in flight */
     bool compaction_pending;
-    struct tt_change_op transfer;   /* leadership transfer on low disk space; at most one in flight */
+    struct tt_change_op transfer; /* leadership transfer on low disk space; at most one in flight */
     bool transfer_pending;
-    uint64_t next_transfer_ms;           /* earliest time of the next transfer */
-    uint64_t leading_term;           /* as reported to the listeners; 0 = not the leader */
-    uint64_t leader_ms;              /* monotonic; when a leader was last known, or waiting began */
-    bool is_leaderless;              /* the missing leader was logged */
-    uint64_t revision_floor; /* highest revision ever published, kept during an install */
-    bool stopping;           /* completed jobs are only freed */
+    uint64_t next_transfer_ms; /* earliest time of the next transfer */
+    uint64_t leading_term;     /* as reported to the listeners; 0 = not the leader */
+    uint64_t leader_ms;        /* monotonic; when a leader was last known, or waiting began */
+    bool is_leaderless;        /* the missing leader was logged */
+    uint64_t revision_floor;   /* highest revision ever published, kept during an install */
+    bool stopping;             /* completed jobs are only freed */
 #ifdef TT_SIM
     struct replica_faults faults; /* all false unless the simulator injects one */
 #endif
@@ -153,7 +153,8 @@ void replica_marks_write(struct replica_core *core);
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);
 /* Adjusts the CPU share of the snapshot in progress. Part of housekeeping. */
 void replica_snapshots_pace(struct replica_core *core);
-void replica_snapshots_resume(struct replica_core *core); /* resubmits parked jobs; call periodically */
+/* Resubmits parked jobs; call periodically. */
+void replica_snapshots_resume(struct replica_core *core);
 void replica_snapshots_fini(struct replica_core *core);
 
 #endif

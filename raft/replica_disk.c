@@ -93,8 +93,9 @@ static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot
     snapshot->file_size = handle.size;
     memcpy(snapshot->sha256, handle.hash, sizeof snapshot->sha256);
     r = feed_store(core, file, err);
-    return r != TT_OK ? TT_WRAP(err, r, "restore snapshot %llu", (unsigned long long)recorded->index)
-                      : TT_OK;
+    return r != TT_OK
+               ? TT_WRAP(err, r, "restore snapshot %llu", (unsigned long long)recorded->index)
+               : TT_OK;
 }
 
 /* Moves the member directory into quarantine. Returns TT_ECORRUPT, with the new location and the
@@ -108,11 +109,11 @@ static int quarantine(struct replica_core *core, struct tt_err *err)
     (void)tt_err_format(err, reason, sizeof reason);
     tt_wal_free(TT_TAKE(core->wal));
     if (tt_datadir_quarantine(core->datadir, reason, &path, &cause) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "raft", "cannot quarantine the corrupt member",
-               TT_F_ERR(&cause));
+        TT_LOG(TT_LOG_ERROR, "raft", "cannot quarantine the corrupt member", TT_F_ERR(&cause));
     }
     int r = TT_WRAP(err, TT_ECORRUPT,
-                    "this member's data is corrupt and was preserved in %s; remove the member from the cluster and rejoin the server (docs/ops/recovery.md)",
+                    "this member's data is corrupt and was preserved in %s; remove the member from "
+                    "the cluster and rejoin the server (docs/ops/recovery.md)",
                     path != NULL ? path : core->config.data_dir);
     tt_free(path);
     return r;
@@ -131,7 +132,8 @@ static int open_identity(struct replica_core *core, struct tt_err *err)
     }
     const char *dir = tt_datadir_member_dir(core->datadir);
     if (r == TT_OK) {
-        r = tt_peer_directory_open(core->env.disk, dir, identity->cluster_id, &core->peer_directory, err);
+        r = tt_peer_directory_open(core->env.disk, dir, identity->cluster_id, &core->peer_directory,
+                                   err);
     }
     return r != TT_OK ? r
                       : tt_marks_load(core->env.disk, dir, identity->cluster_id,
@@ -157,7 +159,7 @@ static int open_member(struct replica_core *core, struct tt_err *err)
     const struct tt_snapshot_name recorded = {.index = recovered.snapshot.index,
                                               .term = recovered.snapshot.term};
     r = tt_snapshot_file_clean(core->env.disk, tt_datadir_snapshot_dir(core->datadir), &recorded,
-                                err);
+                               err);
     if (r != TT_OK) {
         return r;
     }

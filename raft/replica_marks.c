@@ -15,8 +15,7 @@ static void marks_work(struct tt_work *work)
     core->marks.code = tt_marks_save(core->env.disk, tt_datadir_member_dir(core->datadir),
                                      core->identity.cluster_id, &core->marks.writing, &err);
     if (core->marks.code != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "raft", "cannot persist the other members' watermarks",
-               TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "raft", "cannot persist the other members' watermarks", TT_F_ERR(&err));
     }
 }
 
@@ -44,5 +43,6 @@ void replica_marks_write(struct replica_core *core)
     marks->started_ms = now_ms;
     marks->writing = *current;
     marks->work = (struct tt_work){.work = marks_work, .done = marks_done, .reply = core->env.box};
-    marks->in_flight = core->env.run(core->env.ctx, &marks->work, false) == TT_OK; /* retried later if the pool is full */
+    /* Retried later if the pool is full. */
+    marks->in_flight = core->env.run(core->env.ctx, &marks->work, false) == TT_OK;
 }

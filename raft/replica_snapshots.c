@@ -26,7 +26,7 @@ struct job {
     struct tt_str chunk;               /* install: borrowed from `file` until the next read */
     uint64_t peer_id;                  /* read */
     uint64_t offset;                   /* read, stage */
-    struct tt_bytes *data;            /* read: result; stage: input */
+    struct tt_bytes *data;             /* read: result; stage: input */
     int code;                          /* result: 0 or a TT_E* code */
     struct tt_err err;                 /* details of a failure */
 };
@@ -158,8 +158,7 @@ static int write_file(struct job *job)
     while (r == TT_OK && !done) {
         uint64_t begin_ns = tt_clock_thread_ns();
         tt_buf_reset(&data);
-        r = tt_snapshot_writer_next(writer, chunk_size(job, ENCODE_CHUNK), &data, &done,
-                                    &job->err);
+        r = tt_snapshot_writer_next(writer, chunk_size(job, ENCODE_CHUNK), &data, &done, &job->err);
         if (r == TT_OK) {
             r = tt_snapshot_file_append(file, tt_buf_view(&data), &job->err);
         }
@@ -243,7 +242,7 @@ static int read_chunk(struct job *job)
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TT_SNAPSHOT_RAW_SIZE_MAX);
     r = tt_snapshot_file_read_raw(file, job->offset, chunk_size(job, TT_NODE_SNAPSHOT_CHUNK_SIZE),
-                               &buf, &job->err);
+                                  &buf, &job->err);
     if (r == TT_OK) {
         job->data = tt_bytes_new(buf.ptr, buf.len);
     }

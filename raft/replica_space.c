@@ -27,13 +27,14 @@ void replica_space_check(struct replica_core *core)
     if (successor == 0 || core->transfer_pending || now_ms < core->next_transfer_ms) {
         return;
     }
-    TT_LOG(TT_LOG_WARN, "raft", "the disk is nearly full: transferring leadership to a server with more space",
+    TT_LOG(TT_LOG_WARN, "raft",
+           "the disk is nearly full: transferring leadership to a server with more space",
            TT_F_U64("free_bytes", free_bytes), TT_F_U64("peer", successor));
     core->transfer_pending = true;
     core->next_transfer_ms = now_ms + TRANSFER_RETRY_MS;
     core->transfer = (struct tt_change_op){.kind = TT_CHANGE_TRANSFER,
-                                            .member.id = successor,
-                                            .reply = core->env.box,
-                                            .done = transfer_done};
+                                           .member.id = successor,
+                                           .reply = core->env.box,
+                                           .done = transfer_done};
     tt_node_change(core->node, &core->transfer);
 }

@@ -7,7 +7,11 @@
 #include "base/intmath.h"
 #include "base/log.h"
 
-enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, REQUEST_TIMEOUT_MS = 2000 /* shutdown waits for the request */ };
+enum {
+    WAIT_MS_MIN = 3000,
+    WAIT_MS_MAX = 60000,
+    REQUEST_TIMEOUT_MS = 2000 /* shutdown waits for the request */
+};
 
 static void run(struct tt_work *work)
 {
@@ -16,10 +20,11 @@ static void run(struct tt_work *work)
     struct tt_err err;
     tt_err_init(&err);
     introduction->response.member_count = 0;
-    if (join_fetch(introduction->options, REQUEST_TIMEOUT_MS, &introduction->response, &err) != TT_OK) {
+    if (join_fetch(introduction->options, REQUEST_TIMEOUT_MS, &introduction->response, &err) !=
+        TT_OK) {
         introduction->response.member_count = 0;
-        TT_LOG(TT_LOG_INFO, "server", "no leader, and cannot fetch the members from the --join addresses",
-               TT_F_ERR(&err));
+        TT_LOG(TT_LOG_INFO, "server",
+               "no leader, and cannot fetch the members from the --join addresses", TT_F_ERR(&err));
     }
 }
 

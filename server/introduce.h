@@ -19,10 +19,10 @@ struct server_introduction {
     const struct server_options *options; /* borrowed */
     struct tt_pool *pool;                 /* borrowed */
     struct tt_replica *replica;           /* borrowed */
-    struct join_response response;            /* last response; member_count is 0 on failure */
-    uint64_t due_ms;  /* monotonic; next request; 0 while there is a leader */
-    uint64_t wait_ms; /* current backoff */
-    bool is_running;         /* the request is on the pool */
+    struct join_response response;        /* last response; member_count is 0 on failure */
+    uint64_t due_ms;                      /* monotonic; next request; 0 while there is a leader */
+    uint64_t wait_ms;                     /* current backoff */
+    bool is_running;                      /* the request is on the pool */
 };
 void server_introduction_init(struct server_introduction *introduction,
                               const struct server_options *options, struct tt_pool *pool,

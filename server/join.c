@@ -18,7 +18,8 @@ static int client_config(const struct server_options *options, struct tt_kubecon
     struct tt_str urls = tt_str_c(options->join);
     struct tt_str first;
     if (!tt_str_cut(&urls, ',', &first)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--join: expected the https://HOST:PORT URL of a server");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--join: expected the https://HOST:PORT URL of a server");
     }
     tt_buf_printf(&text,
                   "{\"apiVersion\": \"v1\", \"kind\": \"Config\", \"current-context\": \"j\", "
@@ -50,7 +51,7 @@ static enum tt_member_role read_role(struct tt_str text)
 }
 
 static int read_response(const struct server_options *options, yyjson_val *root,
-                       struct join_response *ret, struct tt_err *err)
+                         struct join_response *ret, struct tt_err *err)
 {
     struct join_response response = {.member_count = 0};
     copy_text(response.cluster_id, sizeof response.cluster_id, tt_json_get_str(root, "clusterId"));
@@ -79,7 +80,8 @@ static int read_response(const struct server_options *options, yyjson_val *root,
     }
     if (response.member_id == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "the cluster has no member named %s: first run \"tuttictl cluster add %s --peer-address %s\"",
+                       "the cluster has no member named %s: first run \"tuttictl cluster add %s "
+                       "--peer-address %s\"",
                        options->name, options->name, options->peer_listen);
     }
     *ret = response;
@@ -87,7 +89,7 @@ static int read_response(const struct server_options *options, yyjson_val *root,
 }
 
 static int get_cluster(const struct server_options *options, const struct tt_kubeconfig *kubeconfig,
-               uint64_t timeout_ms, struct tt_api_result *ret_result, struct tt_err *err)
+                       uint64_t timeout_ms, struct tt_api_result *ret_result, struct tt_err *err)
 {
     const struct tt_api_client_config config = {
         .kubeconfig = kubeconfig, .timeout_ms = timeout_ms, .user_agent = "tuttid-join"};
@@ -101,7 +103,7 @@ static int get_cluster(const struct server_options *options, const struct tt_kub
 }
 
 int join_fetch(const struct server_options *options, uint64_t timeout_ms,
-             struct join_response *ret_response, struct tt_err *err)
+               struct join_response *ret_response, struct tt_err *err)
 {
     TT_AUTO(tt_kubeconfig) kubeconfig = NULL;
     struct tt_api_result result = {.status = 0};

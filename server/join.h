@@ -21,6 +21,6 @@ struct join_response {
 /* Fetches the membership from options->join, a comma-separated list of https URLs. `timeout_ms`
  * covers all of them; 0 selects the client's default. */
 int join_fetch(const struct server_options *options, uint64_t timeout_ms,
-             struct join_response *ret_response, struct tt_err *err) TT_MUST_USE;
+               struct join_response *ret_response, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -13,7 +13,7 @@ struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
     struct tt_pass_seal pass_seal; /* for controllers */
     struct tt_seal_ring *ring;     /* owned; NULL: no encryption */
-    struct tt_secret *root; /* owned; --encryption-key, for joining servers; may be NULL */
+    struct tt_secret *root;        /* owned; --encryption-key, for joining servers; may be NULL */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -50,7 +50,8 @@ static int find_salt(const struct server_options *options, char *ret_path, size_
     }
     if (options->initial_count != 1 || tt_path_exists(member)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "salt file %s not found: copy the cluster's seal.salt (from \"tuttictl pki init\"); a new salt would derive a different key",
+                       "salt file %s not found: copy the cluster's seal.salt (from \"tuttictl pki "
+                       "init\"); a new salt would derive a different key",
                        ret_path);
     }
     int r = tt_dir_create(options->data_dir, 0700, err);
@@ -84,14 +85,14 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
 }
 
 static int decrypt_item(const struct tt_pass_seal *seal, const struct tt_item *item,
-                     struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
+                        struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
 {
     const struct server_keys *keys = seal->ctx;
     return tt_item_text(item, &keys->sealer, arena, ret_text, err);
 }
 
 static int encrypt_value(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
-                       struct tt_arena *arena, struct tt_err *err)
+                         struct tt_arena *arena, struct tt_err *err)
 {
     const struct server_keys *keys = seal->ctx;
     return tt_value_seal(&keys->sealer, arena, key, value, err);
@@ -140,7 +141,7 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
 /* Reports whether this server has the key of the first object in [range[0], range[1]). Sets
  * *ret_any if there is such an object. */
 static bool has_key_for(const struct server_keys *keys, struct tt_version *version,
-                 const struct tt_str range[2], bool *ret_any, uint64_t *ret_missing)
+                        const struct tt_str range[2], bool *ret_any, uint64_t *ret_missing)
 {
     TT_AUTO(tt_scan) scan = NULL;
     int r = tt_scan_new(version, range[0], range[1], 0, &scan, NULL);
@@ -158,7 +159,7 @@ static bool has_key_for(const struct server_keys *keys, struct tt_version *versi
 }
 
 bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
-                     uint64_t *ret_missing)
+                       uint64_t *ret_missing)
 {
     /* '0' follows '/' in the order of keys. */
     static const struct tt_str ranges[][2] = {

@@ -26,6 +26,6 @@ const struct tt_secret *server_keys_root(const struct server_keys *keys);
  * ID in *ret_missing. Checks only the first Secret, Stack and StackRevision. *ret_any reports
  * whether any of them exists. */
 bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
-                     uint64_t *ret_missing);
+                       uint64_t *ret_missing);
 
 #endif

@@ -15,9 +15,9 @@
 struct server_reclaimer {
     struct tt_store_reclaimer base; /* used by the store; base.cold is owned */
     struct tt_pool *pool;           /* borrowed */
-    struct tt_pace *pace; /* owned; throttles the freeing of large versions */
-    uint64_t trim_ms;     /* monotonic; next eviction of cached cold values */
-    bool is_settled;      /* server_reclaimer_settle was called */
+    struct tt_pace *pace;           /* owned; throttles the freeing of large versions */
+    uint64_t trim_ms;               /* monotonic; next eviction of cached cold values */
+    bool is_settled;                /* server_reclaimer_settle was called */
 };
 void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *pool,
                            const char *data_dir);

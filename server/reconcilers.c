@@ -16,12 +16,15 @@ enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 
 struct engine_settings {
     const char *name; /* thread name */
-    uint32_t sync_interval_ms; /* see struct tt_engine_config; suits engines whose work takes far longer */
+    /* See struct tt_engine_config; suits engines whose work takes far longer. */
+    uint32_t sync_interval_ms;
     bool has_effects;
 };
 static const struct engine_settings settings[TT_ENGINE_COUNT] = {
     [TT_ENGINE_MAIN] = {.name = "reconcile"},
-    [TT_ENGINE_INFRASTRUCTURE] = {.name = "infrastructure", .sync_interval_ms = 5, .has_effects = true},
+    [TT_ENGINE_INFRASTRUCTURE] = {.name = "infrastructure",
+                                  .sync_interval_ms = 5,
+                                  .has_effects = true},
     [TT_ENGINE_WORKFLOWS] = {.name = "workflows", .sync_interval_ms = 1},
     [TT_ENGINE_SITES] = {.name = "sites", .sync_interval_ms = 5},
 };

@@ -24,9 +24,9 @@
 enum { OPTION_COUNT = 5, WORDS_MAX = 64 };
 
 struct recovery {
-    const char *data_dir;                /* borrowed from argv */
-    const char *peer_address;            /* NULL: unchanged */
-    bool is_dry_run;                           /* --dry-run */
+    const char *data_dir;     /* borrowed from argv */
+    const char *peer_address; /* NULL: unchanged */
+    bool is_dry_run;          /* --dry-run */
     bool help;
     struct tt_datadir *datadir;          /* owned; locked while open */
     struct tt_wal *wal;                  /* owned */
@@ -133,7 +133,8 @@ static int open_all(struct recovery *recovery, struct tt_err *err)
 {
     int r = tt_datadir_open(tt_disk_system(), recovery->data_dir, true, &recovery->datadir, err);
     if (r == TT_OK && !tt_datadir_has_member(recovery->datadir)) {
-        r = TT_FAIL(err, TT_ENOTFOUND, "%s is not the data directory of a member", recovery->data_dir);
+        r = TT_FAIL(err, TT_ENOTFOUND, "%s is not the data directory of a member",
+                    recovery->data_dir);
     }
     if (r == TT_OK) {
         r = tt_datadir_identity(recovery->datadir, &recovery->identity, err);
@@ -243,10 +244,11 @@ int offline_recover(int argc, char **argv, struct tt_err *err)
         r = rewrite_membership(&recovery, err);
     }
     if (r == TT_OK && !recovery.is_dry_run) {
-        (void)printf("%s is now the only server of the new cluster %s\n"
-"next: start it as before; delete the data directories of the other servers and\n"
-"add them as new members (tuttictl cluster add, tuttid server --join)\n",
-                     recovery.identity.name, recovery.identity.cluster_id);
+        (void)printf(
+            "%s is now the only server of the new cluster %s\n"
+            "next: start it as before; delete the data directories of the other servers and\n"
+            "add them as new members (tuttictl cluster add, tuttid server --join)\n",
+            recovery.identity.name, recovery.identity.cluster_id);
     }
     tt_wal_free(recovery.wal);
     tt_datadir_free(recovery.datadir);

@@ -60,14 +60,16 @@ int server_renew_if_due(const struct server_options *options,
     }
     if (tt_tls_context_is_revoked(input->tls, &info.identity)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is revoked; to keep this server, run \"tuttictl pki token server --name %s\", then \"tuttictl pki join\" on this host to replace %s",
+                       "%s is revoked; to keep this server, run \"tuttictl pki token server --name "
+                       "%s\", then \"tuttictl pki join\" on this host to replace %s",
                        info.identity.uri, info.identity.name, options->cert);
     }
     if (options->ca_key == NULL) {
         char end[TT_TIME_TEXT_SIZE];
         (void)tt_time_format(info.not_after_ms, end);
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "%s %s at %s and --ca-key is not set: replace it using \"tuttictl pki issue server %s\" or \"pki join\"",
+                       "%s %s at %s and --ca-key is not set: replace it using \"tuttictl pki issue "
+                       "server %s\" or \"pki join\"",
                        options->cert, input->wall_ms < info.not_after_ms ? "ends" : "ended", end,
                        info.identity.name);
     }
@@ -111,12 +113,13 @@ bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms
 }
 
 void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
-                         uint64_t now_ms)
+                          uint64_t now_ms)
 {
     TT_ASSERT(server_renewal_is_due(renewal, now_ms));
     renewal->input = *input;
     renewal->checked_ms = now_ms;
-    renewal->is_running = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK; /* if the pool is full, retry at the next tick */
+    /* If the pool is full, retry at the next tick. */
+    renewal->is_running = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK;
 }
 
 void server_renewal_check_soon(struct server_renewal *renewal)

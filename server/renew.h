@@ -21,10 +21,10 @@ struct server_renewal {
     struct tt_pool *pool;                 /* borrowed */
     struct server_renew_input input;      /* inputs of the running check */
     uint64_t due_ms;                      /* monotonic; time of the next check */
-    uint64_t checked_ms;                   /* monotonic; time of the last check */
-    uint64_t interval_ms;               /* depends on the certificate's lifetime */
-    bool is_running;                             /* a check is on the pool */
-    bool needs_recheck;                      /* the certificate was replaced during the check */
+    uint64_t checked_ms;                  /* monotonic; time of the last check */
+    uint64_t interval_ms;                 /* depends on the certificate's lifetime */
+    bool is_running;                      /* a check is on the pool */
+    bool needs_recheck;                   /* the certificate was replaced during the check */
 };
 void server_renewal_init(struct server_renewal *renewal, const struct server_options *options,
                          struct tt_pool *pool, struct tt_mailbox *reply);
@@ -35,7 +35,7 @@ bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms
  * server_renewal_check starts a check that is due. */
 void server_renewal_check_soon(struct server_renewal *renewal);
 void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
-                         uint64_t now_ms);
+                          uint64_t now_ms);
 
 /* Checks the certificate and renews it if it is due; blocks. Always sets *ret_interval_ms, and sets
  * *ret_renewed if the file was replaced. If renewal is due, returns TT_EUNAVAILABLE without

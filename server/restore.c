@@ -30,11 +30,11 @@ enum { OPTION_COUNT = 6, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX
 struct restore {
     /* Options, borrowed from argv. */
     const char *from, *data_dir, *name, *peer_address;
-    uint64_t member_id;                  /* never 0 */
+    uint64_t member_id; /* never 0 */
     bool help;
     uint64_t term;                       /* term of the new cluster's first snapshot */
     char created[TT_TIME_TEXT_SIZE];     /* creation time of the backup */
-    char *staging_dir;                      /* DIR.restoring */
+    char *staging_dir;                   /* DIR.restoring */
     struct tt_store *store;              /* owned; loaded from the backup */
     struct tt_datadir_identity identity; /* identity of the new cluster's first server */
 };
@@ -305,14 +305,15 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
     r = run_restore(&restore, err);
     if (r == TT_OK) {
         TT_AUTO(tt_version) version = tt_store_version(restore.store);
-        (void)printf("%s: restored %s as the first server of the new cluster %s, at revision %" PRIu64 "\n"
-"next: start it as before, without --bootstrap and --join, with the old cluster's\n"
-"encryption key; then add more servers (tuttictl cluster add)\n"
-"Existing join tokens are invalid. Revocations after %s, when the backup was\n"
-"created, are lost: repeat them (tuttictl pki revoke) before clients can reach\n"
-"the server (docs/ops/backup.md)\n",
-                     restore.data_dir, restore.name, restore.identity.cluster_id,
-                     tt_version_revision(version), restore.created);
+        (void)printf(
+            "%s: restored %s as the first server of the new cluster %s, at revision %" PRIu64 "\n"
+            "next: start it as before, without --bootstrap and --join, with the old cluster's\n"
+            "encryption key; then add more servers (tuttictl cluster add)\n"
+            "Existing join tokens are invalid. Revocations after %s, when the backup was\n"
+            "created, are lost: repeat them (tuttictl pki revoke) before clients can reach\n"
+            "the server (docs/ops/backup.md)\n",
+            restore.data_dir, restore.name, restore.identity.cluster_id,
+            tt_version_revision(version), restore.created);
     }
     tt_store_free(restore.store);
     tt_free(restore.staging_dir);

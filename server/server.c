@@ -59,27 +59,27 @@ struct server {
     struct server_keys *keys;      /* owned */
     /* Owned. There is one per use, because ALPN and client authentication differ. */
     struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls;
-    struct tt_pool *pool, *slow_pool;        /* owned; slow_pool is one niced thread for snapshots */
-    struct server_reclaimer reclaimer;       /* for the store; runs on `pool` */
-    struct server_renewal renewal;           /* main loop only */
-    struct server_introduction introduction; /* main loop only; rediscovers the members */
-    struct tt_registry *registry;            /* owned; immutable registry of kinds */
-    struct tt_replica *replica;              /* owned; includes log, store and transport */
-    struct tt_webhook_caller *webhooks;      /* owned; calls admission webhooks */
-    struct tt_api *api;                      /* owned; shared by the workers */
+    struct tt_pool *pool, *slow_pool;  /* owned; slow_pool is one niced thread for snapshots */
+    struct server_reclaimer reclaimer; /* for the store; runs on `pool` */
+    struct server_renewal renewal;     /* main loop only */
+    struct server_introduction introduction;       /* main loop only; rediscovers the members */
+    struct tt_registry *registry;                  /* owned; immutable registry of kinds */
+    struct tt_replica *replica;                    /* owned; includes log, store and transport */
+    struct tt_webhook_caller *webhooks;            /* owned; calls admission webhooks */
+    struct tt_api *api;                            /* owned; shared by the workers */
     struct api_thread threads[TT_API_WORKERS_MAX]; /* [0, thread_count) */
     size_t thread_count;                           /* the last may be partially initialised */
-    size_t threads_closed;     /* main loop only; it ends at thread_count */
+    size_t threads_closed;                         /* main loop only; it ends at thread_count */
     struct tt_cell *ca_bundle; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
-    char actor[256];        /* this server's SPIFFE URI; author of its own writes */
-    char cluster[64];       /* SPIFFE trust domain, from the certificate */
-    char cluster_id[40];    /* derived from the CA; used at the first start */
-    struct tt_loop *loop;   /* the main loop */
-    uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
-    struct tt_timer tick;   /* periodic checks; every second, faster at startup */
+    char actor[256];           /* this server's SPIFFE URI; author of its own writes */
+    char cluster[64];          /* SPIFFE trust domain, from the certificate */
+    char cluster_id[40];       /* derived from the CA; used at the first start */
+    struct tt_loop *loop;      /* the main loop */
+    uv_signal_t signals[3];    /* SIGTERM, SIGINT, SIGHUP */
+    struct tt_timer tick;      /* periodic checks; every second, faster at startup */
     struct tt_propose_op seed; /* proposal of the bootstrap objects */
-    bool is_seeding;             /* `seed` is in flight */
+    bool is_seeding;           /* `seed` is in flight */
     bool keys_checked;         /* the root key was checked against the store */
 };
 
@@ -110,8 +110,8 @@ static int open_tls(struct server *server, struct tt_err *err)
     const struct server_options *o = &server->options;
     int r = new_context(o, "h2,http/1.1", true, TT_TLS_CLIENT_OPTIONAL, &server->api_tls, err);
     if (r == TT_OK) {
-        r = new_context(o, TT_TRANSPORT_ALPN, true, TT_TLS_CLIENT_OWNER_CHECKS, &server->peer_server_tls,
-                        err);
+        r = new_context(o, TT_TRANSPORT_ALPN, true, TT_TLS_CLIENT_OWNER_CHECKS,
+                        &server->peer_server_tls, err);
     }
     if (r == TT_OK) {
         r = new_context(o, TT_TRANSPORT_ALPN, false, TT_TLS_CLIENT_REQUIRED, &server->client_tls,
@@ -140,7 +140,8 @@ static int read_identity(struct server *server, struct tt_err *err)
     if (info.identity.role != TT_IDENTITY_SERVER ||
         strcmp(info.identity.name, server->options.name) != 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--cert %s is for %s, not for server %s: issue one with \"tuttictl pki issue server %s\"",
+                       "--cert %s is for %s, not for server %s: issue one with \"tuttictl pki "
+                       "issue server %s\"",
                        server->options.cert, info.identity.uri, server->options.name,
                        server->options.name);
     }
@@ -461,7 +462,9 @@ static void check_keys(struct server *server)
         struct tt_err err;
         tt_err_init(&err);
         int r = TT_FAIL(&err, TT_EUNAVAILABLE,
-                        "Secrets are encrypted with root key %016" PRIx64 ", which this server lacks: pass --encryption-key, or --encryption-passphrase with the cluster's salt",
+                        "Secrets are encrypted with root key %016" PRIx64
+                        ", which this server lacks: pass --encryption-key, or "
+                        "--encryption-passphrase with the cluster's salt",
                         missing);
         TT_IGNORE(r);
         TT_LOG(TT_LOG_ERROR, "server", "the root key does not match the cluster's", TT_F_ERR(&err));
@@ -548,7 +551,7 @@ static void main_stopping(void *ctx)
     for (size_t i = 0; i < server->thread_count; i++) {
         server->threads[i].stop_msg.run = stop_worker;
         int r = tt_mailbox_post_response(tt_loop_mailbox(server->threads[i].loop),
-                                       &server->threads[i].stop_msg);
+                                         &server->threads[i].stop_msg);
         TT_ASSERT(r == TT_OK);
     }
 }

@@ -86,7 +86,8 @@ static int parse_values(struct server_options *o, struct tt_err *err)
     }
     if (!tt_cidr_parse(tt_str_c(o->pod_network_cidr), &o->pods) || o->pods.bits < RANGE_BITS_MIN ||
         o->pods.bits > RANGE_BITS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     return TT_OK;
@@ -128,7 +129,8 @@ static int parse_bootstrap(struct server_options *o, struct tt_err *err)
     while (list.len > 0 && tt_str_cut(&list, ',', &item)) {
         struct tt_str name;
         if (o->initial_count == TT_MEMBERS_MAX) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--bootstrap: at most %d members are allowed", TT_MEMBERS_MAX);
+            return TT_FAIL(err, TT_EBADREQUEST, "--bootstrap: at most %d members are allowed",
+                           TT_MEMBERS_MAX);
         }
         struct tt_member *member = &o->initial[o->initial_count++];
         if (!tt_str_cut(&item, '=', &name) || name.len == 0 || name.len >= TT_NAME_SIZE ||

@@ -12,28 +12,27 @@
 #include "store/proposer.h"
 
 struct server_options {
-    const char *name;            /* must match the certificate */
-    const char *data_dir;        /* required; need not exist before the first start */
-    const char *api_listen;      /* host:port */
-    const char *api_advertise;   /* host:port for clients and members; NULL: api_listen */
-    const char *workflow_listen; /* host:port of the Step Functions API, or NULL */
-    const char *peer_listen;     /* host:port */
-    const char *cert, *key, *ca; /* required PEM files: certificate, key, trusted CAs */
-    const char *ca_key;          /* NULL: cannot sign joins or renewals */
+    const char *name;                  /* must match the certificate */
+    const char *data_dir;              /* required; need not exist before the first start */
+    const char *api_listen;            /* host:port */
+    const char *api_advertise;         /* host:port for clients and members; NULL: api_listen */
+    const char *workflow_listen;       /* host:port of the Step Functions API, or NULL */
+    const char *peer_listen;           /* host:port */
+    const char *cert, *key, *ca;       /* required PEM files: certificate, key, trusted CAs */
+    const char *ca_key;                /* NULL: cannot sign joins or renewals */
     const char *encryption_key;        /* root key file */
     const char *encryption_passphrase; /* passphrase file */
     const char *encryption_salt;       /* NULL: in the data directory */
-    const char *bootstrap;       /* initial members: NAME=HOST:PORT,... */
-    const char *pod_network_cidr;       /* a.b.c.d/n; parsed into `pods` */
-    const char *egress;          /* hosts that workflows may call, or NULL */
-    const char *providers;       /* directory of provider executables, or NULL */
-    const char *log_level;       /* parsed into `level` */
-    uint64_t api_threads;        /* 0: one per core */
-    uint64_t member_id;          /* from --bootstrap; assigned by the cluster on join */
-    const char
-        *join; /* https URLs of a running cluster to join */
-    struct tt_option_file config; /* its text is freed by server_options_fini */
-    bool help;                    /* --help; no other field is valid */
+    const char *bootstrap;             /* initial members: NAME=HOST:PORT,... */
+    const char *pod_network_cidr;      /* a.b.c.d/n; parsed into `pods` */
+    const char *egress;                /* hosts that workflows may call, or NULL */
+    const char *providers;             /* directory of provider executables, or NULL */
+    const char *log_level;             /* parsed into `level` */
+    uint64_t api_threads;              /* 0: one per core */
+    uint64_t member_id;                /* from --bootstrap; assigned by the cluster on join */
+    const char *join;                  /* https URLs of a running cluster to join */
+    struct tt_option_file config;      /* its text is freed by server_options_fini */
+    bool help;                         /* --help; no other field is valid */
     /* Derived from the options above. */
     char api_host[TT_ADDRESS_SIZE], peer_host[TT_ADDRESS_SIZE], workflow_host[TT_ADDRESS_SIZE];
     uint16_t api_port, peer_port, workflow_port; /* parsed from the listen addresses */

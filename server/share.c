@@ -9,17 +9,17 @@
 #include "base/log.h"
 
 enum {
-    DESCRIPTORS_RESERVED = 512,   /* for files, peers, agent clients and closing sockets */
-    TUNNELS_MAX = 1024,       /* connections to agents */
-    TUNNELS_MIN = 8,          /* per thread */
+    DESCRIPTORS_RESERVED = 512,  /* for files, peers, agent clients and closing sockets */
+    TUNNELS_MAX = 1024,          /* connections to agents */
+    TUNNELS_MIN = 8,             /* per thread */
     TUNNELS_DIVISOR = 16,        /* at most 1/N of the descriptors */
-    CONNECTIONS_MAX = 16384,  /* authenticated connections */
-    CONNECTIONS_MIN = 16,     /* per thread */
-    UNAUTHENTICATED_MAX = 2048,     /* unauthenticated connections */
-    UNAUTHENTICATED_DIVISOR = 4,       /* at most 1/N of the remaining descriptors */
-    BODY_BYTES_MAX = 256,     /* MiB */
-    RESPONSE_BYTES_MAX = 512, /* MiB */
-    BYTES_MIN = 16,           /* MiB per thread */
+    CONNECTIONS_MAX = 16384,     /* authenticated connections */
+    CONNECTIONS_MIN = 16,        /* per thread */
+    UNAUTHENTICATED_MAX = 2048,  /* unauthenticated connections */
+    UNAUTHENTICATED_DIVISOR = 4, /* at most 1/N of the remaining descriptors */
+    BODY_BYTES_MAX = 256,        /* MiB */
+    RESPONSE_BYTES_MAX = 512,    /* MiB */
+    BYTES_MIN = 16,              /* MiB per thread */
 };
 
 uint64_t server_descriptors(void)
@@ -31,9 +31,11 @@ uint64_t server_descriptors(void)
     if (limit.rlim_cur < limit.rlim_max && setrlimit(RLIMIT_NOFILE, &raised) == 0) {
         limit = raised;
     }
-    if (limit.rlim_cur < DESCRIPTORS_RESERVED + TUNNELS_MAX + UNAUTHENTICATED_MAX + CONNECTIONS_MAX) {
+    if (limit.rlim_cur <
+        DESCRIPTORS_RESERVED + TUNNELS_MAX + UNAUTHENTICATED_MAX + CONNECTIONS_MAX) {
         TT_LOG(TT_LOG_WARN, "server",
-               "the file descriptor limit is low, so fewer clients are accepted (raise LimitNOFILE or ulimit -n)",
+               "the file descriptor limit is low, so fewer clients are accepted (raise LimitNOFILE "
+               "or ulimit -n)",
                TT_F_U64("descriptors", limit.rlim_cur));
     }
     return limit.rlim_cur;

@@ -14,21 +14,22 @@
 
 struct tt_store {
     struct store_slot slot; /* the published version; the only member that other threads access */
-    struct store_lineage *lineage;      /* shared with the versions; freed with the last one */
-    struct store_state state;           /* working copy, ahead of the published version */
-    struct store_tree_writer writer;    /* the open batch */
-    struct store_once *once;            /* owned; index over state.onces */
+    struct store_lineage *lineage;   /* shared with the versions; freed with the last one */
+    struct store_state state;        /* working copy, ahead of the published version */
+    struct store_tree_writer writer; /* the open batch */
+    struct store_once *once;         /* owned; index over state.onces */
     struct store_decoder decoder;
-    struct store_command command;       /* the one being applied */
-    bool dirty;                         /* changed since the last publish */
-    struct tt_str marks[TT_MARK_COUNT]; /* static strings; "": changes are not scanned */
-    struct tt_list listeners;           /* struct tt_store_listener */
+    struct store_command command;         /* the one being applied */
+    bool dirty;                           /* changed since the last publish */
+    struct tt_str marks[TT_MARK_COUNT];   /* static strings; "": changes are not scanned */
+    struct tt_list listeners;             /* struct tt_store_listener */
     struct tt_store_reclaimer *reclaimer; /* borrowed; NULL: large versions are freed inline */
 };
 
 /* store_apply_put and store_apply_delete each consume the next revision. */
 void store_apply_put(struct tt_store *store, struct tt_str key, const struct tt_value *value);
-bool store_apply_delete(struct tt_store *store, struct tt_str key); /* false: key absent, no revision consumed */
+/* False: key absent, no revision consumed. */
+bool store_apply_delete(struct tt_store *store, struct tt_str key);
 /* Creates an unsealed item in the open batch. Its value is in memory, or on disk if the reclaimer
  * classifies it as cold. */
 struct store_item *store_row_new(const struct tt_store *store, struct tt_str key,

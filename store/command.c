@@ -145,7 +145,8 @@ static bool op_is_valid(const Tt__Op *op)
 static int check_txn(const Tt__Txn *txn, struct tt_err *err)
 {
     if (txn->n_ops > TT_TXN_OPS_MAX || txn->n_compares > TT_TXN_COMPARES_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "transaction with %zu operations and %zu compares exceeds the limit",
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "transaction with %zu operations and %zu compares exceeds the limit",
                        txn->n_ops, txn->n_compares);
     }
     if (txn->actor.len > STORE_IDENTITY_SIZE_MAX ||
@@ -258,7 +259,8 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
         }
     }
     if (!declares_feature_level(ret_command)) {
-        return TT_FAIL(err, TT_ECORRUPT, "command contains an edit but declares feature level %" PRIu32,
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "command contains an edit but declares feature level %" PRIu32,
                        ret_command->feature_level);
     }
     if (ret_command->feature_level > feature_level) {

@@ -44,10 +44,10 @@ static bool read_value(struct tt_str bytes, struct tt_value *ret)
     uint64_t splice = 0;
     struct tt_value value = {0};
     bool ok = tt_wire_maybe_varint(&in, VALUE_CODEC, TT_CODEC_RECORD, &codec) &&
-                tt_wire_maybe_varint(&in, VALUE_SPLICE, TT_VALUE_SIZE_MAX, &splice) &&
-                tt_wire_maybe_bytes(&in, VALUE_KEY_ID, TT_KEY_SIZE_MAX, &value.key_id) &&
-                tt_wire_maybe_bytes(&in, VALUE_DATA, TT_VALUE_SIZE_MAX, &value.bytes) &&
-                tt_wire_done(&in) && codec >= TT_CODEC_JSON && splice <= value.bytes.len;
+              tt_wire_maybe_varint(&in, VALUE_SPLICE, TT_VALUE_SIZE_MAX, &splice) &&
+              tt_wire_maybe_bytes(&in, VALUE_KEY_ID, TT_KEY_SIZE_MAX, &value.key_id) &&
+              tt_wire_maybe_bytes(&in, VALUE_DATA, TT_VALUE_SIZE_MAX, &value.bytes) &&
+              tt_wire_done(&in) && codec >= TT_CODEC_JSON && splice <= value.bytes.len;
     if (ok) {
         value.codec = (enum tt_codec)codec;
         value.splice = (uint32_t)splice;
@@ -74,8 +74,8 @@ static bool read_edit(struct tt_wire *in, struct tt_txn_op *ret)
 {
     uint64_t head = 0, tail = 0;
     bool ok = tt_wire_maybe_varint(in, OP_HEAD, TT_VALUE_SIZE_MAX, &head) &&
-                tt_wire_maybe_varint(in, OP_TAIL, TT_VALUE_SIZE_MAX, &tail) &&
-                tt_wire_maybe_bytes(in, OP_DATA, TT_VALUE_SIZE_MAX, &ret->value.bytes);
+              tt_wire_maybe_varint(in, OP_TAIL, TT_VALUE_SIZE_MAX, &tail) &&
+              tt_wire_maybe_bytes(in, OP_DATA, TT_VALUE_SIZE_MAX, &ret->value.bytes);
     ret->head = (uint32_t)head;
     ret->tail = (uint32_t)tail;
     return ok && store_edit_fits(ret);

@@ -19,8 +19,9 @@ struct tt_direct;
  * leader time does not advance. */
 struct tt_direct *tt_direct_new(struct tt_store *store, const struct tt_clock *clock);
 void tt_direct_free(struct tt_direct *direct);
+/* Valid as long as `direct`. */
 TT_DEFINE_AUTO(tt_direct)
-struct tt_proposer *tt_direct_proposer(struct tt_direct *direct); /* valid as long as `direct` */
+struct tt_proposer *tt_direct_proposer(struct tt_direct *direct);
 /* Returns the cluster interface. `read_index` responds immediately. `change` fails with
  * TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and do nothing. `listen` calls
  * `gained` immediately if the proposer is the leader. */

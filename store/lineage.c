@@ -117,8 +117,8 @@ static void pause_after(struct reclaim_pause *pause, const struct store_node *ne
 }
 
 /* Frees the nodes created after `batch` and appends the rest to `keep`. */
-static void sweep(struct store_garbage_list *taken, uint64_t batch,
-                     struct store_garbage_list *keep, struct reclaim_pause *pause)
+static void sweep(struct store_garbage_list *taken, uint64_t batch, struct store_garbage_list *keep,
+                  struct reclaim_pause *pause)
 {
     for (struct store_node *g = taken->first; g;) {
         struct store_node *next = g->next;
@@ -213,7 +213,7 @@ struct tt_version *store_version_clone(struct tt_version *version)
 }
 
 static bool is_already_read(const struct store_item *item, const struct tt_version *clone,
-                      struct tt_str key)
+                            struct tt_str key)
 {
     uint64_t revision = item->item.mod_revision; /* 0: an exactly-once entry, not a row */
     return revision > 0 && revision <= clone->state.history.compacted &&

@@ -21,27 +21,28 @@
 #include "store/store.h"
 
 struct store_lineage {
-    pthread_mutex_t lock;    /* guards `versions`, `closed` and the version members marked as locked */
-    struct tt_list versions; /* oldest first; includes versions being reclaimed */
-    bool closed;             /* no further versions; freed with the last one */
+    pthread_mutex_t lock; /* guards `versions`, `closed` and the version members marked as locked */
+    struct tt_list versions;              /* oldest first; includes versions being reclaimed */
+    bool closed;                          /* no further versions; freed with the last one */
     struct tt_store_reclaimer *reclaimer; /* NULL: always free inline */
 };
 
 /* The state that commands change: the writer's working copy, and an immutable copy in each
  * version. */
 struct store_state {
-    struct store_tree rows;         /* the ordered map */
-    struct store_tree onces;        /* exactly-once entries by sequence (once.h) */
-    struct store_history history;   /* chunks are shared between versions */
-    uint64_t index;                 /* last applied Raft index */
-    uint64_t time_ms;               /* latest leader time */
-    uint64_t row_bytes;             /* size of live keys and values */
-    uint64_t history_bytes;         /* bytes retained only by the history */
-    uint64_t once_sequence;         /* last sequence assigned */
-    uint64_t chain_hash;            /* hash.h */
-    uint64_t content_hash;          /* hash.h */
-    uint64_t marked[TT_MARK_COUNT]; /* revision of the newest change per marked prefix; not replicated */
-    uint32_t feature_level;         /* highest level that commands may use; only increases */
+    struct store_tree rows;       /* the ordered map */
+    struct store_tree onces;      /* exactly-once entries by sequence (once.h) */
+    struct store_history history; /* chunks are shared between versions */
+    uint64_t index;               /* last applied Raft index */
+    uint64_t time_ms;             /* latest leader time */
+    uint64_t row_bytes;           /* size of live keys and values */
+    uint64_t history_bytes;       /* bytes retained only by the history */
+    uint64_t once_sequence;       /* last sequence assigned */
+    uint64_t chain_hash;          /* hash.h */
+    uint64_t content_hash;        /* hash.h */
+    /* Revision of the newest change per marked prefix; not replicated. */
+    uint64_t marked[TT_MARK_COUNT];
+    uint32_t feature_level; /* highest level that commands may use; only increases */
 };
 
 struct tt_version {

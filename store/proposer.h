@@ -35,10 +35,10 @@ struct tt_propose_op {
     /* Results, set before `done`: */
     int code;                /* 0 or a TT_E* code */
     uint64_t revision_first; /* one revision per operation, in order; 0 if none */
-    uint64_t revision_last; /* published locally before `done` (read-your-writes) */
-    int32_t failed_compare; /* index of the failed compare, or -1 */
-    void *handler;            /* internal: the handler that received the op */
-    void *internal[6];      /* reserved for the proposer */
+    uint64_t revision_last;  /* published locally before `done` (read-your-writes) */
+    int32_t failed_compare;  /* index of the failed compare, or -1 */
+    void *handler;           /* internal: the handler that received the op */
+    void *internal[6];       /* reserved for the proposer */
 };
 struct tt_proposer {
     /* submits a proposal; any thread */
@@ -57,7 +57,7 @@ struct tt_read_op {
     void *ctx;         /* for the caller's use */
     int code;          /* set before `done`: 0 or a TT_E* code */
     uint64_t revision; /* if code is 0: the minimum revision to read */
-    void *handler;       /* internal: the handler that received the op */
+    void *handler;     /* internal: the handler that received the op */
     void *internal[6]; /* reserved for the proposer */
 };
 
@@ -102,7 +102,8 @@ struct tt_cluster_status {
     uint64_t disk_free;         /* free bytes on its data disk; 0 = unknown */
     uint32_t feature_level;     /* highest level that commands may use */
     uint32_t member_count;
-    struct tt_member members[TT_MEMBERS_MAX]; /* voters, standbys and spares, including this server */
+    /* Voters, standbys and spares, including this server. */
+    struct tt_member members[TT_MEMBERS_MAX];
 };
 enum { TT_CHANGE_COMMAND_SIZE_MAX = 4096 };
 enum tt_change_kind {
@@ -115,8 +116,8 @@ enum tt_change_kind {
 struct tt_change_op {
     struct tt_msg msg;        /* used by the proposer, then by the reply */
     enum tt_change_kind kind; /* determines which fields of `member` are read */
-    struct tt_member
-        member; /* ADD: name, peer_address; others: id (TRANSFER: 0 = the leader chooses) */
+    /* ADD: name, peer_address; others: id (TRANSFER: 0 = the leader chooses). */
+    struct tt_member member;
     /* REMOVE: a transaction applied atomically with the removal, at most TT_CHANGE_COMMAND_SIZE_MAX
      * bytes; NULL: none. Borrowed until `done`. */
     struct tt_bytes *command;
@@ -127,14 +128,14 @@ struct tt_change_op {
     void *ctx;         /* for the caller's use */
     int code;          /* set before `done`: 0 or a TT_E* code */
     struct tt_err err; /* details of a failure */
-    void *handler;       /* internal: the handler that received the op */
+    void *handler;     /* internal: the handler that received the op */
     void *internal[6]; /* reserved for the proposer */
 };
 /* Notifies controllers of leadership changes. `lost` cancels the work of the term. */
 struct tt_leadership_listener {
     struct tt_list link; /* used by the cluster after `listen` */
-    void (*gained)(struct tt_leadership_listener *listener,
-                   uint64_t term);                         /* core thread: only post messages */
+    /* Core thread: only post messages. */
+    void (*gained)(struct tt_leadership_listener *listener, uint64_t term);
     void (*lost)(struct tt_leadership_listener *listener); /* core thread: only post messages */
 };
 struct tt_cluster {
@@ -142,10 +143,10 @@ struct tt_cluster {
     int (*read_index)(struct tt_cluster *cluster, struct tt_read_op *op) TT_MUST_USE;
     /* submits a cluster change; any thread */
     int (*change)(struct tt_cluster *cluster, struct tt_change_op *op) TT_MUST_USE;
-    void (*status)(struct tt_cluster *cluster,
-                   struct tt_cluster_status *ret_status); /* returns a copy; any thread */
-    void (*listen)(struct tt_cluster *cluster,
-                   struct tt_leadership_listener *listener); /* call before start; borrows the listener */
+    /* Returns a copy; any thread. */
+    void (*status)(struct tt_cluster *cluster, struct tt_cluster_status *ret_status);
+    /* Call before start; borrows the listener. */
+    void (*listen)(struct tt_cluster *cluster, struct tt_leadership_listener *listener);
 };
 
 #endif

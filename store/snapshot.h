@@ -14,9 +14,9 @@
 enum {
     STORE_SNAPSHOT_FORMAT = 1,
     STORE_FRAME_HEAD_SIZE = 8,
-    STORE_FRAME_SIZE_MAX = 2 << 20,   /* payload; fits the largest row and its envelope */
+    STORE_FRAME_SIZE_MAX = 2 << 20,      /* payload; fits the largest row and its envelope */
     STORE_RECORD_SIZE_TARGET = 64 << 10, /* a record is closed at this many bytes */
-    STORE_RECORD_COUNT_MAX = 256      /* maximum rows per record */
+    STORE_RECORD_COUNT_MAX = 256         /* maximum rows per record */
 };
 
 #endif

@@ -16,10 +16,10 @@ enum phase { PHASE_HEAD, PHASE_ROWS, PHASE_CHANGES, PHASE_ONCES, PHASE_END, PHAS
 enum { DECODER_SIZE_MAX = 8 << 20 };
 
 struct tt_snapshot_reader {
-    struct tt_store *store;            /* borrowed; its working copy is being filled */
-    enum phase phase;                  /* phase of the last record */
-    bool finished;                     /* published; the store is back with the caller */
-    struct tt_buf partial;             /* start of an incomplete frame */
+    struct tt_store *store; /* borrowed; its working copy is being filled */
+    enum phase phase;       /* phase of the last record */
+    bool finished;          /* published; the store is back with the caller */
+    struct tt_buf partial;  /* start of an incomplete frame */
     struct store_decoder decoder;
     const struct store_item *last_row; /* borrowed from the tree */
     uint64_t once_sequence;            /* sequence of the last entry read */
@@ -58,19 +58,21 @@ void tt_snapshot_reader_free(struct tt_snapshot_reader *reader)
 }
 
 static int load_header(struct tt_snapshot_reader *reader, const Tt__SnapshotHead *head,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     if (head->format != STORE_SNAPSHOT_FORMAT) {
-        return TT_FAIL(err, TT_ECORRUPT, "unsupported format %" PRIu32 ": this build reads %d", head->format,
-                       STORE_SNAPSHOT_FORMAT);
+        return TT_FAIL(err, TT_ECORRUPT, "unsupported format %" PRIu32 ": this build reads %d",
+                       head->format, STORE_SNAPSHOT_FORMAT);
     }
     if (head->feature_level > TT_FEATURE_LEVEL_MAX ||
         head->feature_level < STORE_FEATURE_LEVEL_FIRST) {
-        return TT_FAIL(err, TT_ECORRUPT, "unsupported feature level %" PRIu32 ": this build supports up to %d",
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "unsupported feature level %" PRIu32 ": this build supports up to %d",
                        head->feature_level, TT_FEATURE_LEVEL_MAX);
     }
     if (head->compacted > head->revision || head->revision > INT64_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "invalid compaction revision %" PRIu64 " for revision %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "invalid compaction revision %" PRIu64 " for revision %" PRIu64,
                        head->compacted, head->revision);
     }
     reader->index = head->index;
@@ -135,7 +137,9 @@ static int load_changes(struct tt_snapshot_reader *reader, const Tt__SnapshotCha
 {
     struct store_state *state = &reader->store->state;
     if (changes->first_revision != state->history.revision + 1) {
-        return TT_FAIL(err, TT_ECORRUPT, "changes start at revision %" PRIu64 " but the previous revision is %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "changes start at revision %" PRIu64
+                       " but the previous revision is %" PRIu64,
                        changes->first_revision, state->history.revision);
     }
     state->time_ms = changes->time_ms;
@@ -170,13 +174,14 @@ static int load_once(struct tt_snapshot_reader *reader, const Tt__SnapshotOnce *
 }
 
 static int load_footer(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *foot,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     struct store_state *state = &reader->store->state;
     if (state->history.revision != reader->revision || state->rows.count != foot->row_count ||
         state->row_bytes != foot->row_bytes || state->onces.count != foot->once_count) {
         return TT_FAIL(err, TT_ECORRUPT,
-                       "footer mismatch: revision %" PRIu64 " of %" PRIu64 ", %" PRIu64 " rows of %" PRIu64 ", %" PRIu64 " exactly-once entries of %" PRIu64,
+                       "footer mismatch: revision %" PRIu64 " of %" PRIu64 ", %" PRIu64
+                       " rows of %" PRIu64 ", %" PRIu64 " exactly-once entries of %" PRIu64,
                        state->history.revision, reader->revision, state->rows.count,
                        foot->row_count, state->onces.count, foot->once_count);
     }

@@ -67,7 +67,8 @@ static int emit(const Tt__SnapshotRecord *record, struct tt_buf *out, struct tt_
     TT_ASSERT(size > 0 && size <= STORE_FRAME_SIZE_MAX);
     uint8_t *at = (uint8_t *)tt_buf_reserve(out, STORE_FRAME_HEAD_SIZE + size);
     if (!at) {
-        return TT_FAIL(err, TT_ETOOLARGE, "snapshot frame of %zu bytes exceeds the buffer limit", size);
+        return TT_FAIL(err, TT_ETOOLARGE, "snapshot frame of %zu bytes exceeds the buffer limit",
+                       size);
     }
     size_t packed = tt__snapshot_record__pack(record, at + STORE_FRAME_HEAD_SIZE);
     TT_ASSERT(packed == size);

@@ -13,7 +13,8 @@
 #include "store/txn.h"
 
 struct tt_apply_result {
-    int code; /* 0 or TT_ECONFLICT (a compare failed); an exactly-once retry repeats the original result */
+    /* 0 or TT_ECONFLICT (a compare failed); an exactly-once retry repeats the original result. */
+    int code;
     uint64_t revision_first; /* 0 if the command changed nothing */
     uint64_t revision_last;  /* 0 if nothing changed, else the newest revision */
     int32_t failed_compare;  /* -1 unless TT_ECONFLICT */
@@ -66,10 +67,11 @@ int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command
  * writer's thread. */
 int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err *err) TT_MUST_USE;
 void tt_store_publish(struct tt_store *store);
-void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener); /* borrows the listener */
+/* Borrows the listener. */
+void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener);
 void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listener);
-uint64_t tt_store_hash(
-    const struct tt_store *store); /* rolling hash of the applied state; equal on members at the same index */
+/* Rolling hash of the applied state; equal on members at the same index. */
+uint64_t tt_store_hash(const struct tt_store *store);
 /* Formats that older binaries cannot read are written only after the feature level has been raised
  * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
 enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
@@ -92,7 +94,8 @@ uint64_t tt_store_compaction_due(const struct tt_store *store);
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
  * incrementally into an empty store. */
 struct tt_snapshot_writer;
-struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version); /* keeps the version's contents alive */
+/* Keeps the version's contents alive. */
+struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version);
 /* Makes the writer release rows that were sent and have since been replaced, after each sixteenth
  * of the rows instead of at the end. A release can take 100 ms, so avoid it on a latency-sensitive
  * thread. */
@@ -104,11 +107,13 @@ int tt_snapshot_writer_next(struct tt_snapshot_writer *writer, size_t max_size, 
 void tt_snapshot_writer_free(struct tt_snapshot_writer *writer);
 TT_DEFINE_AUTO(tt_snapshot_writer)
 struct tt_snapshot_reader;
-struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store); /* borrows the store */
+/* Borrows the store. */
+struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store);
+/* The stream may be split anywhere. */
 int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str bytes,
-                            struct tt_err *err) TT_MUST_USE; /* the stream may be split anywhere */
-int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader,
-                              struct tt_err *err) TT_MUST_USE; /* verifies completeness and hash, then publishes */
+                            struct tt_err *err) TT_MUST_USE;
+/* Verifies completeness and hash, then publishes. */
+int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader, struct tt_err *err) TT_MUST_USE;
 /* Frees the reader. Leaves the store empty unless tt_snapshot_reader_finish succeeded. */
 void tt_snapshot_reader_free(struct tt_snapshot_reader *reader);
 TT_DEFINE_AUTO(tt_snapshot_reader)

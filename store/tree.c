@@ -154,7 +154,7 @@ void tree_run_add(struct tree_run *run, const struct store_inner *inner)
 }
 
 void tree_run_distribute(const struct tree_run *run, size_t first, size_t count,
-                   struct store_inner *ret_inner)
+                         struct store_inner *ret_inner)
 {
     TT_ASSERT(count >= 1 && count <= STORE_TREE_INNER_MAX && first + count <= run->count);
     memcpy(ret_inner->children, run->children + first, count * sizeof run->children[0]);
@@ -234,7 +234,7 @@ struct tree_put {
     struct store_tree_writer *writer;
     const struct store_tree_path *path; /* insert position */
     struct store_item *item;
-    struct store_item *replaced;        /* out: the previous item, or NULL */
+    struct store_item *replaced; /* out: the previous item, or NULL */
 };
 
 static struct tree_split put_leaf(struct tree_put *put, struct store_node **slot)

@@ -56,7 +56,7 @@ static size_t find_plain(const struct tree_keys *keys, size_t low, size_t high, 
 /* Returns the common prefix. If it is too long to be stored inline, reads it from entry
  * `holder`. */
 static struct tt_str common_prefix(const struct tree_hints *hints, const struct tree_keys *keys,
-                                 size_t holder)
+                                   size_t holder)
 {
     bool kept = hints->prefix <= sizeof hints->lead;
     return tt_str(kept ? hints->lead : keys->at(keys->node, holder).ptr, hints->prefix);
@@ -174,8 +174,8 @@ bool tree_hints_valid(const struct tree_hints *hints, const struct tree_keys *ke
         struct tt_str key = keys->at(keys->node, i);
         size_t kept = tt_size_min(hints->prefix, sizeof hints->lead);
         ok = common_size(keys->at(keys->node, 0), key) >= hints->prefix &&
-               memcmp(key.ptr, hints->lead, kept) == 0 &&
-               hints->words[i] == word_of(key, hints->prefix);
+             memcmp(key.ptr, hints->lead, kept) == 0 &&
+             hints->words[i] == word_of(key, hints->prefix);
     }
     return ok;
 }

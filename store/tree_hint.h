@@ -16,8 +16,8 @@
 /* TREE_LEAD_SIZE pads a leaf to the allocator's size class. */
 enum { TREE_HINT_MAX = 64, TREE_LEAD_SIZE = 92 };
 struct tree_hints {
-    uint32_t prefix;               /* length of a prefix common to all keys; may not be the longest */
-    char lead[TREE_LEAD_SIZE];     /* start of the prefix; a longer one is read from a key */
+    uint32_t prefix;           /* length of a prefix common to all keys; may not be the longest */
+    char lead[TREE_LEAD_SIZE]; /* start of the prefix; a longer one is read from a key */
     uint32_t words[TREE_HINT_MAX]; /* per key: the four bytes after the prefix, big-endian */
 };
 /* Returns the key of entry `i` of a node. */

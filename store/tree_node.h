@@ -64,6 +64,6 @@ struct tree_run {
 };
 void tree_run_add(struct tree_run *run, const struct store_inner *inner);
 void tree_run_distribute(const struct tree_run *run, size_t first, size_t count,
-                   struct store_inner *ret_inner);
+                         struct store_inner *ret_inner);
 
 #endif

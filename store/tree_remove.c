@@ -197,12 +197,12 @@ static bool node_valid(struct store_node *node, struct tt_str low, struct tt_str
     const struct store_inner *inner = tree_inner(node);
     struct tree_keys keys = tree_inner_keys(inner);
     bool ok = inner->count >= 2 && inner->count <= STORE_TREE_INNER_MAX &&
-                tree_hints_valid(&inner->hints, &keys);
+              tree_hints_valid(&inner->hints, &keys);
     for (size_t i = 0; ok && i < inner->count; i++) {
         struct tt_str to = i + 1 < inner->count ? tree_inner_key(inner, i) : high;
         ok = inner->counts[i] == tree_node_items(inner->children[i]) &&
-               tree_is_leaf(inner->children[i]) == tree_is_leaf(inner->children[0]) &&
-               node_valid(inner->children[i], low, to);
+             tree_is_leaf(inner->children[i]) == tree_is_leaf(inner->children[0]) &&
+             node_valid(inner->children[i], low, to);
         low = to;
     }
     return ok;

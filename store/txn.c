@@ -194,8 +194,8 @@ struct tt_bytes *tt_command_leap(const struct tt_leap *leap)
     message.has_at_least = true;
     message.at_least = leap->at_least;
     message.has_forget = leap->delete_prefix.len > 0;
-    message.forget =
-        (ProtobufCBinaryData){leap->delete_prefix.len, (uint8_t *)(uintptr_t)leap->delete_prefix.ptr};
+    message.forget = (ProtobufCBinaryData){leap->delete_prefix.len,
+                                           (uint8_t *)(uintptr_t)leap->delete_prefix.ptr};
     command.leap = &message;
     return pack(&command);
 }
@@ -203,8 +203,7 @@ struct tt_bytes *tt_command_leap(const struct tt_leap *leap)
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms, struct tt_err *err)
 {
     if (size < STAMP_SIZE || command[0] != STAMP_TAG) {
-        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes has no timestamp field",
-                       size);
+        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes has no timestamp field", size);
     }
     tt_le64_put(command + 1, wall_ms);
     return 0;

@@ -32,8 +32,8 @@ struct tt_txn_op {
 /* A revision leap: advances the revision to max(newest + by, at_least) and compacts all history.
  * The revision is left unchanged if it would exceed TT_LEAP_REVISION_MAX. */
 struct tt_leap {
-    uint64_t by;          /* revisions */
-    uint64_t at_least;    /* revision; 0 = any */
+    uint64_t by;                 /* revisions */
+    uint64_t at_least;           /* revision; 0 = any */
     struct tt_str delete_prefix; /* key prefix of rows to delete; empty: none */
 };
 #define TT_LEAP_REVISION_MAX (UINT64_C(1) << 62) /* revisions stay below INT64_MAX */

@@ -18,13 +18,14 @@ struct tt_version;
 
 /* The type of a value, replicated in its envelope. */
 enum tt_codec {
-    TT_CODEC_JSON = 1,   /* API object: JSON without metadata.resourceVersion, which is inserted at `splice` */
+    /* API object: JSON without metadata.resourceVersion, which is inserted at `splice`. */
+    TT_CODEC_JSON = 1,
     TT_CODEC_SEALED = 2, /* encrypted JSON object (lib/tls/seal.h); key_id names the root key */
     TT_CODEC_RECORD = 3, /* protobuf record, defined by the owner of the key prefix */
 };
 struct tt_value {
     enum tt_codec codec;
-    uint32_t splice; /* JSON offset just after `"metadata":{`; 0 for other codecs */
+    uint32_t splice;      /* JSON offset just after `"metadata":{`; 0 for other codecs */
     struct tt_str key_id; /* empty unless sealed */
     struct tt_str bytes;  /* borrowed; in an item: immutable, in memory or on disk */
 };
@@ -45,15 +46,16 @@ enum { TT_ITEM_NOTE_MAX = UINT16_MAX };
 unsigned tt_item_note(const struct tt_item *item);
 void tt_item_set_note(const struct tt_item *item, unsigned note);
 
-struct tt_version *tt_store_version(struct tt_store *store); /* the newest published version, with a new reference */
+/* The newest published version, with a new reference. */
+struct tt_version *tt_store_version(struct tt_store *store);
 struct tt_version *tt_version_ref(struct tt_version *version);
 void tt_version_unref(struct tt_version *version);
 void tt_version_free(struct tt_version *version); /* alias of unref, for TT_AUTO */
+/* Revision of its newest change. */
 TT_DEFINE_AUTO(tt_version)
-uint64_t tt_version_revision(const struct tt_version *version); /* revision of its newest change */
-uint64_t
-tt_version_compacted(const struct tt_version
-                         *version); /* changes up to and including this revision are compacted */
+uint64_t tt_version_revision(const struct tt_version *version);
+/* Changes up to and including this revision are compacted. */
+uint64_t tt_version_compacted(const struct tt_version *version);
 uint64_t tt_version_index(const struct tt_version *version); /* last applied Raft index */
 uint64_t tt_version_count(const struct tt_version *version); /* live keys */
 uint64_t tt_version_bytes(const struct tt_version *version); /* size of live keys and values */
@@ -74,11 +76,11 @@ const struct tt_item *tt_version_get(const struct tt_version *version, struct tt
  * consistent list pagination; it fails with TT_EEXPIRED if compacted and with TT_EINVALID if in the
  * future. */
 struct tt_scan;
+/* References the version; copies `from` and `to`. */
 int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to,
-                uint64_t at_revision, struct tt_scan **ret_scan,
-                struct tt_err *err) TT_MUST_USE; /* references the version; copies `from` and `to` */
-const struct tt_item *
-tt_scan_next(struct tt_scan *scan); /* borrowed until the scan is freed; NULL at the end */
+                uint64_t at_revision, struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
+/* Borrowed until the scan is freed; NULL at the end. */
+const struct tt_item *tt_scan_next(struct tt_scan *scan);
 void tt_scan_free(struct tt_scan *scan);
 TT_DEFINE_AUTO(tt_scan)
 /* Returns the exact number of keys in [from, to) at the version's own revision, in O(log n). */

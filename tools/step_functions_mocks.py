@@ -58,8 +58,8 @@ class Service:
         if "enum" in shape:
             self.texts[name] = f"|{'|'.join(shape['enum'])}|"
             return f"@{self.name}.{name}"
-        least, most = shape.get("min", ""), shape.get("max", "")
-        limits = f"{least}-{most}" if least != "" or most != "" else ""
+        minimum, maximum = shape.get("min", ""), shape.get("max", "")
+        limits = f"{minimum}-{maximum}" if minimum != "" or maximum != "" else ""
         return LETTERS.get(kind, "n") + limits
 
     def add(self, name, shape):
@@ -68,10 +68,10 @@ class Service:
         self.texts[name] = ""  # placeholder for recursive shapes
         fields = []
         for field, member in shape["members"].items():
-            needed = "!" if field in shape.get("required", ()) else ""
+            required_flag = "!" if field in shape.get("required", ()) else ""
             # A Lambda function can return any JSON value.
             kind = "a" if field == "Payload" else self.kind(member["shape"])
-            fields.append(f"{needed}{field[0].upper()}{field[1:]}:{kind}")
+            fields.append(f"{required_flag}{field[0].upper()}{field[1:]}:{kind}")
         self.texts[name] = " ".join(fields)
 
 

@@ -66,7 +66,8 @@ static int set_loopback_up(struct tt_err *err)
     struct ifreq request = {.ifr_name = "lo", .ifr_flags = IFF_UP | IFF_RUNNING};
     int namespace = open(env_or_empty("CNI_NETNS"), O_RDONLY | O_CLOEXEC);
     if (namespace < 0 || setns(namespace, CLONE_NEWNET) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "enter the network namespace %s", env_or_empty("CNI_NETNS"));
+        return TT_FAIL_ERRNO(err, errno, "enter the network namespace %s",
+                             env_or_empty("CNI_NETNS"));
     }
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     return fd >= 0 && ioctl(fd, SIOCSIFFLAGS, &request) == 0
@@ -100,8 +101,7 @@ static int connect_agent(struct tt_str path, struct tt_err *err)
     memcpy(address.sun_path, path.ptr, path.len);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "connect to the node agent at %s",
-                             address.sun_path);
+        return TT_FAIL_ERRNO(err, errno, "connect to the node agent at %s", address.sun_path);
     }
     return fd;
 }
@@ -174,6 +174,7 @@ int main(int argc, char **argv)
     if (run_tutti(command, &response, &err) != TT_OK) {
         return fail(&err);
     }
-    (void)fwrite(response.ptr + 1, 1, response.len - 1, stdout); /* the exit code also reports the result */
+    /* The exit code also reports the result. */
+    (void)fwrite(response.ptr + 1, 1, response.len - 1, stdout);
     return response.ptr[0] == '0' ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -20,8 +20,8 @@ enum {
     PATH_SIZE = 1024,
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
-    GATEWAY_OFFSET = 1,  /* offset of the node's own address */
-    FIRST_POD = 2 /* offset of the first pod address; the last address is not used */
+    GATEWAY_OFFSET = 1, /* offset of the node's own address */
+    FIRST_POD = 2       /* offset of the first pod address; the last address is not used */
 };
 
 struct attachments {

@@ -40,8 +40,7 @@ int attachments_new(const char *directory, struct attachments **ret_table,
 void attachments_free(struct attachments *table); /* keeps the files; accepts NULL */
 /* Sets the CIDR for new allocations. Its first host address is reserved for the node. */
 void attachments_set_range(struct attachments *table, struct tt_cidr range);
-uint32_t
-attachments_gateway(const struct attachments *table); /* node's address; 0 = no CIDR */
+uint32_t attachments_gateway(const struct attachments *table); /* node's address; 0 = no CIDR */
 /* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
  * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. */
 int attachments_add(struct attachments *table, struct tt_str sandbox,

@@ -17,8 +17,8 @@ struct connection {
     struct cni_server *server; /* borrowed; outlives the connection */
     uv_pipe_t pipe;
     uv_write_t write;
-    struct tt_buf in;          /* request received so far */
-    struct tt_buf out;         /* response */
+    struct tt_buf in;  /* request received so far */
+    struct tt_buf out; /* response */
 };
 
 static void closed(uv_handle_t *handle)

@@ -32,9 +32,9 @@ struct cni_server {
     void *ctx;
     /* Internal state: */
     uv_pipe_t listener;
-    size_t connection_count;    /* at most CNI_CONNECTIONS_MAX */
+    size_t connection_count; /* at most CNI_CONNECTIONS_MAX */
     struct tt_list connections;
-    char path[108];             /* socket path */
+    char path[108]; /* socket path */
 };
 /* Starts listening at `path`, replacing any stale socket. Set `handle` and `ctx` first. */
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,

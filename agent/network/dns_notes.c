@@ -6,7 +6,8 @@
 #include "base/mem.h"
 #include "base/rng.h"
 
-static struct dns_forward *choose_slot(struct dns_pending *pending, const struct sockaddr_in *client)
+static struct dns_forward *choose_slot(struct dns_pending *pending,
+                                       const struct sockaddr_in *client)
 {
     struct dns_forward *free_slot = NULL, *own = NULL;
     size_t own_count = 0;

@@ -15,20 +15,23 @@
 enum { DNS_PENDING_MAX = 1024, DNS_PENDING_CLIENT_MAX = 256 };
 
 struct dns_forward {
-    uint64_t until_ms;        /* deadline; 0 = free slot */
+    uint64_t until_ms;         /* deadline; 0 = free slot */
     struct sockaddr_in client; /* recipient of the response */
-    uint64_t query_hash;        /* hash of the question section */
-    uint16_t id;              /* message ID sent upstream */
+    uint64_t query_hash;       /* hash of the question section */
+    uint16_t id;               /* message ID sent upstream */
     uint16_t client_id;        /* the client's message ID */
-    uint8_t server;           /* index of the upstream server */
+    uint8_t server;            /* index of the upstream server */
     uint16_t alias_size;
-    char *alias; /* The client's original query if it was for an alias of an external name; owned. NULL if the query was forwarded unchanged. */
+    /* The client's original query if it was for an alias of an external name; owned. NULL if the
+     * query was forwarded unchanged. */
+    char *alias;
 };
 struct dns_pending {
     struct dns_forward all[DNS_PENDING_MAX]; /* unordered */
 };
 /* Returns a cleared slot for a query from `client`, evicting another query if necessary. */
-struct dns_forward *dns_pending_alloc(struct dns_pending *pending, const struct sockaddr_in *client);
+struct dns_forward *dns_pending_alloc(struct dns_pending *pending,
+                                      const struct sockaddr_in *client);
 void dns_pending_fini(struct dns_pending *pending);
 
 #endif

@@ -15,7 +15,7 @@ enum {
     LABELS_MAX = 8,
     ALIASES_MAX = 8, /* maximum CNAME chain length */
     UDP_SIZE_MAX = 1232,
-     NAME_SIZE = 256
+    NAME_SIZE = 256
 };
 #define DOMAIN  "cluster.local"
 #define REVERSE ".in-addr.arpa"
@@ -24,10 +24,10 @@ struct reply {
     const struct services *services; /* borrowed */
     ldns_pkt *packet;                /* owned by dns_reply */
     const ldns_rr *question;         /* borrowed */
-    const ldns_rdf *owner;  /* record owner: the queried name or a CNAME target */
-    const char *cname; /* CNAME target of owner; NULL = none */
-    bool name_exists;           /* the name exists */
-    size_t count;           /* records in the answer section */
+    const ldns_rdf *owner;           /* record owner: the queried name or a CNAME target */
+    const char *cname;               /* CNAME target of owner; NULL = none */
+    bool name_exists;                /* the name exists */
+    size_t count;                    /* records in the answer section */
 };
 
 /* ---- records ---- */
@@ -82,7 +82,7 @@ static bool is_query_for(const struct reply *reply, ldns_rr_type type)
 /* ---- names ---- */
 
 static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str name,
-                           struct tt_str host)
+                            struct tt_str host)
 {
     uint32_t addresses[ADDRESSES_MAX];
     struct services_name found;
@@ -188,7 +188,7 @@ static void resolve_name(struct reply *reply, struct tt_str name)
         reply->name_exists = count < 3; /* empty non-terminal */
         if (count == 3 || count == 4) {
             resolve_service(reply, labels[count - 2], labels[count - 3],
-                           count == 4 ? labels[0] : TT_STR(""));
+                            count == 4 ? labels[0] : TT_STR(""));
         } else if (count == 5) {
             resolve_srv(reply, labels);
         }
@@ -210,7 +210,8 @@ static void finish(struct reply *reply)
                             DOMAIN ". 5 IN SOA ns.dns." DOMAIN ". hostmaster." DOMAIN
                                    ". 1 7200 1800 86400 5",
                             TTL_S, NULL, NULL) == LDNS_STATUS_OK) {
-        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_AUTHORITY, authority); /* fails only on OOM */
+        /* Fails only on OOM. */
+        (void)ldns_pkt_push_rr(reply->packet, LDNS_SECTION_AUTHORITY, authority);
     }
 }
 
@@ -238,7 +239,8 @@ static ldns_pkt *begin(const ldns_pkt *query, const ldns_rr *question)
         ldns_pkt_set_aa(packet, true);
         ldns_pkt_set_rd(packet, ldns_pkt_rd(query));
         ldns_pkt_set_ra(packet, true);
-        (void)ldns_pkt_push_rr(packet, LDNS_SECTION_QUESTION, ldns_rr_clone(question)); /* fails only on OOM */
+        /* Fails only on OOM. */
+        (void)ldns_pkt_push_rr(packet, LDNS_SECTION_QUESTION, ldns_rr_clone(question));
     }
     return packet;
 }
@@ -251,10 +253,11 @@ struct subject {
 
 /* Serializes and frees `packet`. */
 static enum dns_outcome write_response(const ldns_pkt *query, ldns_pkt *packet, size_t size_max,
-                                     struct tt_buf *out)
+                                       struct tt_buf *out)
 {
     size_t edns_size = ldns_pkt_edns_udp_size(query);
-    size_max = size_max != 0 && edns_size > size_max ? tt_size_min(edns_size, UDP_SIZE_MAX) : size_max;
+    size_max =
+        size_max != 0 && edns_size > size_max ? tt_size_min(edns_size, UDP_SIZE_MAX) : size_max;
     bool is_written = write_packet(packet, size_max, out);
     ldns_pkt_free(packet);
     if (!is_written) { /* send a truncated response, so the client uses TCP */
@@ -312,7 +315,8 @@ static bool is_cluster_name(const ldns_rdf *owner, char out[NAME_SIZE], struct s
 /* ---- aliases ---- */
 
 /* Writes a copy of `query` for `name` to `out`. */
-static enum dns_outcome write_alias_query(const ldns_pkt *query, const ldns_rdf *name, struct tt_buf *out)
+static enum dns_outcome write_alias_query(const ldns_pkt *query, const ldns_rdf *name,
+                                          struct tt_buf *out)
 {
     const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(query), 0);
     ldns_pkt *packet = ldns_pkt_query_new(ldns_rdf_clone(name), ldns_rr_get_type(question),
@@ -328,7 +332,8 @@ static enum dns_outcome write_alias_query(const ldns_pkt *query, const ldns_rdf 
 }
 
 /* Follows CNAMEs within the cluster. Returns DNS_ALIAS if the chain leads to an external name. */
-static enum dns_outcome follow_cnames(struct reply *reply, const ldns_pkt *query, struct tt_buf *out)
+static enum dns_outcome follow_cnames(struct reply *reply, const ldns_pkt *query,
+                                      struct tt_buf *out)
 {
     enum dns_outcome outcome = DNS_RESOLVED;
     bool is_cname_query = ldns_rr_get_type(reply->question) == LDNS_RR_TYPE_CNAME;
@@ -380,8 +385,8 @@ static bool has_question(const ldns_pkt *packet)
     return ldns_rr_list_rr_count(ldns_pkt_question(packet)) == 1;
 }
 
-static enum dns_outcome merge_response(const ldns_pkt *query, const ldns_pkt *response, size_t size_max,
-                                     struct tt_buf *out)
+static enum dns_outcome merge_response(const ldns_pkt *query, const ldns_pkt *response,
+                                       size_t size_max, struct tt_buf *out)
 {
     const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(query), 0);
     const ldns_rr *target = ldns_rr_list_rr(ldns_pkt_question(response), 0);
@@ -409,7 +414,8 @@ enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str response, si
     enum dns_outcome outcome = DNS_IGNORED;
     tt_buf_reset(out);
     if (ldns_wire2pkt(&query_packet, (const uint8_t *)query.ptr, query.len) == LDNS_STATUS_OK &&
-        ldns_wire2pkt(&response_packet, (const uint8_t *)response.ptr, response.len) == LDNS_STATUS_OK &&
+        ldns_wire2pkt(&response_packet, (const uint8_t *)response.ptr, response.len) ==
+            LDNS_STATUS_OK &&
         has_question(query_packet) && has_question(response_packet)) {
         outcome = merge_response(query_packet, response_packet, size_max, out);
     }

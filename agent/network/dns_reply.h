@@ -19,7 +19,7 @@
 
 enum dns_outcome {
     DNS_RESOLVED, /* out holds the response */
-    DNS_EXTERNAL,  /* not a cluster name; forward the query */
+    DNS_EXTERNAL, /* not a cluster name; forward the query */
     DNS_ALIAS,    /* CNAME to an external name; forward the query in out */
     DNS_IGNORED,  /* not a valid query */
 };

@@ -32,17 +32,17 @@ enum {
 struct dns_server {
     struct tt_loop *loop;                    /* borrowed */
     const struct services *services;         /* borrowed until close */
-    uv_udp_t listener;                          /* receives queries from pods */
-    uv_udp_t forwarder;                         /* sends queries upstream */
+    uv_udp_t listener;                       /* receives queries from pods */
+    uv_udp_t forwarder;                      /* sends queries upstream */
     struct dns_stream stream;                /* TCP listener */
     struct tt_timer tick;                    /* expires pending queries */
     unsigned ticks;                          /* since resolv.conf was read */
     struct sockaddr_in servers[SERVERS_MAX]; /* upstream name servers */
     uint8_t server_count;
-    uint8_t server;                          /* index of the current upstream */
+    uint8_t server; /* index of the current upstream */
     struct dns_pending pending;
-    char in[MESSAGE_MAX];                    /* receive buffer */
-    unsigned open;                           /* handles not yet closed */
+    char in[MESSAGE_MAX]; /* receive buffer */
+    unsigned open;        /* handles not yet closed */
 };
 
 /* ---- upstream servers ---- */
@@ -113,7 +113,8 @@ static uint64_t hash_query(struct tt_str message)
 static void send_to(uv_udp_t *udp, struct tt_str message, const struct sockaddr_in *address)
 {
     const uv_buf_t bytes = uv_buf_init((char *)(uintptr_t)message.ptr, (unsigned)message.len);
-    (void)uv_udp_try_send(udp, &bytes, 1, (const struct sockaddr *)address); /* the client retries */
+    /* The client retries. */
+    (void)uv_udp_try_send(udp, &bytes, 1, (const struct sockaddr *)address);
 }
 
 /* ---- forwarding ---- */
@@ -121,39 +122,40 @@ static void send_to(uv_udp_t *udp, struct tt_str message, const struct sockaddr_
 /* Forwards `query` upstream. `alias` is the client's original query if it differs, and is
  * copied. */
 static void forward_query(struct dns_server *server, struct tt_str query, struct tt_str alias,
-                   const struct sockaddr_in *client)
+                          const struct sockaddr_in *client)
 {
     if (server->server_count == 0 || query.len < HEADER || alias.len > UDP_SIZE) {
         return; /* cannot forward; the client retries */
     }
     struct dns_forward *forward = dns_pending_alloc(&server->pending, client);
     *forward = (struct dns_forward){.until_ms = tt_loop_now_ms(server->loop) + TIMEOUT_MS,
-                              .client = *client,
-                              .query_hash = hash_query(query),
-                              .id = (uint16_t)tt_random_u64(),
-                              .client_id = id_of(query),
-                              .server = server->server,
-                              .alias_size = (uint16_t)alias.len,
-                              .alias = alias.len > 0 ? tt_str_xdup(alias) : NULL};
+                                    .client = *client,
+                                    .query_hash = hash_query(query),
+                                    .id = (uint16_t)tt_random_u64(),
+                                    .client_id = id_of(query),
+                                    .server = server->server,
+                                    .alias_size = (uint16_t)alias.len,
+                                    .alias = alias.len > 0 ? tt_str_xdup(alias) : NULL};
     set_id((char *)(uintptr_t)query.ptr, forward->id);
     send_to(&server->forwarder, query, &server->servers[forward->server]);
 }
 
-static void relay_response(struct dns_server *server, const struct dns_forward *forward, struct tt_str response)
+static void relay_response(struct dns_server *server, const struct dns_forward *forward,
+                           struct tt_str response)
 {
     TT_AUTO_BUF struct tt_buf joined;
     tt_buf_init(&joined, MESSAGE_MAX);
     if (forward->alias == NULL) {
         set_id(server->in, forward->client_id);
         send_to(&server->listener, response, &forward->client);
-    } else if (dns_reply_alias(tt_str(forward->alias, forward->alias_size), response, UDP_SIZE, &joined) ==
-               DNS_RESOLVED) {
+    } else if (dns_reply_alias(tt_str(forward->alias, forward->alias_size), response, UDP_SIZE,
+                               &joined) == DNS_RESOLVED) {
         send_to(&server->listener, tt_buf_view(&joined), &forward->client);
     }
 }
 
 static void handle_response(struct dns_server *server, struct tt_str response,
-                        const struct sockaddr_in *from)
+                            const struct sockaddr_in *from)
 {
     uint16_t id = id_of(response);
     uint64_t query_hash = hash_query(response);
@@ -161,7 +163,8 @@ static void handle_response(struct dns_server *server, struct tt_str response,
         struct dns_forward *forward = &server->pending.all[i];
         const struct sockaddr_in *sent_to = &server->servers[forward->server];
         if (forward->until_ms != 0 && forward->id == id && forward->query_hash == query_hash &&
-            sent_to->sin_addr.s_addr == from->sin_addr.s_addr && sent_to->sin_port == from->sin_port) {
+            sent_to->sin_addr.s_addr == from->sin_addr.s_addr &&
+            sent_to->sin_port == from->sin_port) {
             relay_response(server, forward, response);
             forward->until_ms = 0;
             return;
@@ -285,7 +288,8 @@ int dns_server_new(struct tt_loop *loop, const struct services *services,
     int forwarder_result = open_udp(server, &server->forwarder, &any);
     int r = dns_stream_start(&server->stream, loop, &address, err);
     if (listener_result != 0 || forwarder_result != 0) {
-        r = TT_FAIL_UV(err, listener_result != 0 ? listener_result : forwarder_result, "listen for DNS over UDP");
+        r = TT_FAIL_UV(err, listener_result != 0 ? listener_result : forwarder_result,
+                       "listen for DNS over UDP");
     }
     if (r != TT_OK) {
         dns_server_close(server);

@@ -22,25 +22,25 @@ enum {
 };
 
 struct side {
-    uv_tcp_t tcp;      /* close callback pending while is_in_use */
+    uv_tcp_t tcp; /* close callback pending while is_in_use */
     uv_write_t write;
     struct tt_buf in;  /* received, not yet consumed */
     struct tt_buf out; /* being written */
     bool is_open;      /* tcp is open */
-    bool is_in_use;     /* tcp cannot be reused yet */
+    bool is_in_use;    /* tcp cannot be reused yet */
 };
 struct connection {
     struct tt_list link;       /* in the stream's list, oldest first */
     struct dns_stream *stream; /* borrowed */
-    struct side client;         /* the pod */
+    struct side client;        /* the pod */
     struct side upstream;      /* open while a query is forwarded */
     struct tt_buf alias;       /* original query while resolving its alias */
     uint32_t address;          /* client address */
     struct tt_timer life;      /* closes the connection after LIFE_MS */
     uv_connect_t connect;
-    unsigned open;             /* handles not yet closed */
-    bool is_responding;         /* a query is in progress */
-    bool is_closing;           /* further callbacks are ignored */
+    unsigned open;      /* handles not yet closed */
+    bool is_responding; /* a query is in progress */
+    bool is_closing;    /* further callbacks are ignored */
 };
 
 static void process_next(struct connection *connection);

@@ -18,7 +18,7 @@ struct dns_stream {
     bool (*upstream)(void *ctx, struct sockaddr_in *ret_address);
     void *ctx;
     /* Internal state: */
-    struct tt_loop *loop;       /* borrowed */
+    struct tt_loop *loop; /* borrowed */
     uv_tcp_t listener;
     struct tt_list connections;
     size_t connection_count;

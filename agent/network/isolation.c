@@ -32,17 +32,17 @@ struct ns_state {
 };
 struct isolation {
     struct tt_map *namespaces; /* owned; namespace -> struct ns_state */
-    bool is_dirty;        /* at least one namespace has changed */
+    bool is_dirty;             /* at least one namespace has changed */
 };
 /* A namespace's ruleset section under construction. */
 struct section {
-    const struct isolation_target *to; /* borrowed */
-    struct tt_str ns;                  /* borrowed */
-    yyjson_val *root;                  /* the object; NULL if unusable */
-    struct tt_buf policies;            /* commands that add policy chains */
-    struct tt_buf pods;                /* commands that add pod chains and elements */
-    struct tt_buf remove;          /* commands that delete elements and pod chains */
-    struct tt_buf remove_policies; /* commands that delete policy chains; run last */
+    const struct isolation_target *to;    /* borrowed */
+    struct tt_str ns;                     /* borrowed */
+    yyjson_val *root;                     /* the object; NULL if unusable */
+    struct tt_buf policies;               /* commands that add policy chains */
+    struct tt_buf pods;                   /* commands that add pod chains and elements */
+    struct tt_buf remove;                 /* commands that delete elements and pod chains */
+    struct tt_buf remove_policies;        /* commands that delete policy chains; run last */
     uint8_t is_used[SIDES][POLICIES_MAX]; /* a local pod needs the policy */
 };
 
@@ -51,8 +51,9 @@ struct section {
 static void policy_chain(const struct section *section, size_t side, size_t index,
                          char out[NAME_SIZE])
 {
+    /* Always fits. */
     (void)snprintf(out, NAME_SIZE, "%s-%016llx-%zu", sides[side].chain,
-                   (unsigned long long)tt_str_hash(section->ns), index); /* always fits */
+                   (unsigned long long)tt_str_hash(section->ns), index);
 }
 
 static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_last)
@@ -280,7 +281,7 @@ static int put_section(struct tt_str ns, yyjson_val *root, const struct isolatio
 }
 
 static int apply_namespace(struct tt_str ns, const struct ns_state *state,
-                       const struct isolation_target *to, struct tt_err *err)
+                           const struct isolation_target *to, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_MAX);
     yyjson_doc *doc = NULL;
@@ -339,7 +340,8 @@ void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str 
 void isolation_touch(struct isolation *isolation, struct tt_str pod)
 {
     struct tt_str ns = TT_STR("");
-    struct ns_state *state = tt_str_cut(&pod, '/', &ns) ? tt_map_get(isolation->namespaces, ns) : NULL;
+    struct ns_state *state =
+        tt_str_cut(&pod, '/', &ns) ? tt_map_get(isolation->namespaces, ns) : NULL;
     if (state != NULL) {
         mark_dirty(isolation, state);
     }

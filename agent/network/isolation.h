@@ -25,11 +25,11 @@ void isolation_touch(struct isolation *isolation, struct tt_str pod);
 bool isolation_is_dirty(const struct isolation *isolation); /* changes are pending */
 
 struct isolation_target {
-    const struct attachments *pods;  /* this node's pods */
+    const struct attachments *pods;   /* this node's pods */
     const struct attachment *removed; /* pod to exclude; NULL = none */
-    struct ruleset *rules;           /* the caller commits */
-    const char *table;               /* nftables table name */
-    bool is_new;                     /* the ruleset is empty; apply everything */
+    struct ruleset *rules;            /* the caller commits */
+    const char *table;                /* nftables table name */
+    bool is_new;                      /* the ruleset is empty; apply everything */
 };
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
                     struct tt_err *err) TT_MUST_USE;

@@ -20,8 +20,8 @@ struct netlink {
     union netlink_message {
         struct nlmsghdr header;
         char bytes[NETLINK_MESSAGE_MAX];
-    } out;                               /* message under construction */
-    bool is_full;                        /* an attribute did not fit */
+    } out;        /* message under construction */
+    bool is_full; /* an attribute did not fit */
 };
 int netlink_open(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
 /* Opens the socket in the network namespace `namespace_fd`. The calling thread returns to its own

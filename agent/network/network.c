@@ -43,7 +43,8 @@ enum {
     VARIABLES_SIZE_MAX = 1 << 20, /* SERVICES_VARIABLES_MAX short lines */
     SLOW_REQUEST_MS = 10000
 };
-_Static_assert(NETWORK_DRAIN_S * 1000 == 2 * TICK_MS, "a drain request times out at its second tick");
+_Static_assert(NETWORK_DRAIN_S * 1000 == 2 * TICK_MS,
+               "a drain request times out at its second tick");
 
 struct network {
     struct network_config config;
@@ -57,22 +58,22 @@ struct network {
     char table[POD_RULES_TABLE_SIZE];         /* nftables table name */
     struct cni_server server;                 /* open when is_listening */
     struct tt_timer tick;                     /* retries failed steps */
-    struct tt_timer batch;                     /* batches changes before applying them */
+    struct tt_timer batch;                    /* batches changes before applying them */
     struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
     struct isolation *isolation;              /* owned */
-    struct tt_list draining;                   /* network_wait_drained requests */
-    struct dns_server *dns;                 /* closed before the loop exits; NULL = not open */
-    struct overlay_node own;    /* this node; address 0 = no overlay */
-    uint32_t mtu;               /* MTU of pod interfaces */
-    bool has_range;             /* own.range is set from the podCIDR */
-    bool is_dirty;             /* peer changes are not yet applied */
-    bool is_set_up;             /* the kernel is configured for the CIDR */
-    bool is_listening;          /* the CNI socket is open */
-    bool is_installed;          /* the CNI configuration is installed */
-    char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
-    char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
-    struct tt_err failure;      /* startup error raised on the loop */
+    struct tt_list draining;                  /* network_wait_drained requests */
+    struct dns_server *dns;                   /* closed before the loop exits; NULL = not open */
+    struct overlay_node own;                  /* this node; address 0 = no overlay */
+    uint32_t mtu;                             /* MTU of pod interfaces */
+    bool has_range;                           /* own.range is set from the podCIDR */
+    bool is_dirty;                            /* peer changes are not yet applied */
+    bool is_set_up;                           /* the kernel is configured for the CIDR */
+    bool is_listening;                        /* the CNI socket is open */
+    bool is_installed;                        /* the CNI configuration is installed */
+    char plugin_dir[PATH_SIZE];               /* "" until the runtime is ready */
+    char config_dir[PATH_SIZE];               /* "" until the runtime is ready */
+    struct tt_err failure;                    /* startup error raised on the loop */
 };
 
 static void path_in(const struct network *network, const char *name, char out[PATH_SIZE])
@@ -152,8 +153,8 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     return r != TT_OK ? r : pod_link_add(link, err);
 }
 
-static int attach(struct network *network, const struct cni_request *request, struct tt_buf *response,
-                  struct tt_err *err)
+static int attach(struct network *network, const struct cni_request *request,
+                  struct tt_buf *response, struct tt_err *err)
 {
     const struct attachment *pod = NULL;
     char inside[IFNAMSIZ];
@@ -169,8 +170,8 @@ static int attach(struct network *network, const struct cni_request *request, st
         return TT_FAIL_ERRNO(err, errno, "open the pod's network namespace %s", path);
     }
     const struct attachment_pod identity = {request->pod, request->uid};
-    int r =
-        attachments_add(network->attachments, request->sandbox, &identity, request->ports, &pod, err);
+    int r = attachments_add(network->attachments, request->sandbox, &identity, request->ports, &pod,
+                            err);
     if (r == TT_OK) {
         r = connect_pod(network, pod, &link, err);
         if (r != TT_OK) {
@@ -267,7 +268,7 @@ static void handle_wait_drained(struct tt_msg *msg)
 }
 
 static void post_request(struct network *network, struct network_request *request,
-                void (*run)(struct tt_msg *msg))
+                         void (*run)(struct tt_msg *msg))
 {
     request->network = network;
     request->is_complete = false;
@@ -296,9 +297,9 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
                          struct tt_err *err)
 {
     const struct peers_local own = {.node = network->own,
-                                  .gateway = attachments_gateway(network->attachments),
-                                  .rules = rules,
-                                  .table = network->table};
+                                    .gateway = attachments_gateway(network->attachments),
+                                    .rules = rules,
+                                    .table = network->table};
     peers_apply(network->peers, &own, is_new);
     int r = services_apply(network->services, rules, network->table, is_new, err);
     r = r != TT_OK ? r : apply_isolation(network, rules, NULL, err);
@@ -392,9 +393,8 @@ static void sync_network(struct network *network)
     }
     if (network->synced_count == INFORMERS && network->has_range && !network->is_set_up) {
         r = set_up(network, &err);
-    } else if (network->is_set_up &&
-               (network->is_dirty || services_are_dirty(network->services) ||
-                isolation_is_dirty(network->isolation))) {
+    } else if (network->is_set_up && (network->is_dirty || services_are_dirty(network->services) ||
+                                      isolation_is_dirty(network->isolation))) {
         r = apply_changes(network, network->rules, false, &err);
     }
     if (r == TT_OK) {
@@ -404,7 +404,8 @@ static void sync_network(struct network *network)
         r = serve(network, &err);
     }
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "network", "failed to set up the pod network; will retry", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "network", "failed to set up the pod network; will retry",
+               TT_F_ERR(&err));
     }
 }
 
@@ -469,7 +470,7 @@ typedef void set_object(struct services *services, struct tt_str ns, struct tt_s
                         yyjson_val *object);
 
 static void update_services(struct network *network, enum tt_informer_change change,
-                 const struct tt_informer_object *object, set_object *set)
+                            const struct tt_informer_object *object, set_object *set)
 {
     if (tt_str_eq_c(object->namespace, "default") && tt_str_eq_c(object->name, "kubernetes")) {
         return; /* defined locally; see api_service.h */
@@ -526,8 +527,8 @@ static void watch_failed(void *ctx, const struct tt_err *err)
 /* ---- runtime events ---- */
 
 struct found {
-    struct tt_msg msg;          /* freed on the network loop */
-    struct network *network;    /* borrowed */
+    struct tt_msg msg;       /* freed on the network loop */
+    struct network *network; /* borrowed */
     char plugin_dir[PATH_SIZE];
     char config_dir[PATH_SIZE];
 };

@@ -22,7 +22,7 @@ struct network_config {
     const char *node_address;          /* advertised address of this node */
     const struct tt_endpoint *servers; /* API servers */
     uint32_t server_count;
-    struct tt_tls_context *tls;        /* for API connections */
+    struct tt_tls_context *tls; /* for API connections */
 };
 int network_new(const struct network_config *config, struct network **ret_network,
                 struct tt_err *err) TT_MUST_USE;
@@ -31,12 +31,12 @@ int network_new(const struct network_config *config, struct network **ret_networ
 void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
 struct network_request {
-    struct tt_loop *loop;                            /* borrowed; the caller's loop */
+    struct tt_loop *loop;                          /* borrowed; the caller's loop */
     void (*done)(struct network_request *request); /* once, on that loop, never synchronously */
     const char *namespace;   /* borrowed; for network_get_env; "" = API Service only */
     uint32_t address;        /* for network_wait_drained; otherwise 0 */
     struct tt_buf variables; /* result of services_variables; caller frees */
-    size_t omitted;         /* result: Services over the limit */
+    size_t omitted;          /* result: Services over the limit */
     bool is_complete;        /* result: all Services have been listed */
     struct network *network; /* internal until done, as are those below */
     struct tt_msg msg;       /* carries the request and the response */

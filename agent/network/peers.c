@@ -13,10 +13,10 @@ enum { PEERS_MAX = 1 << 16, TEXT_SIZE = 1024 };
 
 struct peer {
     struct overlay_node desired; /* valid if has_desired */
-    struct overlay_node applied;   /* kernel state; valid if is_applied */
+    struct overlay_node applied; /* kernel state; valid if is_applied */
     bool has_desired;            /* the Node has a CIDR and an address */
-    bool is_applied;               /* the route exists */
-    bool is_changed;            /* desired differs from applied, or apply failed */
+    bool is_applied;             /* the route exists */
+    bool is_changed;             /* desired differs from applied, or apply failed */
     bool is_rejected;            /* the conflict has been logged */
 };
 struct peers {
@@ -52,7 +52,7 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
 /* Returns the node whose CIDR or address conflicts with `peer`, or "" if there is none. Nodes on
  * this machine may share its address and need no route. */
 static struct tt_str find_conflict(const struct peers *peers, const struct peers_local *own,
-                              const struct peer *peer)
+                                   const struct peer *peer)
 {
     size_t cursor = 0;
     struct tt_str name;
@@ -120,7 +120,8 @@ static void reject_peer(struct tt_str name, struct peer *peer, struct tt_str own
 {
     char text[128];
     if (!peer->is_rejected) {
-        (void)snprintf(text, sizeof text, "CIDR or address is in use by node %.*s", TT_STR_ARG(owner));
+        (void)snprintf(text, sizeof text, "CIDR or address is in use by node %.*s",
+                       TT_STR_ARG(owner));
         TT_LOG(TT_LOG_WARN, "network",
                "the pods of a node are unreachable: its Node conflicts with another node",
                TT_F_STR("name", name), TT_F_C("err", text));

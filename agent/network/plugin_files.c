@@ -31,7 +31,7 @@ static int read_plugin(struct tt_buf *ret_program, struct tt_err *err)
 
 /* Writes the executable unless an identical one is already installed. */
 static int install_binary(const char *directory, const char *name, const struct tt_buf *program,
-                       struct tt_err *err)
+                          struct tt_err *err)
 {
     char path[PATH_SIZE];
     TT_AUTO_BUF struct tt_buf present = {.ptr = NULL};

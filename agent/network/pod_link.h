@@ -16,12 +16,12 @@
 #define POD_LINK_PREFIX "tutti" /* name prefix of host-side interfaces */
 
 struct pod_link {
-    char name[IFNAMSIZ]; /* host-side interface name */
-    const char *pod_ifname;  /* pod-side interface name, e.g. "eth0" */
-    int namespace_fd;    /* the pod's network namespace */
-    uint32_t address;    /* pod IP */
-    uint32_t gateway;    /* the node's address as seen by pods */
-    uint32_t mtu;        /* in bytes, for both ends */
+    char name[IFNAMSIZ];    /* host-side interface name */
+    const char *pod_ifname; /* pod-side interface name, e.g. "eth0" */
+    int namespace_fd;       /* the pod's network namespace */
+    uint32_t address;       /* pod IP */
+    uint32_t gateway;       /* the node's address as seen by pods */
+    uint32_t mtu;           /* in bytes, for both ends */
 };
 /* Derives the host-side interface name from a sandbox ID. */
 void pod_link_name(struct tt_str sandbox_id, char out[IFNAMSIZ]);

@@ -26,8 +26,8 @@
     "rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                             \
     "\" } fib saddr . iif oif missing drop"
 
-#define REJECT_EXTERNAL_DNS                                                                              \
-    "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX      \
+#define REJECT_EXTERNAL_DNS                                                                        \
+    "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX        \
     "*\" } reject"
 #define REJECT_NO_ENDPOINTS(chain) "rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject"
 #define ADDRESS_PORTS                                                                              \

@@ -22,10 +22,10 @@ struct section {
 };
 struct ruleset {
     char table[NAME_MAX_SIZE];
-    char *base;                /* owned */
-    struct tt_map *sections;   /* owned; key -> struct section */
-    struct tt_list changed;    /* sections awaiting commit */
-    bool is_in_sync;             /* the kernel's table matches `applied` */
+    char *base;              /* owned */
+    struct tt_map *sections; /* owned; key -> struct section */
+    struct tt_list changed;  /* sections awaiting commit */
+    bool is_in_sync;         /* the kernel's table matches `applied` */
 };
 
 static void section_free(void *value)

@@ -22,8 +22,8 @@ void ruleset_free(struct ruleset *ruleset); /* keeps the kernel's table; accepts
  * unchanged. */
 int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
                 struct tt_str remove, struct tt_err *err) TT_MUST_USE;
-void ruleset_drop(struct ruleset *ruleset, const char *kind,
-                  struct tt_str name); /* no-op if absent */
+/* no-op if absent. */
+void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name);
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
 
 #endif

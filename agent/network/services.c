@@ -39,24 +39,24 @@ struct slice {
     struct tt_list link;     /* in the Service's slice list */
     struct service *service; /* borrowed; lives while it has slices */
     struct ports ports;
-    uint32_t *addresses;     /* owned; ready endpoints only */
-    char **hosts;            /* owned; each address's hostname or NULL */
-    size_t address_count;    /* at most ADDRESSES_MAX */
+    uint32_t *addresses;  /* owned; ready endpoints only */
+    char **hosts;         /* owned; each address's hostname or NULL */
+    size_t address_count; /* at most ADDRESSES_MAX */
 };
 struct service {
-    char *key;             /* owned; namespace/name */
+    char *key; /* owned; namespace/name */
     struct tt_list slices;
     struct ports ports;
-    uint32_t address;      /* cluster IP; 0 = none */
-    char *external_name;      /* owned; NULL unless type is ExternalName */
+    uint32_t address;    /* cluster IP; 0 = none */
+    char *external_name; /* owned; NULL unless type is ExternalName */
     bool exists;         /* false if known only from its slices */
-    bool is_sticky;        /* sessionAffinity is ClientIP */
-    bool is_changed;       /* not yet applied to the ruleset */
+    bool is_sticky;      /* sessionAffinity is ClientIP */
+    bool is_changed;     /* not yet applied to the ruleset */
 };
 struct services {
     struct tt_map *all;    /* owned; key -> struct service */
     struct tt_map *slices; /* owned; namespace/name -> struct slice */
-    bool is_dirty;        /* at least one Service has changed */
+    bool is_dirty;         /* at least one Service has changed */
 };
 
 static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[KEY_SIZE])
@@ -444,8 +444,9 @@ static size_t write_endpoints(const struct service *service, const struct port *
         for (size_t i = 0; i < slice->ports.count; i++) {
             const struct port *target = &slice->ports.all[i];
             bool matches = strcmp(target->name, port->name) == 0 &&
-                         strcmp(target->protocol, port->protocol) == 0;
-            for (size_t j = 0; matches && j < slice->address_count && written < ADDRESSES_MAX; j++) {
+                           strcmp(target->protocol, port->protocol) == 0;
+            for (size_t j = 0; matches && j < slice->address_count && written < ADDRESSES_MAX;
+                 j++) {
                 char address[TT_IPV4_TEXT_SIZE];
                 tt_ipv4_format(slice->addresses[j], address);
                 tt_buf_printf(out, "%s%zu : %s . %u", written > 0 ? ", " : "", written, address,

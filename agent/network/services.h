@@ -23,11 +23,12 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
                         yyjson_val *object);
 /* The result of looking up a Service by name. */
 struct services_name {
-    uint32_t address;       /* cluster IP; 0 = headless */
+    uint32_t address;          /* cluster IP; 0 = headless */
     const char *external_name; /* externalName or NULL; valid until the next update */
 };
+/* False if not found. */
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
-                   struct services_name *ret_name); /* false if not found */
+                   struct services_name *ret_name);
 /* Writes the ready endpoint addresses of a Service to `out` and returns their number. A non-empty
  * `host` selects only the endpoints with that hostname. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,

@@ -25,7 +25,8 @@ int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err)
     if (work > budget->left) {
         budget->left = 0;
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "the pod exceeds the processing limit: its lists have too many cross-references, or the referenced objects are too large");
+                       "the pod exceeds the processing limit: its lists have too many "
+                       "cross-references, or the referenced objects are too large");
     }
     budget->left -= work;
     return TT_OK;

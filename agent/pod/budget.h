@@ -19,7 +19,7 @@ struct budget {
     uint64_t left;       /* remaining work */
     yyjson_val *object;  /* last object searched; NULL = none */
     struct tt_map *keys; /* index of `object`; NULL until built */
-    size_t lookups;        /* consecutive lookups in `object` */
+    size_t lookups;      /* consecutive lookups in `object` */
 };
 
 void budget_init(struct budget *budget);

@@ -20,7 +20,7 @@ static void add(struct tt_arena *arena, struct string_list list, struct tt_str t
 }
 
 static struct string_list string_list_new(struct tt_arena *arena, size_t more, char ***ret_items,
-                              size_t *ret_count)
+                                          size_t *ret_count)
 {
     size_t max = WORDS_MAX + more;
     *ret_items = tt_arena_alloc(arena, max * sizeof **ret_items);

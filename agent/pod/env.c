@@ -275,8 +275,8 @@ static int add_api(struct resolver *resolver, struct tt_err *err)
     }
     _Static_assert(sizeof service.host >= TT_IPV4_TEXT_SIZE, "an address fits");
     tt_ipv4_format(TT_SERVICE_API, service.host);
-    int r =
-        add(resolver, "KUBERNETES_SERVICE_HOST", copy_string(resolver->arena, tt_str_c(api->host)), err);
+    int r = add(resolver, "KUBERNETES_SERVICE_HOST",
+                copy_string(resolver->arena, tt_str_c(api->host)), err);
     return r != TT_OK ? r
                       : add(resolver, "KUBERNETES_SERVICE_PORT",
                             tt_arena_printf(resolver->arena, "%u", (unsigned)api->port), err);
@@ -290,7 +290,8 @@ static int add_services(struct resolver *resolver, struct tt_err *err)
     while (r == TT_OK && tt_str_cut(&lines, '\n', &line) && line.len > 0) {
         struct tt_str name;
         (void)tt_str_cut(&line, '=', &name); /* the line is not empty */
-        r = add(resolver, copy_string(resolver->arena, name), copy_string(resolver->arena, line), err);
+        r = add(resolver, copy_string(resolver->arena, name), copy_string(resolver->arena, line),
+                err);
     }
     return r;
 }
@@ -325,8 +326,9 @@ int env_resolve(const struct env_context *context, struct tt_arena *arena,
     budget_init(&budget);
     struct env_context budgeted = *context;
     budgeted.budget = context->budget != NULL ? context->budget : &budget;
-    struct resolver resolver = {
-        .context = &budgeted, .container = &context->pod->containers[config->index], .arena = arena};
+    struct resolver resolver = {.context = &budgeted,
+                                .container = &context->pod->containers[config->index],
+                                .arena = arena};
     resolver.env = tt_arena_alloc(arena, EXPAND_VARIABLES_MAX * sizeof *resolver.env);
     expander_init(&resolver.expander, arena);
     int r = resolver.env != NULL ? resolve(&resolver, config, err) : too_large(err);

@@ -22,13 +22,13 @@ struct env_context {
     const char *pod_ip;     /* "" while unknown */
     /* The node's allocatable resources, which are the default for containers without a limit: */
     struct pod_resources node_size;
-    int64_t node_storage;           /* size of the pods' file system, in bytes */
-    struct token_source tokens;     /* for projected volumes; get NULL = none */
-    struct claim_source claims;     /* volumes of claims; find NULL = none */
-    const struct tt_endpoint *api;  /* API server for hostNetwork pods; NULL = unknown */
-    bool has_services;              /* the pod network provides cluster IPs */
-    struct tt_str services;         /* borrowed; Service "NAME=VALUE" lines, or "" */
-    struct budget *budget; /* charged for lookups; NULL = one per call */
+    int64_t node_storage;          /* size of the pods' file system, in bytes */
+    struct token_source tokens;    /* for projected volumes; get NULL = none */
+    struct claim_source claims;    /* volumes of claims; find NULL = none */
+    const struct tt_endpoint *api; /* API server for hostNetwork pods; NULL = unknown */
+    bool has_services;             /* the pod network provides cluster IPs */
+    struct tt_str services;        /* borrowed; Service "NAME=VALUE" lines, or "" */
+    struct budget *budget;         /* charged for lookups; NULL = one per call */
 };
 /* Fills in config's env, command and args for the container config->index. */
 int env_resolve(const struct env_context *context, struct tt_arena *arena,

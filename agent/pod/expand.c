@@ -19,9 +19,10 @@ void expander_fini(struct expander *expander)
 static int charge(struct expander *expander, size_t size, struct tt_err *err)
 {
     if (size > expander->left) {
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "environment, command and arguments together exceed the exec limit of %d KiB",
-                       EXPAND_TOTAL_MAX >> 10);
+        return TT_FAIL(
+            err, TT_ETOOLARGE,
+            "environment, command and arguments together exceed the exec limit of %d KiB",
+            EXPAND_TOTAL_MAX >> 10);
     }
     expander->left -= size;
     return TT_OK;
@@ -32,8 +33,7 @@ int expander_add(struct expander *expander, const struct rt_env *variable, struc
     struct tt_str name = tt_str_c(variable->name);
     size_t size = name.len + strlen(variable->value) + 2; /* '=' and NUL */
     if (size > EXPAND_TEXT_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "variable %.*s exceeds the exec limit of %d KiB",
+        return TT_FAIL(err, TT_ETOOLARGE, "variable %.*s exceeds the exec limit of %d KiB",
                        TT_STR_ARG(tt_str_head(name, 64)), EXPAND_TEXT_MAX >> 10);
     }
     int r = charge(expander, size, err);

@@ -42,7 +42,8 @@ static bool is_allowed(const char *patterns, struct tt_str name)
 static int check_sysctl(const struct guards *guards, const struct pod *pod, struct tt_str name,
                         struct tt_err *err)
 {
-    static const char *const ipc_prefixes[] = {"kernel.sem", "kernel.shm", "kernel.msg", "fs.mqueue."};
+    static const char *const ipc_prefixes[] = {"kernel.sem", "kernel.shm", "kernel.msg",
+                                               "fs.mqueue."};
     static const char *const net_prefixes[] = {"net."};
     bool is_ipc = begins_with_any(name, ipc_prefixes, sizeof ipc_prefixes / sizeof ipc_prefixes[0]);
     bool is_net = begins_with_any(name, net_prefixes, 1);
@@ -70,15 +71,18 @@ int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err
     size_t count;
     yyjson_val *sysctl;
     if (yyjson_is_false(yyjson_obj_get(pod->spec, "hostUsers"))) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "hostUsers: false is not supported: this node has no user namespaces for pods");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "hostUsers: false is not supported: this node has no user namespaces for pods");
     }
     if (tt_str_eq_c(tt_json_get_str(pod->spec, "os.name"), "windows")) {
-        return TT_FAIL(err, TT_EBADREQUEST, "os: the pod requires Windows, but this node runs Linux");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "os: the pod requires Windows, but this node runs Linux");
     }
     if (tt_str_eq_c(tt_json_get_str(context, "supplementalGroupsPolicy"), "Strict")) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "supplementalGroupsPolicy: Strict is not supported: the image's groups cannot be excluded");
+                       "supplementalGroupsPolicy: Strict is not supported: the image's groups "
+                       "cannot be excluded");
     }
     yyjson_arr_foreach(yyjson_obj_get(context, "sysctls"), index, count, sysctl)
     {
@@ -149,7 +153,8 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
     }
     int size = snprintf(path, sizeof path, "%s/seccomp/%.*s", guards->root, TT_STR_ARG(name));
     if (!is_local_path(name) || size >= (int)sizeof path) {
-        return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: \"%.*s\" is not a path under %s/seccomp",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "seccompProfile: \"%.*s\" is not a path under %s/seccomp",
                        TT_STR_ARG(tt_str_head(name, 64)), guards->root);
     }
     if (!tt_path_exists(path)) {
@@ -187,7 +192,8 @@ static int check_modules(const struct pod *pod, const struct pod_container *cont
     if (yyjson_is_true(pod_security(pod, container, "privileged"))) {
         return TT_OK; /* privileged containers are unconfined */
     }
-    if (apparmor.len > 0 && !tt_str_eq_c(apparmor, "Unconfined") && !is_module_enabled(APPARMOR_SWITCH)) {
+    if (apparmor.len > 0 && !tt_str_eq_c(apparmor, "Unconfined") &&
+        !is_module_enabled(APPARMOR_SWITCH)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "appArmorProfile: AppArmor is not enabled on this node");
     }

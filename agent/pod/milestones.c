@@ -51,7 +51,8 @@ void milestones_write(const char *root, const struct pod *pod, size_t index, con
     if (path_of(root, pod, index, path) != TT_OK) {
         return;
     }
-    (void)snprintf(record, sizeof record, "%u %-*s", reached, RECORD_SIZE - 2, id); /* IDs always fit */
+    /* IDs always fit. */
+    (void)snprintf(record, sizeof record, "%u %-*s", reached, RECORD_SIZE - 2, id);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     ssize_t size = fd >= 0 ? write(fd, record, RECORD_SIZE) : -1;
     int failed = size < 0 ? errno : 0;

@@ -169,7 +169,8 @@ enum plan_outcome plan_outcome_of(const struct pod *pod, const struct rt_pod *ob
     bool failed = false;
     for (size_t i = 0; i < pod->main_end; i++) {
         const struct pod_container *container = &pod->containers[i];
-        const struct rt_container *newest = rt_pod_container(observed, tt_str_c(container->name), 0);
+        const struct rt_container *newest =
+            rt_pod_container(observed, tt_str_c(container->name), 0);
         bool ended = newest != NULL && newest->state == RT_EXITED;
         if (container->is_init) {
             if (ended && newest->exit_code != 0 && !plan_restarts(pod, container, newest)) {

@@ -44,26 +44,26 @@ struct plan_action {
 };
 /* The agent's own state for one container. */
 struct plan_record {
-    bool busy;             /* a step is running or not yet observed */
-    bool started;          /* the startup probe passed, or there is none */
-    uint64_t retry_ms;     /* wall time of the next start attempt; 0 = now */
-    const char *unhealthy; /* instance that failed liveness or startup, or NULL */
+    bool busy;                  /* a step is running or not yet observed */
+    bool started;               /* the startup probe passed, or there is none */
+    uint64_t retry_ms;          /* wall time of the next start attempt; 0 = now */
+    const char *unhealthy;      /* instance that failed liveness or startup, or NULL */
     uint64_t unhealthy_grace_s; /* grace period for stopping that instance */
 };
 struct plan_input {
     const struct pod *pod;             /* NULL = orphaned */
-    struct rt_pod observed;                /* the runtime's state */
+    struct rt_pod observed;            /* the runtime's state */
     const struct plan_record *records; /* one per container of the pod */
     bool sandbox_busy;                 /* a pod-level step is running; start nothing */
     uint64_t sandbox_retry_ms;         /* like retry_ms, for the sandbox */
-    bool rejected;                      /* the node rejected the pod, so it has failed */
+    bool rejected;                     /* the node rejected the pod, so it has failed */
     bool has_files;                    /* the pod may have directories to remove */
     uint64_t now_ms;                   /* wall time */
 };
 struct plan {
     struct plan_action actions[PLAN_ACTIONS_MAX]; /* to start now, if their slots are free */
     size_t count;                                 /* overflow is deferred to the next plan */
-    uint64_t wake_ms; /* wall time to plan again; 0 = only on change */
+    uint64_t wake_ms;                             /* wall time to plan again; 0 = only on change */
 };
 void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 

@@ -52,7 +52,8 @@ static void read_spec(struct pod *pod)
     pod->is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
 }
 
-static void read_containers(struct pod *pod, const char *list, const struct pod_container *prototype)
+static void read_containers(struct pod *pod, const char *list,
+                            const struct pod_container *prototype)
 {
     size_t index;
     size_t count;
@@ -88,8 +89,8 @@ static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "a pod must have 1 to %d containers, not %zu",
                        POD_CONTAINERS_MAX, count + pod->init_count);
     }
-    pod->containers =
-        tt_arena_alloc(pod->arena, (count + pod->init_count + ephemeral_count) * sizeof *pod->containers);
+    pod->containers = tt_arena_alloc(pod->arena, (count + pod->init_count + ephemeral_count) *
+                                                     sizeof *pod->containers);
     if (pod->containers == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
     }
@@ -215,10 +216,10 @@ struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_contain
     if (tt_str_starts(annotation, TT_STR("localhost/"))) {
         return (struct pod_apparmor){TT_STR("Localhost"), tt_str_skip(annotation, 10)};
     }
-    return (struct pod_apparmor){.type = tt_str_eq_c(annotation, "runtime/default")
-                                             ? TT_STR("RuntimeDefault")
-                                         : tt_str_eq_c(annotation, "unconfined") ? TT_STR("Unconfined")
-                                                                           : annotation};
+    return (struct pod_apparmor){
+        .type = tt_str_eq_c(annotation, "runtime/default") ? TT_STR("RuntimeDefault")
+                : tt_str_eq_c(annotation, "unconfined")    ? TT_STR("Unconfined")
+                                                           : annotation};
 }
 
 /* Reports whether `address` is a wildcard hostIP. */
@@ -263,7 +264,8 @@ bool pod_ports_conflict(const struct pod *a, const struct pod *b)
         yyjson_val *port;
         yyjson_arr_foreach(yyjson_obj_get(a->containers[i].spec, "ports"), index, count, port)
         {
-            conflict = conflict || (yyjson_obj_get(port, "hostPort") != NULL && uses_host_port(b, port));
+            conflict =
+                conflict || (yyjson_obj_get(port, "hostPort") != NULL && uses_host_port(b, port));
         }
     }
     return conflict;

@@ -21,8 +21,8 @@ struct pod_container {
     bool is_ephemeral; /* debug container; never restarted or awaited */
 };
 enum pod_object_kind { POD_CONFIG_MAP, POD_SECRET, POD_RUNTIME_CLASS, POD_OBJECT_KINDS };
-struct pod_object {            /* in the pod's namespace, if namespaced */
-    const char *name;          /* never "" */
+struct pod_object {   /* in the pod's namespace, if namespaced */
+    const char *name; /* never "" */
     enum pod_object_kind kind;
 };
 struct pod_resources {

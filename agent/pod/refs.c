@@ -10,7 +10,7 @@ enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
 
 static const struct {
     struct tt_api_resource resource;
-    const char *name;                /* for messages */
+    const char *name; /* for messages */
 } kinds[POD_OBJECT_KINDS] = {
     [POD_CONFIG_MAP] = {{"", "v1", "configmaps"}, "configmap"},
     [POD_SECRET] = {{"", "v1", "secrets"}, "secret"},
@@ -23,10 +23,10 @@ struct refs {
     struct tt_map *entries;       /* key -> struct entry; entries free themselves */
     void (*changed)(void *ctx);   /* called when an object is fetched or changes */
     void *ctx;
-    uint64_t round;               /* current mark; older entries are swept */
-    size_t open;                  /* live entries, including swept ones */
-    bool closing;                 /* freed when open reaches 0 */
-    void (*closed)(void *ctx);    /* called after the last entry is freed */
+    uint64_t round;            /* current mark; older entries are swept */
+    size_t open;               /* live entries, including swept ones */
+    bool closing;              /* freed when open reaches 0 */
+    void (*closed)(void *ctx); /* called after the last entry is freed */
     void *closed_ctx;
 };
 struct entry {
@@ -254,9 +254,10 @@ int ref_find(const struct ref_source *source, const struct pod *pod, const struc
                                   : TT_FAIL(err, TT_ENOTFOUND, "%s \"%.*s\" not found", kind,
                                             TT_STR_ARG(query->name));
     case REF_OVER_LIMIT:
-        return TT_FAIL(err, TT_ETOOLARGE,
-                       "%s \"%.*s\": this node's pods reference more than %d ConfigMaps and Secrets",
-                       kind, TT_STR_ARG(query->name), REFS_MAX);
+        return TT_FAIL(
+            err, TT_ETOOLARGE,
+            "%s \"%.*s\": this node's pods reference more than %d ConfigMaps and Secrets", kind,
+            TT_STR_ARG(query->name), REFS_MAX);
     case REF_UNKNOWN:
         break;
     }
@@ -264,7 +265,8 @@ int ref_find(const struct ref_source *source, const struct pod *pod, const struc
         return TT_FAIL(err, TT_ETOOLARGE, "the pod references more than %d ConfigMaps and Secrets",
                        POD_OBJECTS_MAX);
     }
-    return TT_FAIL(err, TT_EBUSY, "%s \"%.*s\" has not been fetched yet", kind, TT_STR_ARG(query->name));
+    return TT_FAIL(err, TT_EBUSY, "%s \"%.*s\" has not been fetched yet", kind,
+                   TT_STR_ARG(query->name));
 }
 
 int ref_handler(const struct ref_source *source, const struct pod *pod, struct tt_arena *arena,

@@ -15,7 +15,7 @@
 
 enum { REFS_MAX = 512 };
 enum ref_state {
-    REF_UNKNOWN, /* not fetched yet */
+    REF_UNKNOWN,    /* not fetched yet */
     REF_OVER_LIMIT, /* not watched: REFS_MAX was reached */
     REF_ABSENT,
     REF_PRESENT
@@ -30,8 +30,8 @@ struct ref_source {
 
 struct ref_query {
     enum pod_object_kind kind;
-    bool is_optional;          /* a missing object is not an error */
-    struct tt_str name;        /* in the referencing pod's namespace */
+    bool is_optional;   /* a missing object is not an error */
+    struct tt_str name; /* in the referencing pod's namespace */
 };
 /* Looks up an object that `pod` references. Returns TT_OK with *ret_object NULL if it is optional
  * and missing, TT_EBUSY if it is not fetched yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if

@@ -45,15 +45,17 @@ static int amount_of(const struct env_context *context, const struct pod_contain
     bool is_limit = tt_str_eq_c(kind, "limits");
     struct tt_quantity quantity = {.nano = 0};
     if (!has_kind || (!is_limit && !tt_str_eq_c(kind, "requests"))) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "resourceFieldRef: invalid resource \"%.*s\": use e.g. limits.cpu or requests.memory",
-                       TT_STR_ARG(resource));
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "resourceFieldRef: invalid resource \"%.*s\": use e.g. limits.cpu or requests.memory",
+            TT_STR_ARG(resource));
     }
     yyjson_val *all = yyjson_obj_get(container->spec, "resources");
     yyjson_val *value =
         yyjson_obj_getn(yyjson_obj_getn(all, kind.ptr, kind.len), name.ptr, name.len);
     if (value != NULL && !tt_quantity_parse(tt_json_str_of(value), &quantity)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "resourceFieldRef: %.*s of container %s is not a valid quantity",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "resourceFieldRef: %.*s of container %s is not a valid quantity",
                        TT_STR_ARG(resource), container->name);
     }
     *ret_nano = is_limit && quantity.nano == 0 ? node_allocatable(context, name) : quantity.nano;
@@ -76,14 +78,15 @@ int resource_field(const struct env_context *context, const struct pod_container
         return r;
     }
     if (given.len > 0 && (!tt_quantity_parse(given, &divisor) || divisor.nano < 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "resourceFieldRef: divisor \"%.*s\" is not a valid quantity",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "resourceFieldRef: divisor \"%.*s\" is not a valid quantity",
                        TT_STR_ARG(given));
     }
     tt_i128 by = divisor.nano > 0 ? divisor.nano : NANO; /* Kubernetes writes "0" for unset */
     tt_i128 whole = (nano + by - 1) / by;
     *ret_value = whole <= INT64_MAX ? tt_arena_printf(arena, "%" PRId64, (int64_t)whole) : NULL;
-    return *ret_value != NULL ? TT_OK
-                              : TT_FAIL(err, TT_ETOOLARGE,
-                                        "resourceFieldRef: the value of %.*s is too large",
-                                        TT_STR_ARG(tt_json_get_str(reference, "resource")));
+    return *ret_value != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "resourceFieldRef: the value of %.*s is too large",
+                         TT_STR_ARG(tt_json_get_str(reference, "resource")));
 }

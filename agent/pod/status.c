@@ -141,7 +141,7 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
 /* Returns the instance for lastState: `newest` while it waits to restart, otherwise its
  * predecessor. Returns NULL unless that instance has exited. */
 static const struct rt_container *last_terminated(const struct writer *w, size_t index,
-                                           const struct rt_container *newest)
+                                                  const struct rt_container *newest)
 {
     bool waits = newest != NULL && newest->state == RT_EXITED &&
                  (w->in->containers[index].reason != NULL || is_backing_off(w, index, newest));

@@ -17,14 +17,14 @@ struct status_container {
 };
 struct status_input {
     const struct pod *pod;                     /* borrowed */
-    struct rt_pod observed;                        /* the runtime's state */
+    struct rt_pod observed;                    /* the runtime's state */
     const struct status_container *containers; /* one per container of the pod */
     const char *host_ip;                       /* borrowed */
-    const char *rejected_reason;  /* e.g. "OutOfcpu"; NULL if admitted */
-    const char *rejected_message; /* used only with rejected_reason */
-    yyjson_val *previous; /* previous status; preserves transition times */
-    uint64_t start_ms;    /* wall time; startTime if there is none yet */
-    uint64_t now_ms;      /* wall time; for new transitions */
+    const char *rejected_reason;               /* e.g. "OutOfcpu"; NULL if admitted */
+    const char *rejected_message;              /* used only with rejected_reason */
+    yyjson_val *previous;                      /* previous status; preserves transition times */
+    uint64_t start_ms;                         /* wall time; startTime if there is none yet */
+    uint64_t now_ms;                           /* wall time; for new transitions */
 };
 void status_write(const struct status_input *input, struct tt_buf *buf);
 

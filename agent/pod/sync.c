@@ -17,7 +17,7 @@ enum {
     PODS_MAX = 4096,
     RESYNC_MS = 5000,
     LIST_RETRY_MS = 1000,
-    LIST_IDLE_FACTOR = 4, /* idle time between lists, as a multiple of the last one's duration */
+    LIST_IDLE_FACTOR = 4,    /* idle time between lists, as a multiple of the last one's duration */
     LIST_IDLE_MS_MAX = 2000, /* cap, so that one slow list does not stall syncing */
 };
 
@@ -44,7 +44,8 @@ static void schedule_pass(struct sync *sync, uint64_t delay_ms)
 void sync_requeue(struct sync_pod *sp, uint64_t delay_ms)
 {
     uint64_t due_ms = sync_mono_ms(sp->sync) + delay_ms;
-    sp->next_sync_ms = sp->next_sync_ms == 0 || due_ms < sp->next_sync_ms ? due_ms : sp->next_sync_ms;
+    sp->next_sync_ms =
+        sp->next_sync_ms == 0 || due_ms < sp->next_sync_ms ? due_ms : sp->next_sync_ms;
     schedule_pass(sp->sync, delay_ms);
 }
 
@@ -343,7 +344,8 @@ static void listed(struct rt_call *call, const struct tt_err *err)
             adopt_unknown(sync);
         }
     } else {
-        TT_LOG(TT_LOG_DEBUG, "sync", "failed to list the runtime's sandboxes and containers", TT_F_ERR(err));
+        TT_LOG(TT_LOG_DEBUG, "sync", "failed to list the runtime's sandboxes and containers",
+               TT_F_ERR(err));
     }
     if (sync->closing) {
         sync_free_when_done(sync);
@@ -441,8 +443,8 @@ static void reject(struct sync_pod *sp, const char *reason)
                reason, "%s", sp->rejected_message);
 }
 
-static void reject_out_of(struct sync_pod *sp, const char *reason, const char *what, int64_t requested,
-                        int64_t left)
+static void reject_out_of(struct sync_pod *sp, const char *reason, const char *what,
+                          int64_t requested, int64_t left)
 {
     (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Node didn't have enough resource: %s, requested: %lld, free: %lld", what,
@@ -506,12 +508,14 @@ static void admit(struct sync_pod *sp)
     if (used.pods + 1 > limits->pods) {
         reject_out_of(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
     } else if (used.cpu_milli + requested.cpu_milli > limits->cpu_milli) {
-        reject_out_of(sp, "OutOfcpu", "cpu", requested.cpu_milli, limits->cpu_milli - used.cpu_milli);
+        reject_out_of(sp, "OutOfcpu", "cpu", requested.cpu_milli,
+                      limits->cpu_milli - used.cpu_milli);
     } else if (used.memory + requested.memory > limits->memory) {
         reject_out_of(sp, "OutOfmemory", "memory", requested.memory, limits->memory - used.memory);
     } else if (has_port_conflict) {
-        (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
-                       "Predicate NodePorts failed: another pod on the node uses a requested host port");
+        (void)snprintf(
+            sp->rejected_message, sizeof sp->rejected_message,
+            "Predicate NodePorts failed: another pod on the node uses a requested host port");
         reject(sp, "NodePorts");
     }
 }

@@ -28,11 +28,11 @@ struct sync_limits {   /* the node's allocatable resources */
     int64_t storage;   /* size of the pods' file system, in bytes */
 };
 struct sync_config {
-    struct tt_loop *loop;          /* borrowed */
-    struct rt_driver *driver;      /* borrowed */
-    struct tt_api_client *client;  /* borrowed; NULL = no status updates (tests) */
-    struct events *events;         /* borrowed; NULL = no Events (tests) */
-    struct refs *refs;             /* borrowed; NULL = use source (tests) */
+    struct tt_loop *loop;         /* borrowed */
+    struct rt_driver *driver;     /* borrowed */
+    struct tt_api_client *client; /* borrowed; NULL = no status updates (tests) */
+    struct events *events;        /* borrowed; NULL = no Events (tests) */
+    struct refs *refs;            /* borrowed; NULL = use source (tests) */
     struct ref_source source;
     struct tokens *tokens;         /* borrowed; NULL = no tokens (tests) */
     struct claims *claims;         /* borrowed; NULL = no claims (tests) */
@@ -41,9 +41,9 @@ struct sync_config {
     const struct tt_clock *clock;  /* borrowed */
     const char *root;              /* data directory; copied, as are the next two */
     const char *node_name;
-    const char *host_ip;           /* this node's advertised address */
-    struct sync_limits limits;     /* new pods beyond these are rejected */
-    const char *unsafe_sysctls;    /* borrowed allowlist (guards.h); NULL = none */
+    const char *host_ip;        /* this node's advertised address */
+    struct sync_limits limits;  /* new pods beyond these are rejected */
+    const char *unsafe_sysctls; /* borrowed allowlist (guards.h); NULL = none */
 };
 struct sync *sync_new(const struct sync_config *config);
 /* Stops starting steps. The sync frees itself and calls `closed` once the running steps have

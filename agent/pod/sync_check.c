@@ -16,18 +16,18 @@
 enum { RUNNING_MAX = 8 }; /* concurrent probes per pod, to protect the loop */
 
 struct check_run {
-    struct tt_list link;       /* in sync->checks */
-    struct sync_pod *sp;       /* pinned: counted in sp->steps */
-    struct pod *pod;           /* reference to the pod as of the probe's start */
-    size_t index;              /* container index */
+    struct tt_list link; /* in sync->checks */
+    struct sync_pod *sp; /* pinned: counted in sp->steps */
+    struct pod *pod;     /* reference to the pod as of the probe's start */
+    size_t index;        /* container index */
     enum sync_check_kind kind;
-    char id[RT_ID_SIZE];       /* the probed instance */
+    char id[RT_ID_SIZE];                           /* the probed instance */
     enum { BY_NETWORK, BY_GRPC, BY_EXEC } handler; /* selects one of the next three */
-    struct probe probe;                        /* for httpGet and tcpSocket */
-    struct grpc_check grpc;                    /* for grpc */
-    struct rt_call call;                       /* for exec */
-    struct tt_buf request;                     /* owned; HTTP request, borrowed by probe */
-    const char **command;                      /* owned array; strings borrowed from pod */
+    struct probe probe;                            /* for httpGet and tcpSocket */
+    struct grpc_check grpc;                        /* for grpc */
+    struct rt_call call;                           /* for exec */
+    struct tt_buf request;                         /* owned; HTTP request, borrowed by probe */
+    const char **command;                          /* owned array; strings borrowed from pod */
 };
 
 static const char *const names[SYNC_CHECKS] = {"startupProbe", "livenessProbe", "readinessProbe"};
@@ -46,11 +46,11 @@ static uint64_t number(yyjson_val *spec, const char *name, int64_t fallback)
 /* ---- results ---- */
 
 static void record_failure(const struct sync_pod *sp, const struct check_run *run,
-                         const char *message)
+                           const char *message)
 {
     static const char *const titles[SYNC_CHECKS] = {"Startup", "Liveness", "Readiness"};
-    events_pod(sp->sync->config.events, (struct events_subject){run->pod, run->index}, EVENTS_WARNING,
-               "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
+    events_pod(sp->sync->config.events, (struct events_subject){run->pod, run->index},
+               EVENTS_WARNING, "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
 }
 
 /* Marks the instance for restart, with the probe's grace period or else the pod's. */
@@ -93,7 +93,8 @@ static unsigned reached_of(const struct sync_slot *slot)
            (slot->ready ? MILESTONE_READY : 0u);
 }
 
-static void record_result(struct sync_pod *sp, const struct check_run *run, bool ok, const char *message)
+static void record_result(struct sync_pod *sp, const struct check_run *run, bool ok,
+                          const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
     struct sync_check *check = &slot->checks[run->kind];
@@ -176,9 +177,9 @@ static struct probe_subject subject_of(const struct check_run *run)
 {
     struct env_context context = sync_env_context(run->sp);
     return (struct probe_subject){.pod = run->pod,
-                                .index = run->index,
-                                .pod_ip =
-                                    run->pod->host_network ? context.host_ip : context.pod_ip};
+                                  .index = run->index,
+                                  .pod_ip =
+                                      run->pod->host_network ? context.host_ip : context.pod_ip};
 }
 
 static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *target, bool http,

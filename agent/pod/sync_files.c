@@ -128,8 +128,8 @@ static void removed(struct files_job *job, const struct tt_err *err)
     struct sync_pod *sp = work->sp;
     sp->is_cleaning = false;
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "sync", "failed to remove a pod's files; will retry", TT_F_C("name", sp->uid),
-               TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "sync", "failed to remove a pod's files; will retry",
+               TT_F_C("name", sp->uid), TT_F_ERR(err));
         sp->clean_retry_ms = sync_mono_ms(sp->sync) + CLEAN_RETRY_MS;
     } else {
         sp->has_files = false;

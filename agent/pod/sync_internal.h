@@ -30,20 +30,20 @@ struct sync_check {
 };
 /* The state of a pod's sandbox or of one of its containers. */
 struct sync_slot {
-    bool running;               /* a step is running */
-    struct step *hook;          /* step in postStart; NULL if none or detached */
-    uint64_t visible_seq;       /* busy until snapshot_seq reaches this */
-    uint32_t fails;             /* consecutive failed starts */
-    uint64_t retry_ms;          /* wall time of the next start; 0 = no backoff */
-    uint64_t end_retry_ms;      /* monotonic; backoff of a failed stop or removal */
-    bool is_waiting;              /* waiting for a dependency, such as a token */
-    uint64_t waiting_ms;          /* monotonic start of that wait; 0 = not waiting */
-    bool is_permanent;           /* the pod is too large; no object change helps */
-    char reason[32];            /* of the last failure, or "" */
-    char message[256];          /* detail for reason, or "" */
-    char instance[RT_ID_SIZE];  /* the instance being probed; "" = none */
-    unsigned reached;           /* its saved MILESTONE_* bits */
-    char hooked_id[RT_ID_SIZE]; /* instance whose postStart this agent completed */
+    bool running;                          /* a step is running */
+    struct step *hook;                     /* step in postStart; NULL if none or detached */
+    uint64_t visible_seq;                  /* busy until snapshot_seq reaches this */
+    uint32_t fails;                        /* consecutive failed starts */
+    uint64_t retry_ms;                     /* wall time of the next start; 0 = no backoff */
+    uint64_t end_retry_ms;                 /* monotonic; backoff of a failed stop or removal */
+    bool is_waiting;                       /* waiting for a dependency, such as a token */
+    uint64_t waiting_ms;                   /* monotonic start of that wait; 0 = not waiting */
+    bool is_permanent;                     /* the pod is too large; no object change helps */
+    char reason[32];                       /* of the last failure, or "" */
+    char message[256];                     /* detail for reason, or "" */
+    char instance[RT_ID_SIZE];             /* the instance being probed; "" = none */
+    unsigned reached;                      /* its saved MILESTONE_* bits */
+    char hooked_id[RT_ID_SIZE];            /* instance whose postStart this agent completed */
     struct sync_check checks[SYNC_CHECKS]; /* indexed by sync_check_kind */
     bool ready;                            /* readiness probe is passing or absent */
     bool started;                          /* startup probe has passed or is absent */
@@ -60,7 +60,7 @@ struct sync_pod {
     size_t container_count;       /* never shrinks; at least the pod's count */
     size_t steps;                 /* running steps, which pin this entry */
     size_t check_count;           /* how many of those are probes */
-    uint64_t next_sync_ms;             /* monotonic time of the next sync; 0 = none */
+    uint64_t next_sync_ms;        /* monotonic time of the next sync; 0 = none */
     bool is_cached;               /* known only from the on-disk cache */
     bool is_deleted;              /* the servers reported its deletion */
     bool has_files;               /* may have directories to remove */
@@ -70,12 +70,12 @@ struct sync_pod {
     bool volumes_stale;           /* volumes need to be refreshed */
     uint64_t volumes_retry_ms;    /* monotonic; earliest refresh retry */
     bool is_admitted;             /* admission has run, with either result */
-    char rejected_reason[32];      /* e.g. "OutOfcpu"; "" if admitted */
-    char rejected_message[160];    /* detail for rejected_reason */
+    char rejected_reason[32];     /* e.g. "OutOfcpu"; "" if admitted */
+    char rejected_message[160];   /* detail for rejected_reason */
     uint64_t start_ms;            /* wall time of the entry's creation */
     uint64_t pod_changes;         /* counts replacements of pod */
     /* Status reporting: */
-    uint64_t sent_hash;            /* hash of the inputs of `sent`; 0 = unknown */
+    uint64_t sent_hash;       /* hash of the inputs of `sent`; 0 = unknown */
     struct tt_buf sent;       /* latest status written or in flight */
     struct tt_arena *arena;   /* holds `previous` */
     yyjson_val *previous;     /* sent, parsed */
@@ -97,25 +97,25 @@ struct sync {
     uint64_t list_began_ms;       /* monotonic */
     uint64_t list_due_ms;         /* monotonic; earliest start of the next list */
     bool list_running;
-    bool list_pending;             /* another snapshot is needed */
-    bool is_complete;             /* all desired pods are known */
-    bool has_unparsed_pod;                /* a pod failed to parse; remove no orphans */
-    bool refs_stale;              /* pods changed, so their references may have */
-    struct tt_timer pass;         /* runs the next pass */
-    struct tt_timer resync;       /* periodic relist */
-    struct tt_timer settle;       /* relists after a runtime event */
-    size_t settle_step;           /* relists since that event */
-    uint64_t pass_due_ms;         /* monotonic deadline of `pass`; 0 = not armed */
+    bool list_pending;         /* another snapshot is needed */
+    bool is_complete;          /* all desired pods are known */
+    bool has_unparsed_pod;     /* a pod failed to parse; remove no orphans */
+    bool refs_stale;           /* pods changed, so their references may have */
+    struct tt_timer pass;      /* runs the next pass */
+    struct tt_timer resync;    /* periodic relist */
+    struct tt_timer settle;    /* relists after a runtime event */
+    size_t settle_step;        /* relists since that event */
+    uint64_t pass_due_ms;      /* monotonic deadline of `pass`; 0 = not armed */
     bool syncs_all;            /* the next pass syncs all pods */
-    uint64_t pass_work;           /* budget spent on volumes in this pass */
-    struct tt_list checks;        /* running probes */
-    struct tt_list hooks;         /* steps that are running a hook */
-    size_t steps;                 /* running steps */
-    size_t heavy_steps;           /* those that load the runtime; <= SYNC_HEAVY_MAX */
-    size_t requests;              /* running API requests, probes and other file jobs */
-    bool closing;                 /* starts no steps; freed once all have finished */
-    int timers_open;              /* timers not yet closed */
-    void (*closed)(void *ctx);    /* called once closing is complete */
+    uint64_t pass_work;        /* budget spent on volumes in this pass */
+    struct tt_list checks;     /* running probes */
+    struct tt_list hooks;      /* steps that are running a hook */
+    size_t steps;              /* running steps */
+    size_t heavy_steps;        /* those that load the runtime; <= SYNC_HEAVY_MAX */
+    size_t requests;           /* running API requests, probes and other file jobs */
+    bool closing;              /* starts no steps; freed once all have finished */
+    int timers_open;           /* timers not yet closed */
+    void (*closed)(void *ctx); /* called once closing is complete */
     void *closed_ctx;
 };
 
@@ -135,7 +135,8 @@ uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);
 /* Reports whether the failure warrants an Event. Call before sync_slot_fail. */
-bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err, uint64_t mono_ms);
+bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err,
+                           uint64_t mono_ms);
 /* Starts the step for `action`, unless it is heavy and the limit is reached (sync_step.c). */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
 /* Runs the postStart hook of a container whose start a previous agent did not complete. */
@@ -159,12 +160,12 @@ bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
                        void (*done)(struct network_request *request));
 /* Checks that a container may start with the result of sync_get_services. TT_EBUSY means retry. */
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
-                       struct tt_err *err) TT_MUST_USE;
+                        struct tt_err *err) TT_MUST_USE;
 /* Calls `done` once no Service routes to the pod, or after a few seconds. Returns false, without
  * calling `done`, if the pod is not on the pod network. */
 bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
-                   struct network_request *request,
-                   void (*done)(struct network_request *request));
+                       struct network_request *request,
+                       void (*done)(struct network_request *request));
 /* Starts the probes that are due for the pod's running containers (sync_check.c). */
 void sync_check_pod(struct sync_pod *sp);
 /* Records that the postStart hook of the instance `id` succeeded. */

@@ -79,9 +79,9 @@ static void fill_containers(const struct sync_pod *sp, struct status_container *
         bool of_sandbox = slot->reason[0] == '\0' && sp->sandbox.reason[0] != '\0';
         const struct sync_slot *why = of_sandbox ? &sp->sandbox : slot;
         containers[i] = (struct status_container){.ready = slot->ready,
-                                             .started = slot->started,
-                                             .reason = why->reason[0] ? why->reason : NULL,
-                                             .message = why->message};
+                                                  .started = slot->started,
+                                                  .reason = why->reason[0] ? why->reason : NULL,
+                                                  .message = why->message};
     }
 }
 

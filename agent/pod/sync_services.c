@@ -19,7 +19,7 @@ bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
 }
 
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
-                       struct tt_err *err)
+                        struct tt_err *err)
 {
     if (sp->sync->closing) {
         return TT_FAIL(err, TT_ECANCELED, "the agent is stopping");
@@ -31,8 +31,8 @@ int sync_check_services(const struct sync_pod *sp, const struct network_request 
 }
 
 bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
-                   struct network_request *request,
-                   void (*done)(struct network_request *request))
+                       struct network_request *request,
+                       void (*done)(struct network_request *request))
 {
     const struct sync_config *config = &sp->sync->config;
     uint32_t address = 0;

@@ -31,10 +31,10 @@ enum {
 };
 
 struct step {
-    struct sync_pod *sp;       /* pinned: counted in sp->steps */
-    struct pod *pod;           /* as planned; NULL for an orphan */
-    struct plan_action action; /* copy; its id is NULL */
-    char id[RT_ID_SIZE];       /* target; PLAN_START: sandbox, then container */
+    struct sync_pod *sp;                   /* pinned: counted in sp->steps */
+    struct pod *pod;                       /* as planned; NULL for an orphan */
+    struct plan_action action;             /* copy; its id is NULL */
+    char id[RT_ID_SIZE];                   /* target; PLAN_START: sandbox, then container */
     char log_directory[VOLUMES_PATH_SIZE]; /* the pod's; "" until needed */
     struct rt_call call;                   /* the current runtime call */
     struct rt_container_config container;  /* PLAN_START: referenced by call */
@@ -42,14 +42,15 @@ struct step {
     struct files_job job;                  /* file work between calls */
     struct volumes *volumes;               /* owned; input of the job */
     struct mount_parts parts;              /* PLAN_START: also created by the job */
-    struct network_request services;      /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining */
-    struct hook hook;                      /* PLAN_START, PLAN_STOP */
-    struct tt_list hook_link;              /* in sync->hooks while it runs */
-    uint64_t began_ms;                     /* monotonic start of preStop or draining */
-    uint64_t object_changes;               /* sp->object_changes at the start */
-    bool is_heavy;                         /* counted in sync->heavy_steps */
+    /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining. */
+    struct network_request services;
+    struct hook hook;         /* PLAN_START, PLAN_STOP */
+    struct tt_list hook_link; /* in sync->hooks while it runs */
+    uint64_t began_ms;        /* monotonic start of preStop or draining */
+    uint64_t object_changes;  /* sp->object_changes at the start */
+    bool is_heavy;            /* counted in sync->heavy_steps */
     bool is_detached;         /* slot released; the hook's result is ignored */
-    struct tt_arena *arena; /* owned; holds the environment and mounts */
+    struct tt_arena *arena;   /* owned; holds the environment and mounts */
 };
 
 static struct sync_slot *slot_of(const struct step *step)
@@ -149,7 +150,8 @@ static void start_call(struct step *step, const char *reason)
     const struct sync *sync = step->sp->sync;
     struct tt_err err;
     tt_err_init(&err);
-    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent is stopping") /* the driver may be closing too */
+    /* The driver may be closing too. */
+    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent is stopping")
                           : rt_start(sync->config.driver, &step->call, &err);
     if (r != TT_OK) {
         step_failed(step, reason, &err);
@@ -165,13 +167,13 @@ static struct events_subject subject_of(const struct step *step)
 
 /* Records a Warning Event, unless the failure is a brief wait or caused by shutdown. */
 static void record_failure(const struct step *step, const char *reason, const char *what,
-                         const struct tt_err *err)
+                           const struct tt_err *err)
 {
     char text[512];
     if (sync_slot_needs_event(slot_of(step), err, sync_mono_ms(step->sp->sync))) {
         (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
-        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING, reason, "%s%s", what,
-                   text);
+        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING, reason, "%s%s",
+                   what, text);
     }
 }
 
@@ -181,7 +183,7 @@ static const char *container_name(const struct step *step)
 }
 
 static void record_image(const struct step *step, const struct rt_call *call,
-                       const struct tt_err *err)
+                         const struct tt_err *err)
 {
     struct events *events = step->sp->sync->config.events;
     if (err == NULL) {
@@ -271,7 +273,8 @@ static void start_hook(struct step *step, const char *reason)
 void sync_hooks_cancel(struct sync *sync)
 {
     for (struct tt_list *node = sync->hooks.next; node != &sync->hooks; node = node->next) {
-        hook_cancel(&TT_CONTAINER_OF(node, struct step, hook_link)->hook); /* done is asynchronous */
+        /* Done is asynchronous. */
+        hook_cancel(&TT_CONTAINER_OF(node, struct step, hook_link)->hook);
     }
 }
 
@@ -498,8 +501,10 @@ static void services_ready(struct network_request *request)
         return;
     }
     if (request->omitted > 0) {
-        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING, "ServicesLeftOut",
-                   "Omitted the environment variables of %zu services from container %s; use their DNS names",
+        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING,
+                   "ServicesLeftOut",
+                   "Omitted the environment variables of %zu services from container %s; use their "
+                   "DNS names",
                    request->omitted, container_name(step));
     }
     start_container(step);

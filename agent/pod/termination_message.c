@@ -65,7 +65,8 @@ static char *read_from_log(const char *path)
         return NULL;
     }
     struct tt_str input = tt_str(records, (size_t)size);
-    ptrdiff_t cut = size == LOG_READ_MAX ? tt_str_find(input, '\n') : -1; /* skip a partial record */
+    /* Skip a partial record. */
+    ptrdiff_t cut = size == LOG_READ_MAX ? tt_str_find(input, '\n') : -1;
     input = tt_str_skip(input, (size_t)(cut + 1));
     struct log_filter filter = {.bytes_max = UINT64_MAX};
     tt_buf_init(&out, LOG_READ_MAX);

@@ -22,21 +22,21 @@ static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
 
 struct tokens {
     struct tokens_config config;
-    struct tt_map *entries;      /* owned; key -> struct entry */
+    struct tt_map *entries; /* owned; key -> struct entry */
 };
 struct entry {
     struct tokens *tokens; /* borrowed */
     char *namespace;       /* owned, as are the next four */
     char *name;
     char *uid;
-    char *account;         /* ServiceAccount name */
-    char *audience;        /* "" = the API server */
-    int64_t expiration_s;        /* requested lifetime */
+    char *account;           /* ServiceAccount name */
+    char *audience;          /* "" = the API server */
+    int64_t expiration_s;    /* requested lifetime */
     struct tt_secret *token; /* owned; NULL = none yet */
     struct tt_err failure;   /* last error; code 0 if there is none */
-    bool is_rejected;         /* rejected by the server, not a transient error */
+    bool is_rejected;        /* rejected by the server, not a transient error */
     uint64_t due_ms;         /* monotonic time of the next request */
-    bool is_requesting;          /* a request is in flight */
+    bool is_requesting;      /* a request is in flight */
     bool is_dropped;         /* removed from the map; freed by the response */
 };
 
@@ -79,8 +79,8 @@ static void store_token(struct entry *entry, struct tt_str response, struct tt_e
     uint64_t renew_ms = (uint64_t)expiration_s * 800; /* 80%, in ms */
     tt_secret_free(entry->token);
     entry->token = tt_secret_new(token);
-    entry->due_ms =
-        tt_clock_ms(entry->tokens->config.clock) + (renew_ms < RENEW_MS_MAX ? renew_ms : RENEW_MS_MAX);
+    entry->due_ms = tt_clock_ms(entry->tokens->config.clock) +
+                    (renew_ms < RENEW_MS_MAX ? renew_ms : RENEW_MS_MAX);
 }
 
 static void request_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)

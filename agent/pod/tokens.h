@@ -20,7 +20,7 @@
 struct token_spec {
     const struct pod *pod;  /* the pod that the token is bound to */
     struct tt_str audience; /* "" = the API server */
-    int64_t expiration_s;         /* expirationSeconds */
+    int64_t expiration_s;   /* expirationSeconds */
 };
 /* The interface for obtaining tokens, which tests replace. */
 struct token_source {

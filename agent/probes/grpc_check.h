@@ -21,9 +21,9 @@ struct grpc_check {
     /* Internal state: */
     struct tt_http_client *client; /* used for this call only */
     struct tt_unary call;
-    bool is_finished;              /* finished; the client is closing */
-    bool ok;                       /* result; valid once is_finished */
-    char message[128];             /* failure reason; unused if ok */
+    bool is_finished;  /* finished; the client is closing */
+    bool ok;           /* result; valid once is_finished */
+    char message[128]; /* failure reason; unused if ok */
 };
 int grpc_check_start(struct grpc_check *check, struct tt_loop *loop,
                      struct tt_err *err) TT_MUST_USE;

@@ -5,7 +5,7 @@ yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name
     yyjson_val *lifecycle = yyjson_obj_get(pod->containers[index].spec, "lifecycle");
     yyjson_val *action = yyjson_obj_get(lifecycle, hook_name);
     bool is_supported = yyjson_arr_size(tt_json_get(action, "exec.command")) > 0 ||
-                   yyjson_obj_get(action, "httpGet") != NULL || hook_sleep_ms(action) > 0;
+                        yyjson_obj_get(action, "httpGet") != NULL || hook_sleep_ms(action) > 0;
     return is_supported ? action : NULL;
 }
 
@@ -31,8 +31,8 @@ static void command_done(struct rt_call *call, const struct tt_err *err)
     struct tt_err local_err;
     tt_err_init(&local_err);
     if (err == NULL && call->exit_code != 0) {
-        (void)TT_FAIL(&local_err, TT_EBADREQUEST, "the hook exited with code %d: %s", call->exit_code,
-                      call->output);
+        (void)TT_FAIL(&local_err, TT_EBADREQUEST, "the hook exited with code %d: %s",
+                      call->exit_code, call->output);
         err = &local_err;
     }
     finish(call->ctx, err);
@@ -109,7 +109,8 @@ static void run_sleep(struct hook *hook)
     uint64_t duration_ms = hook_sleep_ms(hook->action);
     hook->state = HOOK_SLEEP;
     tt_timer_init(&hook->sleep_timer, hook->loop, sleep_fired);
-    tt_timer_start(&hook->sleep_timer, duration_ms < hook->timeout_ms ? duration_ms : hook->timeout_ms, 0);
+    tt_timer_start(&hook->sleep_timer,
+                   duration_ms < hook->timeout_ms ? duration_ms : hook->timeout_ms, 0);
 }
 
 /* ---- start and cancel ---- */

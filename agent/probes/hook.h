@@ -13,22 +13,22 @@
 
 struct hook {
     /* Set before start: */
-    struct rt_driver *driver; /* for exec */
-    struct tt_loop *loop;     /* for httpGet and sleep */
+    struct rt_driver *driver;     /* for exec */
+    struct tt_loop *loop;         /* for httpGet and sleep */
     struct probe_subject subject; /* the container; pod_ip is read only by start */
-    const char *id;           /* the running instance */
-    yyjson_val *action;       /* result of hook_find */
-    uint64_t timeout_ms;      /* a sleep is cut off here and still succeeds */
+    const char *id;               /* the running instance */
+    yyjson_val *action;           /* result of hook_find */
+    uint64_t timeout_ms;          /* a sleep is cut off here and still succeeds */
     /* Called exactly once, last; may free the hook. `err` is NULL on success. */
     void (*done)(struct hook *hook, const struct tt_err *err);
     void *ctx;
     /* Internal state: */
-    struct rt_call call;   /* for exec */
-    const char **argv;    /* owned array; strings borrowed from the pod */
-    struct probe probe;    /* for httpGet */
-    struct tt_buf request; /* owned; HTTP request, borrowed by probe */
+    struct rt_call call;         /* for exec */
+    const char **argv;           /* owned array; strings borrowed from the pod */
+    struct probe probe;          /* for httpGet */
+    struct tt_buf request;       /* owned; HTTP request, borrowed by probe */
     struct tt_timer sleep_timer; /* for sleep */
-    bool is_canceled;      /* httpGet and sleep only */
+    bool is_canceled;            /* httpGet and sleep only */
     enum { HOOK_IDLE, HOOK_EXEC, HOOK_HTTP_GET, HOOK_SLEEP } state;
 };
 /* Returns the container's handler for `hook_name` ("postStart" or "preStop"), or NULL if it has

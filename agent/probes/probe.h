@@ -13,7 +13,7 @@
 
 struct probe {
     /* Set before start: */
-    char host[128];      /* IP address */
+    char host[128]; /* IP address */
     uint16_t port;
     const char *request; /* full HTTP/1.1 request; NULL = TCP probe */
     size_t request_size;
@@ -29,12 +29,12 @@ struct probe {
     struct tt_timer timer;   /* fires after timeout_ms */
     struct tt_tls_pipe *tls; /* owned; NULL if plaintext or not connected */
     char raw[4096];          /* TLS receive buffer */
-    char response[512];        /* start of the response, for the status line */
+    char response[512];      /* start of the response, for the status line */
     size_t response_size;
-    char message[128];       /* failure reason; unused if ok */
-    bool ok;                 /* result; valid once is_ending */
-    bool is_ending;          /* finished; the handles are closing */
-    int open;                /* handles not yet closed */
+    char message[128]; /* failure reason; unused if ok */
+    bool ok;           /* result; valid once is_ending */
+    bool is_ending;    /* finished; the handles are closing */
+    int open;          /* handles not yet closed */
 };
 void probe_start(struct probe *probe, struct tt_loop *loop);
 void probe_cancel(struct probe *probe);

@@ -40,7 +40,7 @@ void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yy
 }
 
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
-                   struct tt_buf *request, struct tt_err *err)
+                    struct tt_buf *request, struct tt_err *err)
 {
     struct tt_str path = tt_json_get_str(get, "path");
     size_t i;
@@ -67,7 +67,5 @@ int probe_init_http(struct probe *probe, const struct probe_subject *subject, yy
     probe->request = request->ptr;
     probe->request_size = request->len;
     probe->is_tls = tt_str_eq_c(tt_json_get_str(get, "scheme"), "HTTPS");
-    return tt_buf_ok(request)
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "path and headers exceed 8 KiB");
+    return tt_buf_ok(request) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "path and headers exceed 8 KiB");
 }

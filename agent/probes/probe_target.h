@@ -12,15 +12,15 @@
 
 struct probe_subject {
     const struct pod *pod;
-    size_t index;          /* container index */
-    const char *pod_ip;    /* default host, unless the action names one */
+    size_t index;       /* container index */
+    const char *pod_ip; /* default host, unless the action names one */
 };
 /* Resolves a port number or a named container port. Returns 0 if there is no such port. */
 uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port);
 /* probe_init_http sets the probe's host, port, is_tls and request from an httpGet action;
  * probe_init_tcp sets only the host and port. */
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
-                   struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
+                    struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
 void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yyjson_val *target);
 
 #endif

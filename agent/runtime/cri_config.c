@@ -22,7 +22,7 @@ enum {
 
 #define NEW(arena, type, init)                                                                     \
     __extension__({                                                                                \
-        __typeof__(type) *new_ = must_alloc((arena), sizeof(type));                                      \
+        __typeof__(type) *new_ = must_alloc((arena), sizeof(type));                                \
         init(new_);                                                                                \
         new_;                                                                                      \
     })
@@ -188,7 +188,8 @@ static bool any_privileged(const struct pod *pod)
 static void sysctls(struct tt_arena *arena, yyjson_val *list,
                     Tutti__Cri__LinuxPodSandboxConfig *config)
 {
-    config->sysctls = must_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof(Tutti__Cri__StringPair *));
+    config->sysctls =
+        must_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof(Tutti__Cri__StringPair *));
     size_t index;
     size_t count;
     yyjson_val *sysctl;
@@ -371,7 +372,8 @@ static Tutti__Cri__Capability *capabilities(struct tt_arena *arena, yyjson_val *
         return NULL;
     }
     Tutti__Cri__Capability *sets = NEW(arena, Tutti__Cri__Capability, tutti__cri__capability__init);
-    sets->add_capabilities = string_array(arena, yyjson_obj_get(field, "add"), &sets->n_add_capabilities);
+    sets->add_capabilities =
+        string_array(arena, yyjson_obj_get(field, "add"), &sets->n_add_capabilities);
     sets->drop_capabilities =
         string_array(arena, yyjson_obj_get(field, "drop"), &sets->n_drop_capabilities);
     return sets;
@@ -447,7 +449,7 @@ static char **argv_array(struct tt_arena *arena, const char *const *list, size_t
 
 /* Sets the annotations that store the agent's state with the container. */
 static void annotations(struct tt_arena *arena, const struct rt_container_config *config,
-                  Tutti__Cri__ContainerConfig *out)
+                        Tutti__Cri__ContainerConfig *out)
 {
     yyjson_val *spec = config->pod->containers[config->index].spec;
     struct tt_str policy = tt_json_get_str(spec, "terminationMessagePolicy");

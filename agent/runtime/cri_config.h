@@ -10,11 +10,11 @@
 #include "agent/runtime/runtime.h"
 #include "proto/cri.pb-c.h"
 
-#define CRI_LABEL_UID        "io.kubernetes.pod.uid"
-#define CRI_LABEL_NAMESPACE  "io.kubernetes.pod.namespace"
-#define CRI_LABEL_POD        "io.kubernetes.pod.name"
-#define CRI_LABEL_CONTAINER  "io.kubernetes.container.name"
-#define CRI_LABEL_OWNER      "tutti.io/managed" /* other sandboxes are ignored */
+#define CRI_LABEL_UID         "io.kubernetes.pod.uid"
+#define CRI_LABEL_NAMESPACE   "io.kubernetes.pod.namespace"
+#define CRI_LABEL_POD         "io.kubernetes.pod.name"
+#define CRI_LABEL_CONTAINER   "io.kubernetes.container.name"
+#define CRI_LABEL_OWNER       "tutti.io/managed" /* other sandboxes are ignored */
 #define CRI_ANNOT_GRACE       "tutti.io/termination-grace-seconds"
 #define CRI_ANNOT_BACKOFF     "tutti.io/backoff-ms"
 #define CRI_ANNOT_MESSAGE     "tutti.io/termination-message"     /* file path */

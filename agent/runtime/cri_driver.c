@@ -107,7 +107,8 @@ static int run_sandbox(struct cri_op *op, struct tt_err *err)
                         &tutti__cri__sandbox_id__descriptor, STEP_MS, err);
 }
 
-static const Tutti__Cri__RuntimeCondition *network_not_ready(const Tutti__Cri__StatusResponse *reply)
+static const Tutti__Cri__RuntimeCondition *
+network_not_ready(const Tutti__Cri__StatusResponse *reply)
 {
     for (size_t i = 0; reply->status != NULL && i < reply->status->n_conditions; i++) {
         const Tutti__Cri__RuntimeCondition *condition = reply->status->conditions[i];
@@ -490,8 +491,8 @@ int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver 
         path = tt_str_skip(path, 7);
     }
     if (path.len == 0 || path.ptr[0] != '/') {
-        return TT_FAIL(err, TT_EBADREQUEST, "--runtime-endpoint %s: expected unix:///path/to/runtime.sock",
-                       endpoint);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--runtime-endpoint %s: expected unix:///path/to/runtime.sock", endpoint);
     }
     struct tt_http_client_config config = {.loop = loop,
                                            .unix_path = path.ptr,

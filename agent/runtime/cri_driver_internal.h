@@ -26,13 +26,13 @@ struct cri_driver {
     struct rt_network_dirs network_dirs; /* as last reported by the runtime */
     bool version_running;                /* version_call is in flight */
     bool events_running;                 /* the event stream is open */
-    bool events_native;        /* no GetContainerEvents; use containerd's stream */
-    bool ready;                /* last reported; valid if has_reported */
-    bool has_reported;       /* the condition callback has been called */
-    bool closing;              /* no new calls are started */
-    bool poll_open;            /* the poll timer is open */
-    int parts_open;            /* clients and timer still closing */
-    void (*closed)(void *ctx); /* called once closing is complete */
+    bool events_native;                  /* no GetContainerEvents; use containerd's stream */
+    bool ready;                          /* last reported; valid if has_reported */
+    bool has_reported;                   /* the condition callback has been called */
+    bool closing;                        /* no new calls are started */
+    bool poll_open;                      /* the poll timer is open */
+    int parts_open;                      /* clients and timer still closing */
+    void (*closed)(void *ctx);           /* called once closing is complete */
     void *closed_ctx;
 };
 
@@ -42,7 +42,7 @@ struct cri_op {
     struct cri_driver *driver; /* borrowed; closing it ends the op */
     struct rt_call *call;      /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
-    char id[RT_ID_SIZE]; /* copy of call->id, or "" */
+    char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
 };
 
 /* Sends the first call of the chain. On failure, the caller still owns `op`. */

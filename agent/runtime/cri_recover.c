@@ -28,28 +28,28 @@ struct detail {
     int64_t started_ms;  /* Unix time; 0 if not started or a sandbox */
     int64_t finished_ms; /* Unix time; 0 if not exited or a sandbox */
     int32_t exit_code;
-    char *reason;        /* owned; at most TEXT_MAX; NULL for a sandbox */
-    char *message;       /* owned; termination or runtime message, or NULL */
-    char *ip;            /* owned; NULL unless a sandbox with a network */
+    char *reason;  /* owned; at most TEXT_MAX; NULL for a sandbox */
+    char *message; /* owned; termination or runtime message, or NULL */
+    char *ip;      /* owned; NULL unless a sandbox with a network */
 };
 struct recover;
 struct status_call {
-    struct tt_unary cri;     /* ContainerStatus or PodSandboxStatus */
+    struct tt_unary cri; /* ContainerStatus or PodSandboxStatus */
     struct recover *recover;
-    const char *id;          /* borrowed from a list response */
-    struct detail *detail;   /* result; owned by driver->details */
+    const char *id;        /* borrowed from a list response */
+    struct detail *detail; /* result; owned by driver->details */
 };
 struct recover {
-    struct cri_driver *driver;               /* borrowed; caches details between rounds */
-    struct rt_call *call;                    /* the caller's RT_RECOVER call */
-    struct tt_unary sandboxes;               /* ListPodSandbox; reply kept for the round */
-    struct tt_unary containers;              /* ListContainers; reply kept for the round */
+    struct cri_driver *driver;  /* borrowed; caches details between rounds */
+    struct rt_call *call;       /* the caller's RT_RECOVER call */
+    struct tt_unary sandboxes;  /* ListPodSandbox; reply kept for the round */
+    struct tt_unary containers; /* ListContainers; reply kept for the round */
     struct status_call status[PARALLEL_MAX];
-    bool busy[PARALLEL_MAX];                 /* the status slot is in use */
-    size_t next_sandbox;                     /* index of the next sandbox to check */
-    size_t next_container;                   /* index of the next container to check */
-    uint64_t round;                          /* marks the details listed in this round */
-    struct tt_err err;                       /* the first error */
+    bool busy[PARALLEL_MAX]; /* the status slot is in use */
+    size_t next_sandbox;     /* index of the next sandbox to check */
+    size_t next_container;   /* index of the next container to check */
+    uint64_t round;          /* marks the details listed in this round */
+    struct tt_err err;       /* the first error */
 };
 
 static void fetch_statuses(struct recover *recover);
@@ -233,8 +233,8 @@ static void store_container(struct detail *detail, const Tutti__Cri__ContainerSt
     detail->reason = short_text(status->reason);
     if (state == RT_EXITED) {
         const char *file = lookup(status->annotations, status->n_annotations, CRI_ANNOT_MESSAGE);
-        bool log = status->exit_code != 0 &&
-                   lookup(status->annotations, status->n_annotations, CRI_ANNOT_MESSAGE_LOG) != NULL;
+        bool log = status->exit_code != 0 && lookup(status->annotations, status->n_annotations,
+                                                    CRI_ANNOT_MESSAGE_LOG) != NULL;
         detail->message = termination_message_read(file, log ? status->log_path : NULL);
         /* The runtime may still be writing the log of a container that just exited: refetch. */
         bool is_fresh =

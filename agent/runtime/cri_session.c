@@ -15,7 +15,7 @@ static void opened(struct cri_op *op, const struct tt_err *err)
 }
 
 static int request_url(struct cri_op *op, const char *path, const ProtobufCMessage *request,
-               struct tt_err *err)
+                       struct tt_err *err)
 {
     op->next = opened;
     return cri_op_first(op, path, request, &tutti__cri__session_url__descriptor, OPEN_MS, err);
@@ -57,8 +57,7 @@ static int start_attach(struct cri_op *op, struct tt_err *err)
 
 static int start_ports(struct cri_op *op, struct tt_err *err)
 {
-    Tutti__Cri__PortForwardRequest
-        request; /* the client specifies a port per stream */
+    Tutti__Cri__PortForwardRequest request; /* the client specifies a port per stream */
     tutti__cri__port_forward_request__init(&request);
     request.pod_sandbox_id = op->id;
     return request_url(op, CRI_RUNTIME "PortForward", &request.base, err);

@@ -55,7 +55,7 @@ static void consider(struct search *search, struct tt_str key, yyjson_val *entry
 {
     struct tt_str registry = registry_of(key);
     bool matches = tt_str_starts(search->image, registry) && search->image.len > registry.len &&
-                  search->image.ptr[registry.len] == '/';
+                   search->image.ptr[registry.len] == '/';
     struct tt_str user = tt_json_get_str(entry, "username");
     struct tt_str password = tt_json_get_str(entry, "password");
     if (!matches || registry.len <= search->best) {

@@ -22,7 +22,7 @@ struct rt_mount {
     const char *host_path;      /* absolute; a directory or file on the node */
     const char *container_path; /* absolute */
     bool read_only;
-    int propagation;            /* CRI's MountPropagation */
+    int propagation; /* CRI's MountPropagation */
 };
 struct rt_env {
     const char *name;  /* unique within its list */
@@ -47,12 +47,12 @@ struct rt_container_config {
     const char *message_path;      /* termination message file; NULL = none */
     const struct rt_mount *mounts; /* in spec order */
     size_t mount_count;
-    const struct rt_env *env;      /* in spec order */
+    const struct rt_env *env; /* in spec order */
     size_t env_count;
-    const char *const *command;    /* expanded; NULL = the image's entrypoint */
-    size_t command_count;          /* 0 = use the image's */
-    const char *const *args;       /* expanded */
-    size_t arg_count;              /* 0 = use the image's */
+    const char *const *command; /* expanded; NULL = the image's entrypoint */
+    size_t command_count;       /* 0 = use the image's */
+    const char *const *args;    /* expanded */
+    size_t arg_count;           /* 0 = use the image's */
 };
 
 /* Registry credentials for an image pull. */
@@ -83,7 +83,7 @@ enum rt_session_kind {
 struct rt_session {
     enum rt_session_kind kind;
     bool has_stdin, has_stdout, has_tty; /* EXEC, ATTACH */
-    bool has_stderr;                 /* EXEC, ATTACH; never with a TTY */
+    bool has_stderr;                     /* EXEC, ATTACH; never with a TTY */
 };
 enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS };
 
@@ -98,11 +98,11 @@ struct rt_call {
     uint64_t grace_s;                            /* RT_STOP */
     const char *const *command;                  /* RT_EXEC, RT_SESSION */
     size_t command_count;
-    struct rt_session session;                   /* RT_SESSION */
-    uint64_t timeout_ms;                         /* RT_EXEC; other verbs have fixed timeouts */
-    const char *image;                           /* RT_IMAGE */
-    enum rt_image_policy policy;                 /* RT_IMAGE */
-    struct rt_auth auth;                         /* RT_IMAGE */
+    struct rt_session session;   /* RT_SESSION */
+    uint64_t timeout_ms;         /* RT_EXEC; other verbs have fixed timeouts */
+    const char *image;           /* RT_IMAGE */
+    enum rt_image_policy policy; /* RT_IMAGE */
+    struct rt_auth auth;         /* RT_IMAGE */
     /* Called exactly once, last; may free the call. `err` is NULL if the results are valid. */
     void (*done)(struct rt_call *call, const struct tt_err *err);
     void *ctx;

@@ -9,8 +9,9 @@ struct rt_snapshot *rt_snapshot_new(size_t sandbox_count, size_t container_count
                                     struct tt_err *err)
 {
     if (sandbox_count > RT_SNAPSHOT_COUNT_MAX || container_count > RT_SNAPSHOT_COUNT_MAX) {
-        (void)TT_FAIL(err, TT_ETOOLARGE, "too many sandboxes (%zu) or containers (%zu) in the runtime",
-                      sandbox_count, container_count);
+        (void)TT_FAIL(err, TT_ETOOLARGE,
+                      "too many sandboxes (%zu) or containers (%zu) in the runtime", sandbox_count,
+                      container_count);
         return NULL;
     }
     struct rt_snapshot *snapshot = TT_NEW(struct rt_snapshot);

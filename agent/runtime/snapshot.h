@@ -45,7 +45,7 @@ struct rt_snapshot {
 };
 /* A borrowed view of the part of a snapshot that belongs to one pod. */
 struct rt_pod {
-    const struct rt_sandbox *sandboxes;    /* newest first */
+    const struct rt_sandbox *sandboxes; /* newest first */
     size_t sandbox_count;
     const struct rt_container *containers; /* by name, newest first */
     size_t container_count;                /* counts instances, not names */

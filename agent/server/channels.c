@@ -47,10 +47,10 @@ bool channels_init(struct channels *channels, const struct tt_http_request *requ
     bool is_websocket = tt_str_eq_nocase(request->upgrade, TT_STR("websocket"));
     struct tt_str key = tt_http_handshake(request, "sec-websocket-key");
     channels->session = *session;
-    channels->protocol =
-        is_websocket && key.len > 0
-            ? choose_protocol(tt_http_handshake(request, "sec-websocket-protocol"), is_ports(channels))
-            : NULL;
+    channels->protocol = is_websocket && key.len > 0
+                             ? choose_protocol(tt_http_handshake(request, "sec-websocket-protocol"),
+                                               is_ports(channels))
+                             : NULL;
     if (channels->protocol == NULL) {
         return false;
     }
@@ -71,7 +71,7 @@ static size_t begin(void *filter, struct tt_buf *to_tunnel, struct tt_http_heade
     struct channels *channels = filter;
     const struct rt_session *session = &channels->session;
     const bool requested[CHANNEL_COUNT] = {session->has_stdin, session->has_stdout,
-                                        session->has_stderr, true, session->has_tty};
+                                           session->has_stderr, true, session->has_tty};
     for (unsigned i = 0; i < CHANNEL_COUNT && !is_ports(channels); i++) {
         const struct tt_http_header header = {TT_STR("streamtype"), tt_str_c(types[i])};
         if (requested[i]) {
@@ -101,7 +101,7 @@ static int select_channel(struct channels *channels, unsigned channel)
 }
 
 static int handle_message(struct channels *channels, const struct tt_websocket_chunk *chunk,
-                        struct tt_buf *to_tunnel)
+                          struct tt_buf *to_tunnel)
 {
     struct tt_str bytes = chunk->bytes;
     if (is_ports(channels)) {
@@ -175,7 +175,8 @@ static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
 static void end(void *filter, struct tt_buf *to_client)
 {
     (void)filter;
-    tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* status 1000 */
+    /* Status 1000. */
+    tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR(""));
 }
 
 const struct tt_http_filter channels_filter = {begin, from_client, from_tunnel, end};

@@ -23,7 +23,7 @@ struct channels {
     struct tt_websocket socket;            /* parser of client data */
     struct tt_spdy spdy;                   /* parser of runtime data */
     uint32_t stream;                       /* SPDY stream of the current client message */
-    bool is_close;                           /* the current message closes a stream */
+    bool is_close;                         /* the current message closes a stream */
 };
 extern const struct tt_http_filter channels_filter; /* its context is a struct channels */
 /* Negotiates a subprotocol. Returns false if the request must go to the runtime untranslated. */

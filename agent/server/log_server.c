@@ -44,14 +44,14 @@ struct stream {
     struct sync_log log;         /* location at the time of the request */
     char path[320];              /* relative to ROOT/logs */
     struct log_filter filter;
-    struct tt_buf in;            /* read, not yet filtered */
-    struct tt_buf out;           /* filtered, not yet written */
-    uint64_t tail_lines;         /* UINT64_MAX = all */
-    int fd;                      /* the open log; -1 = none */
-    bool follow;                 /* wait for more data at the end */
-    bool previous;               /* read the instance before the newest */
-    bool is_blocked;             /* the connection is full */
-    bool is_rotating; /* the rotated file has been at EOF once */
+    struct tt_buf in;    /* read, not yet filtered */
+    struct tt_buf out;   /* filtered, not yet written */
+    uint64_t tail_lines; /* UINT64_MAX = all */
+    int fd;              /* the open log; -1 = none */
+    bool follow;         /* wait for more data at the end */
+    bool previous;       /* read the instance before the newest */
+    bool is_blocked;     /* the connection is full */
+    bool is_rotating;    /* the rotated file has been at EOF once */
 };
 
 /* ---- files ---- */
@@ -279,8 +279,7 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
     const char *directory = strrchr(stream->log.directory, '/');
     TT_ASSERT(directory != NULL);
     (void)snprintf(stream->path, sizeof stream->path, "%s/%s", directory + 1, file);
-    return open_log(stream) ? TT_OK
-                            : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
+    return open_log(stream) ? TT_OK : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
 }
 
 static void begin(struct stream *stream)

@@ -26,10 +26,10 @@ struct port_service {
 };
 struct port;
 struct port_config {
-    struct tt_loop *loop;                            /* borrowed */
-    struct tt_tls_context *tls;                      /* borrowed; a server context */
-    const struct tt_clock *clock;                    /* borrowed; for certificate expiry */
-    const char *host;                                /* borrowed; listen address */
+    struct tt_loop *loop;         /* borrowed */
+    struct tt_tls_context *tls;   /* borrowed; a server context */
+    const struct tt_clock *clock; /* borrowed; for certificate expiry */
+    const char *host;             /* borrowed; listen address */
     uint16_t port;
     struct port_service services[PORT_SERVICES_MAX]; /* copied; a NULL prefix ends the list */
 };

@@ -35,7 +35,7 @@ static bool is_true(struct tt_str value)
 
 /* Applies one parameter. Unknown ones are ignored, including `container`, which is in the path. */
 static int apply_parameter(struct session_query *query, const char **words, struct tt_str name,
-                struct tt_str value, struct tt_arena *arena, struct tt_err *err)
+                           struct tt_str value, struct tt_arena *arena, struct tt_err *err)
 {
     struct rt_session *session = &query->session;
     char *word = NULL;
@@ -82,8 +82,9 @@ int session_query_parse(struct tt_str query, struct tt_arena *arena,
     }
     while (query.len > 0 && tt_str_cut(&query, '&', &value)) {
         struct tt_str name;
-        int r =
-            tt_str_cut(&value, '=', &name) ? apply_parameter(&result, words, name, value, arena, err) : TT_OK;
+        int r = tt_str_cut(&value, '=', &name)
+                    ? apply_parameter(&result, words, name, value, arena, err)
+                    : TT_OK;
         if (r != TT_OK) {
             return r;
         }

@@ -20,18 +20,18 @@ enum {
 struct sessions {
     struct sessions_config config; /* copy; its pointers are borrowed */
     struct tt_list all;
-    size_t count;                  /* at most SESSIONS_MAX */
-    bool is_closing;               /* freed with the last session */
+    size_t count;    /* at most SESSIONS_MAX */
+    bool is_closing; /* freed with the last session */
 };
 struct session {
-    struct tt_list link;           /* in sessions->all */
-    struct sessions *sessions;     /* borrowed; outlives its sessions */
-    struct tt_http_exchange *ex;   /* user pointer is this; NULL = client disconnected */
+    struct tt_list link;         /* in sessions->all */
+    struct sessions *sessions;   /* borrowed; outlives its sessions */
+    struct tt_http_exchange *ex; /* user pointer is this; NULL = client disconnected */
     struct sync_running target;
     struct rt_call call;           /* RT_SESSION; ctx is this */
     struct tt_http_splice *splice; /* NULL until connected */
     struct channels channels;      /* WebSocket translation; zeroed if unused */
-    bool is_opening;                /* the runtime call is in flight */
+    bool is_opening;               /* the runtime call is in flight */
     bool is_accepted;              /* 101 has been sent to the client */
 };
 
@@ -123,7 +123,8 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
     struct tt_str authority;
     if (!tt_str_starts(rest, TT_STR("http://"))) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "the container runtime's streaming URL \"%s\" is not plain HTTP: set enable_tls_streaming = false in its configuration",
+                       "the container runtime's streaming URL \"%s\" is not plain HTTP: set "
+                       "enable_tls_streaming = false in its configuration",
                        url);
     }
     rest = tt_str_skip(rest, 7);
@@ -198,7 +199,8 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
     uint64_t port = 0;
     if (path->count != 4 || !tt_str_to_u64(path->segment[3], &port) || port == 0 ||
         port > UINT16_MAX || tt_http_request(session->ex)->upgrade.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
     }
     const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
     int r = check_limit(sessions, REQUESTS_MAX, err);

@@ -34,29 +34,29 @@ struct task {
     uint64_t due_ms;         /* monotonic time of the next run */
     uint64_t began_ms;       /* monotonic start of the last run; 0 = none */
     struct tt_buf live;      /* owned; see deliver_order.live */
-    uint64_t reported;           /* see deliver_order.reported */
+    uint64_t reported;       /* see deliver_order.reported */
     bool is_running;
-    bool is_dirty;           /* something changed since the run started */
-    bool is_urgent;          /* the desired state changed */
-    bool is_deleted;            /* Delivery deleted; freed when the run ends */
+    bool is_dirty;   /* something changed since the run started */
+    bool is_urgent;  /* the desired state changed */
+    bool is_deleted; /* Delivery deleted; freed when the run ends */
 };
 /* The watch on the delivered objects of one kind, whose status changes over time. */
 struct kind_watch {
-    struct deliver *deliver;        /* borrowed */
+    struct deliver *deliver; /* borrowed */
     const struct tt_placed *placed;
-    struct tt_informer *informer;   /* owned; NULL until the first such Delivery */
+    struct tt_informer *informer; /* owned; NULL until the first such Delivery */
 };
 struct deliver {
-    struct deliver_config config;        /* copy; its pointers are borrowed */
-    struct tt_kinds *kinds;              /* owned reference; for merging */
-    struct tt_informer *deliveries;          /* owned; the Deliveries on the hub */
+    struct deliver_config config;               /* copy; its pointers are borrowed */
+    struct tt_kinds *kinds;                     /* owned reference; for merging */
+    struct tt_informer *deliveries;             /* owned; the Deliveries on the hub */
     struct kind_watch watches[TT_PLACED_COUNT]; /* indexed like tt_placed */
-    struct tt_map *tasks;                /* owned; by Delivery name */
-    size_t running;                      /* running tasks, including deleted ones */
-    struct tt_timer timer;               /* fires when the next task is due */
-    uint64_t timer_ms;                   /* monotonic deadline; UINT64_MAX = not armed */
-    unsigned open;                       /* timer and informers not yet closed */
-    void (*closed)(void *ctx);           /* NULL until deliver_close */
+    struct tt_map *tasks;                       /* owned; by Delivery name */
+    size_t running;                             /* running tasks, including deleted ones */
+    struct tt_timer timer;                      /* fires when the next task is due */
+    uint64_t timer_ms;                          /* monotonic deadline; UINT64_MAX = not armed */
+    unsigned open;                              /* timer and informers not yet closed */
+    void (*closed)(void *ctx);                  /* NULL until deliver_close */
     void *closed_ctx;
 };
 
@@ -190,7 +190,8 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     task->name = tt_str_xdup(name);
     tt_buf_init(&task->live, LIVE_SIZE_MAX);
     if (tt_map_set(deliver->tasks, name, task, &err) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "site", "the hub has too many Deliveries for this site", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_ERROR, "site", "the hub has too many Deliveries for this site",
+               TT_F_ERR(&err));
         task_free(task);
         return NULL;
     }
@@ -211,7 +212,7 @@ static void watch_kind(struct deliver *deliver, struct tt_str delivery);
 
 /* Handles a Delivery event. Status-only changes are this agent's own and do not trigger a run. */
 static void delivery_changed(void *ctx, enum tt_informer_change change,
-                         const struct tt_informer_object *object)
+                             const struct tt_informer_object *object)
 {
     struct deliver *deliver = ctx;
     struct task *task = tt_map_get(deliver->tasks, object->name);
@@ -252,8 +253,9 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
     const struct kind_watch *watch = ctx;
     char name[NAME_SIZE_MAX];
     (void)change; /* any change triggers a run */
+    /* Object names always fit. */
     (void)snprintf(name, sizeof name, "%.*s.%s.%.*s", TT_STR_ARG(object->namespace),
-                   watch->placed->plural, TT_STR_ARG(object->name)); /* object names always fit */
+                   watch->placed->plural, TT_STR_ARG(object->name));
     struct task *task = tt_map_get(watch->deliver->tasks, tt_str_c(name));
     if (task != NULL) {
         wake(task, false);
@@ -307,16 +309,16 @@ static int open_informers(struct deliver *deliver, struct tt_err *err)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
     const struct tt_informer_config deliveries = {.loop = deliver->config.loop,
-                                              .client = deliver->config.hub,
-                                              .resource = deliver_resource,
-                                              .namespace = tt_str_c(ns),
-                                              .object_count_max = TASKS_MAX,
-                                              .omit_status = true,
-                                              .keep_json = true,
-                                              .changed = delivery_changed,
-                                              .synced = deliveries_listed,
-                                              .on_error = hub_watch_failed,
-                                              .ctx = deliver};
+                                                  .client = deliver->config.hub,
+                                                  .resource = deliver_resource,
+                                                  .namespace = tt_str_c(ns),
+                                                  .object_count_max = TASKS_MAX,
+                                                  .omit_status = true,
+                                                  .keep_json = true,
+                                                  .changed = delivery_changed,
+                                                  .synced = deliveries_listed,
+                                                  .on_error = hub_watch_failed,
+                                                  .ctx = deliver};
     return tt_informer_new(&deliveries, &deliver->deliveries, err);
 }
 

@@ -17,8 +17,8 @@
 struct deliver;
 struct deliver_config {
     struct tt_loop *loop;         /* borrowed, as are all fields */
-    struct tt_api_client *hub;   /* source of the Deliveries */
-    struct tt_api_client *local;   /* the cluster to apply them to */
+    struct tt_api_client *hub;    /* source of the Deliveries */
+    struct tt_api_client *local;  /* the cluster to apply them to */
     struct tt_registry *registry; /* schemas for merging */
     const struct tt_clock *clock; /* for retry delays */
     const char *name;             /* site name */

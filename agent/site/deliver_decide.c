@@ -78,7 +78,8 @@ static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, 
     return is_data(input->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
 }
 
-static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
+static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc,
+                     struct tt_err *err)
 {
     int r = prepare(input, ret_doc, err);
     return r == TT_OK && !set_local_fields(input, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
@@ -93,7 +94,8 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     tt_applied_get(input->arena, live, &last);
     strip_local_fields(input, last);
     bool ok = tt_object_normalize(input->kind, live_doc, live) &&
-              tt_object_normalize(input->kind, live_doc, last) && tt_object_normalize(input->kind, desired_doc, desired);
+              tt_object_normalize(input->kind, live_doc, last) &&
+              tt_object_normalize(input->kind, desired_doc, desired);
     yyjson_mut_doc *doc = tt_json_new(input->arena);
     yyjson_mut_val *merged = doc != NULL && ok ? tt_json_copy(doc, live) : NULL;
     if (merged == NULL) {

@@ -18,17 +18,17 @@ enum deliver_action {
     DELIVER_CREATE,
     DELIVER_REPLACE,
     DELIVER_DELETE,
-    DELIVER_REMOVED,    /* removal: no hub-owned object exists */
+    DELIVER_REMOVED,   /* removal: no hub-owned object exists */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
 struct deliver_input {
-    struct tt_arena *arena;     /* borrowed */
+    struct tt_arena *arena; /* borrowed */
     const struct tt_kind *kind;
-    struct tt_str owner;        /* value of the ownership annotation */
-    yyjson_val *desired;           /* the manifest */
-    yyjson_val *local_fields;          /* paths of site-owned fields; NULL = none */
-    struct tt_str live;         /* the local object; empty if absent */
-    bool is_removal;            /* the object is to be deleted */
+    struct tt_str owner;      /* value of the ownership annotation */
+    yyjson_val *desired;      /* the manifest */
+    yyjson_val *local_fields; /* paths of site-owned fields; NULL = none */
+    struct tt_str live;       /* the local object; empty if absent */
+    bool is_removal;          /* the object is to be deleted */
 };
 /* Computes the action for `input`. For CREATE and REPLACE, *ret_body is the object to send. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,

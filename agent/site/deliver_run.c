@@ -19,20 +19,20 @@ enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE
 const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
 
 struct run {
-    struct deliver_order order;      /* its json is valid only during deliver_run */
-    struct tt_arena *arena;          /* owned; wiped when freed */
-    yyjson_val *delivery;            /* parsed */
-    const struct tt_placed *placed;  /* the object's type */
+    struct deliver_order order;     /* its json is valid only during deliver_run */
+    struct tt_arena *arena;         /* owned; wiped when freed */
+    yyjson_val *delivery;           /* parsed */
+    const struct tt_placed *placed; /* the object's type */
     struct tt_api_resource resource;
     const struct tt_kind *kind;
-    struct tt_str ns, name;          /* of the object */
-    const char *state;               /* status.state to report; static */
-    uint64_t report_hash;            /* hash of the whole report */
-    char message[MESSAGE_MAX];       /* reason for a rejection or ReplicaFailure */
-    int64_t replicas, ready;         /* pod counts, for workloads */
-    bool is_new;                     /* the object is being created */
-    bool is_cached;              /* using the cached object */
-    bool is_settled;                 /* the object has reached its desired state */
+    struct tt_str ns, name;    /* of the object */
+    const char *state;         /* status.state to report; static */
+    uint64_t report_hash;      /* hash of the whole report */
+    char message[MESSAGE_MAX]; /* reason for a rejection or ReplicaFailure */
+    int64_t replicas, ready;   /* pod counts, for workloads */
+    bool is_new;               /* the object is being created */
+    bool is_cached;            /* using the cached object */
+    bool is_settled;           /* the object has reached its desired state */
 };
 
 static void end(struct run *run, enum deliver_result result)
@@ -55,7 +55,8 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
         return;
     }
     if (err.code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to send a request for a Delivery; will retry", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to send a request for a Delivery; will retry",
+               TT_F_ERR(&err));
     }
     end(run, DELIVER_RETRY);
 }
@@ -72,11 +73,12 @@ static enum deliver_result result_of(const struct run *run)
 static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    (void)status; /* err has more detail */
+    (void)status;   /* err has more detail */
     (void)response; /* unused */
     *run->order.report_done = err == NULL ? run->report_hash : ~run->report_hash;
     if (err != NULL && err->code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to report a Delivery's status to the hub", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to report a Delivery's status to the hub",
+               TT_F_ERR(err));
     }
     end(run, err != NULL ? DELIVER_RETRY : result_of(run));
 }
@@ -156,7 +158,8 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
         return false;
     }
     if (err->code != TT_ECANCELED && status != 409) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry",
+               TT_F_ERR(err));
     }
     end(run, DELIVER_RETRY);
     return false;
@@ -191,7 +194,8 @@ static void written(void *ctx, int status, struct tt_str response, const struct 
     if (status == 404 && run->is_new) {
         reject(run, tt_err_cause(err)); /* the site must create the namespace */
     } else if (check_response(run, status, err)) {
-        run->is_settled = run->placed->readiness == TT_PLACED_APPLIED; /* a rollout has not started yet */
+        /* A rollout has not started yet. */
+        run->is_settled = run->placed->readiness == TT_PLACED_APPLIED;
         run->message[0] = '\0';
         report_status(run, "Applied");
     }
@@ -302,13 +306,14 @@ static void read_status(struct run *run, struct tt_str live)
     yyjson_val *root = yyjson_doc_get_root(doc);
     enum tt_placed_readiness end = run->placed->readiness;
     bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) ==
-                   tt_json_get_i64(root, "metadata.generation", 0);
+                       tt_json_get_i64(root, "metadata.generation", 0);
     run->replicas = tt_json_get_i64(root, "status.replicas", 0);
     run->ready = tt_json_get_i64(root, "status.readyReplicas", 0);
-    run->is_settled = end == TT_PLACED_APPLIED ||
-                      (is_observed && (end == TT_PLACED_PODS
-                                       ? is_rolled_out(root, run)
-                                       : tt_condition_with_status(root, "Ready", "True") != NULL));
+    run->is_settled =
+        end == TT_PLACED_APPLIED ||
+        (is_observed &&
+         (end == TT_PLACED_PODS ? is_rolled_out(root, run)
+                                : tt_condition_with_status(root, "Ready", "True") != NULL));
     /* Report ReplicaFailure (e.g. a quota); otherwise the hub would only see missing pods. */
     struct tt_str failure =
         tt_json_get_str(tt_condition_with_status(root, "ReplicaFailure", "True"), "message");

@@ -14,16 +14,16 @@
 extern const struct tt_api_resource deliver_resource;
 
 enum deliver_result {
-    DELIVER_DONE,    /* succeeded, and the hub has the status */
+    DELIVER_DONE,     /* succeeded, and the hub has the status */
     DELIVER_REJECTED, /* rejected, and the hub has the reason */
-    DELIVER_RETRY,   /* transient error or conflict */
+    DELIVER_RETRY,    /* transient error or conflict */
 };
 struct deliver_order {
     const struct deliver_config *config; /* borrowed */
     const struct tt_kinds *kinds;        /* borrowed */
     struct tt_str json;                  /* the Delivery; copied */
-    struct tt_buf *live; /* borrowed; last written object; empty = read it */
-    uint64_t *report_done;      /* borrowed; hash of the last report; 0 = use status */
+    struct tt_buf *live;                 /* borrowed; last written object; empty = read it */
+    uint64_t *report_done;               /* borrowed; hash of the last report; 0 = use status */
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
     void *ctx;
 };

@@ -15,7 +15,7 @@
 
 enum {
     RESPONSE_SIZE_MAX = 2 << 20,
-    RELAYS_MAX = 32,   /* across all channels */
+    RELAYS_MAX = 32, /* across all channels */
     WRITES_MAX = 24, /* writes can be slow, so reserve slots for reads */
     WRITES_USER_MAX = 8,
     STREAMS_MAX = 32,
@@ -34,45 +34,45 @@ enum {
 
 /* The channel to one hub server. */
 struct channel {
-    struct proxy *proxy;          /* borrowed */
-    struct tt_api_client *client; /* owned; one connection; NULL = closed */
-    struct tt_api_call call;      /* the stream of requests */
-    struct tt_buf partial;           /* incomplete request line */
-    struct tt_timer reopen;        /* reopens the channel */
+    struct proxy *proxy;                 /* borrowed */
+    struct tt_api_client *client;        /* owned; one connection; NULL = closed */
+    struct tt_api_call call;             /* the stream of requests */
+    struct tt_buf partial;               /* incomplete request line */
+    struct tt_timer reopen;              /* reopens the channel */
     struct stream *streams[STREAMS_MAX]; /* active streams; NULL = free slot */
-    bool is_open;                             /* the hub has sent data */
+    bool is_open;                        /* the hub has sent data */
 };
 struct proxy {
-    struct proxy_config config;          /* copy; its pointers are borrowed */
-    char *path;                          /* owned; path of the link subresource */
-    char *open_path;                     /* owned; path plus the supported features */
+    struct proxy_config config;                /* copy; its pointers are borrowed */
+    char *path;                                /* owned; path of the link subresource */
+    char *open_path;                           /* owned; path plus the supported features */
     struct channel channels[TT_ENDPOINTS_MAX]; /* one per hub server */
     uint32_t channel_count;
-    struct tt_list relays;              /* relays in progress */
-    uint32_t relay_count;                /* length of relays */
-    uint32_t write_count;               /* admitted writes */
-    size_t body_size;                    /* total body size of those writes */
-    uint32_t stream_count;               /* across all channels */
-    uint32_t open_count;                 /* clients and timers not yet closed */
-    void (*closed)(void *ctx);           /* NULL until proxy_close */
+    struct tt_list relays;     /* relays in progress */
+    uint32_t relay_count;      /* length of relays */
+    uint32_t write_count;      /* admitted writes */
+    size_t body_size;          /* total body size of those writes */
+    uint32_t stream_count;     /* across all channels */
+    uint32_t open_count;       /* clients and timers not yet closed */
+    void (*closed)(void *ctx); /* NULL until proxy_close */
     void *closed_ctx;
 };
 /* One request in progress. */
 struct relay {
-    struct tt_list node;              /* in proxy.relays */
-    struct channel *channel;                /* borrowed; outlives its relays */
-    bool is_stale;                    /* its channel closed, so the hub abandoned it */
+    struct tt_list node;     /* in proxy.relays */
+    struct channel *channel; /* borrowed; outlives its relays */
+    bool is_stale;           /* its channel closed, so the hub abandoned it */
     struct site_request request;
     struct tt_api_call call;          /* the current call, local or to the hub */
     struct tt_http_header headers[2]; /* impersonation headers */
     struct tt_buf path;               /* path of the POST to the hub */
     struct tt_buf body;               /* request body of a write */
-    bool is_admitted;                    /* counted in the proxy's write limits */
-    bool may_be_applied;                    /* the write may have reached the local cluster */
+    bool is_admitted;                 /* counted in the proxy's write limits */
+    bool may_be_applied;              /* the write may have reached the local cluster */
     struct tt_buf warnings;           /* encoded as query parameters */
-    struct tt_buf response;             /* response body */
+    struct tt_buf response;           /* response body */
     char type[TT_API_TYPE_SIZE];      /* response content type */
-    bool is_timed_out;                      /* sending timed out; now sending an error instead */
+    bool is_timed_out;                /* sending timed out; now sending an error instead */
 };
 
 static void free_when_done(struct proxy *proxy)
@@ -118,11 +118,13 @@ static void send_failure(struct relay *relay, const struct tt_err *err);
 static int explain_timeout(const struct relay *relay, struct tt_err *local_err)
 {
     if (!relay->request.is_write) {
-        return TT_FAIL(local_err, TT_ETIMEOUT, "the response is too large to send to the hub in time: request less data");
+        return TT_FAIL(local_err, TT_ETIMEOUT,
+                       "the response is too large to send to the hub in time: request less data");
     }
     return relay->may_be_applied
                ? TT_FAIL(local_err, TT_ETIMEOUT,
-                         "the site processed the write, but its response is too large to send to the hub in time: check the object's state")
+                         "the site processed the write, but its response is too large to send to "
+                         "the hub in time: check the object's state")
                : TT_FAIL(local_err, TT_EUNAVAILABLE,
                          "the site did not start the write: it was not applied");
 }
@@ -213,19 +215,22 @@ static void on_warning(struct tt_api_call *call, struct tt_str text)
 
 /* Builds the error for a write without a usable result. A local 503 may occur in the middle of a
  * write and the hub's clients would retry it, so it is reported as an unknown outcome. */
-static int explain_write(const struct relay *relay, const struct tt_err *err, struct tt_err *local_err)
+static int explain_write(const struct relay *relay, const struct tt_err *err,
+                         struct tt_err *local_err)
 {
     if (!tt_buf_ok(&relay->response)) {
-        return TT_FAIL(local_err, TT_ETOOLARGE, "the write was applied, but the response exceeds %d MiB",
+        return TT_FAIL(local_err, TT_ETOOLARGE,
+                       "the write was applied, but the response exceeds %d MiB",
                        RESPONSE_SIZE_MAX >> 20);
     }
     if (!relay->may_be_applied) {
         *local_err = *err;
         return err->code;
     }
-    return TT_FAIL(local_err, TT_ETIMEOUT,
-                   "the outcome of the write at the site is unknown: it may or may not have been applied (%s)",
-                   tt_err_cause(err));
+    return TT_FAIL(
+        local_err, TT_ETIMEOUT,
+        "the outcome of the write at the site is unknown: it may or may not have been applied (%s)",
+        tt_err_cause(err));
 }
 
 static int explain(const struct relay *relay, const struct tt_err *err, struct tt_err *local_err)
@@ -234,11 +239,13 @@ static int explain(const struct relay *relay, const struct tt_err *err, struct t
         return explain_write(relay, err, local_err);
     }
     if (!tt_buf_ok(&relay->response)) {
-        return TT_FAIL(local_err, TT_ETOOLARGE, "the response exceeds %d MiB: request less data at a time",
+        return TT_FAIL(local_err, TT_ETOOLARGE,
+                       "the response exceeds %d MiB: request less data at a time",
                        RESPONSE_SIZE_MAX >> 20);
     }
     if (err->code == TT_ETIMEOUT) {
-        return TT_FAIL(local_err, TT_ETIMEOUT, "no complete response within one second: request less data at a time");
+        return TT_FAIL(local_err, TT_ETIMEOUT,
+                       "no complete response within one second: request less data at a time");
     }
     *local_err = *err;
     return err->code;
@@ -273,19 +280,19 @@ static int send_local(struct relay *relay, struct tt_err *err)
     relay->headers[1] =
         (struct tt_http_header){TT_STR("impersonate-group"), tt_str_c(request->group)};
     relay->call = (struct tt_api_call){.method = request->is_write ? request->method : "GET",
-                                        .path = tt_str_c(request->path),
-                                        .body = tt_buf_view(&relay->body),
-                                        .content_type = request->type,
-                                        .request_key = request->key,
-                                        .is_once = request->is_write,
-                                        .accept = request->accept,
-                                        .extra_headers = relay->headers,
-                                        .extra_header_count = 2,
-                                        .timeout_ms = request->is_write ? WRITE_MS : READ_MS,
-                                        .data = on_response_data,
-                                        .warning = on_warning,
-                                        .done = local_done,
-                                        .ctx = relay};
+                                       .path = tt_str_c(request->path),
+                                       .body = tt_buf_view(&relay->body),
+                                       .content_type = request->type,
+                                       .request_key = request->key,
+                                       .is_once = request->is_write,
+                                       .accept = request->accept,
+                                       .extra_headers = relay->headers,
+                                       .extra_header_count = 2,
+                                       .timeout_ms = request->is_write ? WRITE_MS : READ_MS,
+                                       .data = on_response_data,
+                                       .warning = on_warning,
+                                       .done = local_done,
+                                       .ctx = relay};
     return tt_api_call_start(relay->channel->proxy->config.local, &relay->call, err);
 }
 
@@ -304,7 +311,8 @@ static void fetched(struct tt_api_call *call, const struct tt_err *err)
     struct tt_err local_err;
     tt_err_init(&local_err);
     if (err != NULL || relay->is_stale || relay->body.len != relay->request.size) {
-        (void)TT_FAIL(&local_err, TT_EUNAVAILABLE, "the write did not reach the site: it was not applied");
+        (void)TT_FAIL(&local_err, TT_EUNAVAILABLE,
+                      "the write did not reach the site: it was not applied");
     } else if (send_local(relay, &local_err) == TT_OK) {
         return;
     }
@@ -342,11 +350,11 @@ static int fetch_body(struct relay *relay, struct tt_err *err)
     tt_buf_init(&relay->body, size);
     tt_buf_printf(&relay->path, "%s?id=%" PRIu64 "&ask", proxy->path, relay->request.id);
     relay->call = (struct tt_api_call){.method = "POST",
-                                        .path = tt_buf_view(&relay->path),
-                                        .timeout_ms = FETCH_MS,
-                                        .data = on_body_data,
-                                        .done = fetched,
-                                        .ctx = relay};
+                                       .path = tt_buf_view(&relay->path),
+                                       .timeout_ms = FETCH_MS,
+                                       .data = on_body_data,
+                                       .done = fetched,
+                                       .ctx = relay};
     return tt_api_call_start(channel->client, &relay->call, err);
 }
 
@@ -365,10 +373,12 @@ static void start_relay(struct channel *channel, struct site_request *request)
     tt_buf_init(&relay->response, RESPONSE_SIZE_MAX);
     tt_buf_init(&relay->warnings, WARNINGS_SIZE_MAX);
     int r = ++proxy->relay_count > RELAYS_MAX
-                ? TT_FAIL(&err, TT_EBUSY, "this site's limit of %d concurrent requests is reached", RELAYS_MAX)
+                ? TT_FAIL(&err, TT_EBUSY, "this site's limit of %d concurrent requests is reached",
+                          RELAYS_MAX)
                 : TT_OK;
     if (r == TT_OK && relay->request.is_stream) { /* start_stream had no free slot */
-        r = TT_FAIL(&err, TT_EBUSY, "this site's limit of %d streams from the hub is reached", STREAMS_MAX);
+        r = TT_FAIL(&err, TT_EBUSY, "this site's limit of %d streams from the hub is reached",
+                    STREAMS_MAX);
     }
     if (r == TT_OK) {
         r = relay->request.is_write ? fetch_body(relay, &err) : send_local(relay, &err);
@@ -443,7 +453,8 @@ static void handle_line(struct channel *channel, struct tt_str text)
     }
     if (request.is_canceled) {
         stop_streams(channel, request.id);
-    } else if (channel->client != NULL && (!request.is_stream || !start_stream(channel, &request))) {
+    } else if (channel->client != NULL &&
+               (!request.is_stream || !start_stream(channel, &request))) {
         start_relay(channel, &request);
     }
     site_request_fini(&request);
@@ -505,19 +516,19 @@ static void open_channel(struct tt_timer *timer)
     tt_err_init(&err);
     tt_buf_reset(&channel->partial);
     channel->call = (struct tt_api_call){.method = "GET",
-                                      .path = tt_str_c(channel->proxy->open_path),
-                                      .timeout_ms = UINT64_MAX,
-                                      .data = on_channel_data,
-                                      .done = channel_ended,
-                                      .ctx = channel};
+                                         .path = tt_str_c(channel->proxy->open_path),
+                                         .timeout_ms = UINT64_MAX,
+                                         .data = on_channel_data,
+                                         .done = channel_ended,
+                                         .ctx = channel};
     if (tt_api_call_start(channel->client, &channel->call, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "site", "failed to open a proxy channel", TT_F_ERR(&err));
         tt_timer_start(&channel->reopen, REJECTED_MS, 0);
     }
 }
 
-static int channel_init(struct channel *channel, struct proxy *proxy, const struct tt_endpoint *server,
-                     struct tt_err *err)
+static int channel_init(struct channel *channel, struct proxy *proxy,
+                        const struct tt_endpoint *server, struct tt_err *err)
 {
     const struct tt_kubeconfig servers = {.endpoint = {*server}, .endpoint_count = 1};
     const struct tt_api_client_config config = {.loop = proxy->config.loop,

@@ -27,17 +27,17 @@ static const char *const amounts[] = {"cpu", "memory", "pods"};
 enum { AMOUNTS = sizeof amounts / sizeof amounts[0], REQUESTED = 2 };
 
 struct report {
-    struct report_config config;     /* copy; its pointers are borrowed */
-    struct tt_timer tick;            /* every HEARTBEAT_MS */
-    bool is_busy;                    /* a request is in flight */
+    struct report_config config;             /* copy; its pointers are borrowed */
+    struct tt_timer tick;                    /* every HEARTBEAT_MS */
+    bool is_busy;                            /* a request is in flight */
     struct tt_quantity requested[REQUESTED]; /* pod requests, indexed like `amounts` */
-    bool has_requested;                /* the last pod list succeeded */
-    uint64_t pods_ms;                /* monotonic time of the next pod list */
-    uint64_t sent_ms;                /* monotonic start of the last report */
-    uint64_t round_trip_ms;          /* of the last report, rounded up; 0 = unknown */
-    struct tt_buf last_status;             /* last status sent; empty = send it in full */
+    bool has_requested;                      /* the last pod list succeeded */
+    uint64_t pods_ms;                        /* monotonic time of the next pod list */
+    uint64_t sent_ms;                        /* monotonic start of the last report */
+    uint64_t round_trip_ms;                  /* of the last report, rounded up; 0 = unknown */
+    struct tt_buf last_status;               /* last status sent; empty = send it in full */
     bool is_timer_closed;
-    void (*closed)(void *ctx);       /* NULL until report_close */
+    void (*closed)(void *ctx); /* NULL until report_close */
     void *closed_ctx;
 };
 struct sums {
@@ -57,7 +57,8 @@ static void free_when_done(struct report *report)
     }
 }
 
-static bool send_request(struct report *report, struct tt_api_client *client, const struct request *request)
+static bool send_request(struct report *report, struct tt_api_client *client,
+                         const struct request *request)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -77,7 +78,8 @@ static void add_node(struct sums *sums, yyjson_val *node)
     for (size_t i = 0; i < AMOUNTS; i++) {
         struct tt_quantity amount;
         if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
-            (void)tt_quantity_add(&sums->amounts[i], &amount); /* under-reports on 128-bit overflow */
+            /* under-reports on 128-bit overflow. */
+            (void)tt_quantity_add(&sums->amounts[i], &amount);
         }
     }
 }
@@ -150,7 +152,8 @@ static void write_free(const struct report *report, const struct sums *sums,
         struct tt_quantity left = sums->amounts[i];
         char text[TT_QUANTITY_TEXT_SIZE];
         if (tt_quantity_cmp(&left, &report->requested[i]) < 0) {
-            left = (struct tt_quantity){.format = left.format}; /* requests exceed the ready nodes */
+            /* Requests exceed the ready nodes. */
+            left = (struct tt_quantity){.format = left.format};
         } else {
             (void)tt_quantity_sub(&left, &report->requested[i]); /* cannot underflow */
         }
@@ -213,12 +216,14 @@ static void heartbeat_done(void *ctx, int status, struct tt_str response, const 
     if (err != NULL || report->round_trip_ms == 0) {
         tt_buf_reset(&report->last_status); /* it failed, or lacked roundTripMs */
     }
+    /* Never 0. */
     report->round_trip_ms =
-        err == NULL ? tt_clock_ms(report->config.clock) - report->sent_ms + 1 : 0; /* never 0 */
+        err == NULL ? tt_clock_ms(report->config.clock) - report->sent_ms + 1 : 0;
     if (err != NULL && report->closed == NULL) {
         TT_LOG(TT_LOG_WARN, "site",
-               status == 404 ? "the hub has no Site with this name: create one with tuttictl site invite"
-                             : "failed to send the heartbeat to the hub",
+               status == 404
+                   ? "the hub has no Site with this name: create one with tuttictl site invite"
+                   : "failed to send the heartbeat to the hub",
                TT_F_ERR(err));
     }
     free_when_done(report);

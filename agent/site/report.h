@@ -14,12 +14,13 @@
 struct report;
 struct report_config {
     struct tt_loop *loop;         /* borrowed, as are all fields */
-    struct tt_api_client *hub;   /* receives the heartbeat */
-    struct tt_api_client *local;   /* source of the status */
+    struct tt_api_client *hub;    /* receives the heartbeat */
+    struct tt_api_client *local;  /* source of the status */
     const struct tt_clock *clock; /* wall time makes each heartbeat distinct */
     const char *name;             /* site name */
 };
 struct report *report_new(const struct report_config *config);
-void report_close(struct report *report, void (*closed)(void *ctx), void *ctx); /* frees the report */
+/* Frees the report. */
+void report_close(struct report *report, void (*closed)(void *ctx), void *ctx);
 
 #endif

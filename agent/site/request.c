@@ -54,7 +54,7 @@ static int read_write_fields(yyjson_mut_val *root, struct site_request *request,
 }
 
 int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
-                   struct tt_err *err)
+                       struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_mut_doc *doc = NULL;
@@ -122,7 +122,7 @@ static bool is_shell_safe(struct tt_str word)
 
 /* Suggests `tuttictl why --can`, which finds the missing permission and prints how to grant it. */
 static bool hint_grant(const struct site_request *request, struct tt_str message,
-                            struct tt_buf *text)
+                       struct tt_buf *text)
 {
     struct tt_str verb = cut_out(message, TT_STR("\" cannot "), ' ');
     struct tt_str subresource = cut_out(message, TT_STR(" resource \""), '"');
@@ -131,12 +131,13 @@ static bool hint_grant(const struct site_request *request, struct tt_str message
     if (resource.len == 0) {
         (void)tt_str_cut(&subresource, '/', &resource); /* the subresource is optional */
     }
-    if (!is_shell_safe(tt_str_c(request->user)) || !is_shell_safe(verb) || !is_shell_safe(resource) ||
-        !is_shell_safe(subresource) || !is_shell_safe(ns)) {
+    if (!is_shell_safe(tt_str_c(request->user)) || !is_shell_safe(verb) ||
+        !is_shell_safe(resource) || !is_shell_safe(subresource) || !is_shell_safe(ns)) {
         return false;
     }
     tt_buf_printf(text,
-                  "this site controls the permissions of %s. Its administrators can see how to grant this one with: tuttictl why --can %s %.*s %.*s",
+                  "this site controls the permissions of %s. Its administrators can see how to "
+                  "grant this one with: tuttictl why --can %s %.*s %.*s",
                   request->user, request->user, TT_STR_ARG(verb), TT_STR_ARG(resource));
     if (subresource.len > 0) {
         tt_buf_printf(text, " --subresource=%.*s", TT_STR_ARG(subresource));
@@ -147,7 +148,8 @@ static bool hint_grant(const struct site_request *request, struct tt_str message
     return true;
 }
 
-bool site_request_hint(const struct site_request *request, struct tt_str rejection, struct tt_buf *text)
+bool site_request_hint(const struct site_request *request, struct tt_str rejection,
+                       struct tt_buf *text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_doc *doc = NULL;
@@ -157,7 +159,8 @@ bool site_request_hint(const struct site_request *request, struct tt_str rejecti
     struct tt_str message = tt_json_get_str(yyjson_doc_get_root(doc), "message");
     if (tt_str_find_str(message, TT_STR("\" cannot impersonate resource ")) >= 0) {
         tt_buf_printf(text,
-                      "this site does not admit %s: its administrators must allow the site agent to impersonate that user; see docs/guides/sites/sites.md",
+                      "this site does not admit %s: its administrators must allow the site agent "
+                      "to impersonate that user; see docs/guides/sites/sites.md",
                       request->user);
         return true;
     }
@@ -174,12 +177,11 @@ void site_request_log(const struct site_request *request, int status)
     bool is_session = request->upgrade != NULL;
     if ((request->is_write || is_session) && tt_str_cut(&rest, '?', &path)) {
         TT_LOG(TT_LOG_INFO, "site",
-               is_session ? "a hub user requested a session"
-                          : "a hub user requested a write",
+               is_session ? "a hub user requested a session" : "a hub user requested a write",
                TT_F_C("user", request->user),
-               TT_F_C("method", request->is_write ? request->method
+               TT_F_C("method", request->is_write  ? request->method
                                 : request->is_post ? "POST"
-                                                    : "GET"),
+                                                   : "GET"),
                TT_F_STR("path", path), TT_F_I64("status", status));
     }
 }

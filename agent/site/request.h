@@ -13,11 +13,11 @@
 
 enum { SITE_REQUEST_SIZE_MAX = 32 << 10 };
 struct site_request {
-    uint64_t id;  /* echoed in the response */
-    char *user;   /* "site:HUB/alice" */
-    char *group;  /* "site:HUB"; other groups are not forwarded */
-    char *path;   /* absolute, with the query */
-    char *accept; /* NULL = JSON */
+    uint64_t id;      /* echoed in the response */
+    char *user;       /* "site:HUB/alice" */
+    char *group;      /* "site:HUB"; other groups are not forwarded */
+    char *path;       /* absolute, with the query */
+    char *accept;     /* NULL = JSON */
     bool is_canceled; /* cancels the request; only id is set */
     /* A write, whose body must be fetched separately: */
     bool is_write;
@@ -32,10 +32,11 @@ struct site_request {
     char *header;  /* validated; see tt_site_handshake_read */
 };
 int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
-                   struct tt_err *err) TT_MUST_USE;
+                       struct tt_err *err) TT_MUST_USE;
 /* Writes a hint on how the site's administrators can resolve the 403 Status `rejection`. Returns
  * false if there is no hint, as when the cause is not a missing permission. */
-bool site_request_hint(const struct site_request *request, struct tt_str rejection, struct tt_buf *text);
+bool site_request_hint(const struct site_request *request, struct tt_str rejection,
+                       struct tt_buf *text);
 /* Logs a write or session for the site's administrators; reads are not logged. `status` is the HTTP
  * status of the response. */
 void site_request_log(const struct site_request *request, int status);

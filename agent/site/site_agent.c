@@ -25,18 +25,18 @@ struct side {
     struct identity identity;        /* same lifetime as the client */
 };
 struct site_agent {
-    const char *name;                     /* site name; borrowed */
+    const char *name; /* site name; borrowed */
     struct side hub, local;
-    struct tt_registry *registry;         /* owned */
-    struct tt_loop *loop;                 /* owned; run by the main thread */
-    struct report *report;                /* owned; NULL = not open */
-    struct deliver *deliver;              /* owned; NULL = not open */
-    struct proxy *proxy;                  /* owned; NULL = not open */
-    char owner[256];                      /* identity URI in the site's certificate */
+    struct tt_registry *registry;        /* owned */
+    struct tt_loop *loop;                /* owned; run by the main thread */
+    struct report *report;               /* owned; NULL = not open */
+    struct deliver *deliver;             /* owned; NULL = not open */
+    struct proxy *proxy;                 /* owned; NULL = not open */
+    char owner[256];                     /* identity URI in the site's certificate */
     char hub_name[TT_CLUSTER_NAME_SIZE]; /* cluster name in that certificate */
-    uv_signal_t signals[SIGNALS];         /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
-    struct tt_timer tick;                 /* renews and reloads certificates */
-    struct tt_err failure;                /* startup error raised on the loop */
+    uv_signal_t signals[SIGNALS];        /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
+    struct tt_timer tick;                /* renews and reloads certificates */
+    struct tt_err failure;               /* startup error raised on the loop */
 };
 
 /* ---- certificates ---- */
@@ -234,8 +234,8 @@ static int read_owner(struct site_agent *agent, const struct site_side *hub, str
     }
     if (r == TT_OK && info.identity.role != TT_IDENTITY_SITE) {
         r = TT_FAIL(err, TT_EBADREQUEST,
-                    "%s is for %s, not for a site: obtain one with tuttictl site join", hub->cert_path,
-                    info.identity.uri);
+                    "%s is for %s, not for a site: obtain one with tuttictl site join",
+                    hub->cert_path, info.identity.uri);
     }
     if (r == TT_OK) {
         _Static_assert(sizeof agent->owner == sizeof info.identity.uri, "it is copied whole");
@@ -245,7 +245,8 @@ static int read_owner(struct site_agent *agent, const struct site_side *hub, str
     return r;
 }
 
-int site_agent_new(const struct site_options *options, struct site_agent **ret_agent, struct tt_err *err)
+int site_agent_new(const struct site_options *options, struct site_agent **ret_agent,
+                   struct tt_err *err)
 {
     struct site_agent *agent = TT_NEW(struct site_agent);
     const struct tt_loop_config config = {.name = "site",

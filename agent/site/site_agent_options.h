@@ -23,8 +23,8 @@ struct site_side {
     struct identity_files files;                      /* points to the paths above */
 };
 struct site_options {
-    struct site_side hub;        /* its name is the site's name */
-    struct site_side local;        /* its name is the local user's name */
+    struct site_side hub;   /* its name is the site's name */
+    struct site_side local; /* its name is the local user's name */
     const char *log_level;
     enum tt_log_level level;      /* parsed log_level */
     struct tt_option_file config; /* --config file */

@@ -19,24 +19,24 @@ enum {
 
 /* The request to the hub for one direction; at most one is in flight. */
 struct transfer {
-    struct tt_api_call call;    /* a POST to the link subresource */
+    struct tt_api_call call; /* a POST to the link subresource */
     struct tt_buf path;
     struct tt_http_header type; /* explicit Content-Type, for an empty body */
     bool is_running;            /* its done callback is pending */
 };
 struct stream {
     struct stream_config config;      /* copied */
-    struct site_request request;         /* owned */
+    struct site_request request;      /* owned */
     struct tt_http_header headers[2]; /* impersonation headers */
     struct tt_api_call source;        /* the local request, unless this is a session */
     bool is_source_running;           /* its done callback is pending */
     struct tt_http_tunnel *tunnel;    /* sessions only; NULL once closed */
-    struct tt_buf buffered;               /* response data not yet sent */
+    struct tt_buf buffered;           /* response data not yet sent */
     struct tt_buf sent;               /* body of the current upload */
-    struct transfer upload, download;         /* response chunks; the client's input */
+    struct transfer upload, download; /* response chunks; the client's input */
     int status;                       /* response status; 0 = not started */
-    bool is_announced;                     /* the status has been sent to the hub */
-    bool is_eof;                     /* the local response has ended */
+    bool is_announced;                /* the status has been sent to the hub */
+    bool is_eof;                      /* the local response has ended */
     bool is_broken;                   /* it ended with an error */
     bool is_last;                     /* the current upload is the last */
     bool is_stopped;                  /* all calls are being canceled */
@@ -79,14 +79,14 @@ static void post(struct stream *stream, struct transfer *transfer, struct tt_str
     tt_err_init(&err);
     transfer->type = (struct tt_http_header){TT_STR("content-type"), tt_str_c(type)};
     transfer->call = (struct tt_api_call){.method = "POST",
-                                        .path = tt_buf_view(&transfer->path),
-                                        .body = body,
-                                        .content_type = type[0] != '\0' ? type : NULL,
-                                        .extra_headers = &transfer->type,
-                                        .extra_header_count = body.len == 0 && type[0] != '\0',
-                                        .timeout_ms = UINT64_MAX,
-                                        .done = done,
-                                        .ctx = stream};
+                                          .path = tt_buf_view(&transfer->path),
+                                          .body = body,
+                                          .content_type = type[0] != '\0' ? type : NULL,
+                                          .extra_headers = &transfer->type,
+                                          .extra_header_count = body.len == 0 && type[0] != '\0',
+                                          .timeout_ms = UINT64_MAX,
+                                          .done = done,
+                                          .ctx = stream};
     transfer->is_running = tt_api_call_start(stream->config.hub, &transfer->call, &err) == TT_OK;
     if (!transfer->is_running) {
         stop(stream); /* the connection is closing */
@@ -134,9 +134,9 @@ static void upload_next(struct stream *stream)
     if (stream->is_announced) {
         fill(stream);
     } /* otherwise `sent` already holds the first body */
-    stream->is_last =
-        stream->is_eof && stream->buffered.len == 0 && (stream->is_announced || stream->status >= 300);
-    int status = !stream->is_announced                       ? stream->status
+    stream->is_last = stream->is_eof && stream->buffered.len == 0 &&
+                      (stream->is_announced || stream->status >= 300);
+    int status = !stream->is_announced                  ? stream->status
                  : stream->is_last && stream->is_broken ? BROKEN
                                                         : 200;
     stream->is_announced = true;
@@ -337,8 +337,7 @@ struct stream *stream_start(const struct stream_config *config, struct site_requ
     tt_buf_init(&stream->sent, CHUNK_SIZE_MAX);
     tt_buf_init(&stream->upload.path, PATH_SIZE_MAX);
     tt_buf_init(&stream->download.path, PATH_SIZE_MAX);
-    int r =
-        stream->request.upgrade != NULL ? open_tunnel(stream, &err) : open_source(stream, &err);
+    int r = stream->request.upgrade != NULL ? open_tunnel(stream, &err) : open_source(stream, &err);
     if (r != TT_OK) {
         reject(stream, site_request_error(&stream->sent, &err));
     }

@@ -53,7 +53,8 @@ static int path_of(char out[PATH_SIZE], struct tt_err *err, const char *director
     return size < PATH_SIZE ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "the path %s is too long", name);
 }
 
-int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file, struct tt_err *err)
+int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
+                             struct tt_err *err)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, file->mode);
     if (fd < 0) {
@@ -157,7 +158,7 @@ static int link_top(const char *directory, const struct atomic_writer_file *file
 }
 
 static bool is_current(const char *entry, const char *data, const struct atomic_writer_file *files,
-                      size_t count)
+                       size_t count)
 {
     if (strcmp(entry, ".") == 0 || strcmp(entry, "..") == 0 || strcmp(entry, DATA_LINK) == 0 ||
         strcmp(entry, data) == 0) {
@@ -173,8 +174,8 @@ static bool is_current(const char *entry, const char *data, const struct atomic_
 }
 
 /* Removes entries of earlier content. On failure, they remain until the next change. */
-static void remove_stale(const char *directory, const char *data, const struct atomic_writer_file *files,
-                      size_t count)
+static void remove_stale(const char *directory, const char *data,
+                         const struct atomic_writer_file *files, size_t count)
 {
     DIR *dir = opendir(directory);
     if (dir == NULL) {
@@ -190,8 +191,8 @@ static void remove_stale(const char *directory, const char *data, const struct a
     (void)closedir(dir);
 }
 
-int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files, size_t count,
-                   struct tt_err *err)
+int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
+                         size_t count, struct tt_err *err)
 {
     char name[LINK_SIZE];
     char data[PATH_SIZE];
@@ -199,7 +200,8 @@ int atomic_writer_commit(const char *directory, const struct atomic_writer_file 
     char current[LINK_SIZE];
     for (size_t i = 0; i < count; i++) {
         if (!atomic_writer_path_valid(files[i].path)) {
-            return TT_FAIL(err, TT_EBADREQUEST, "the path \"%s\" escapes its volume", files[i].path);
+            return TT_FAIL(err, TT_EBADREQUEST, "the path \"%s\" escapes its volume",
+                           files[i].path);
         }
     }
     content_name(files, count, name);

@@ -17,11 +17,11 @@ struct atomic_writer_file {
     unsigned group;      /* owning group; 0 = unchanged */
 };
 /* Atomically replaces the content of `directory` with `files`, unless it is already the same. */
-int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files, size_t count,
-                   struct tt_err *err) TT_MUST_USE;
+int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
+                         size_t count, struct tt_err *err) TT_MUST_USE;
 /* Writes one file in place at `path`, without fsync, so it may not survive a node crash. */
 int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
-                  struct tt_err *err) TT_MUST_USE;
+                             struct tt_err *err) TT_MUST_USE;
 /* Reports whether content has been committed to `directory`. */
 bool atomic_writer_has_content(const char *directory);
 /* Reports whether `path` is relative and has no component that is empty, "." or starts with

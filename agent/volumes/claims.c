@@ -16,25 +16,25 @@ enum { VOLUMES_MAX = 200000, ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, RETRY_
 
 enum reclaim_state { KEPT, REMOVING, TELLING, TOLD };
 struct volume {
-    char *claim;      /* owned; bound claim's namespace/name, or "" */
-    char *node;       /* owned; node affinity; "" = any node */
-    char *directory;  /* owned; absolute; "" = not mountable here */
-    char *type;       /* owned; hostPath type */
-    int64_t size;     /* bytes */
-    bool is_provisioned;     /* the agent creates the directory */
-    bool is_new;      /* its creation has not been recorded yet */
-    bool is_reclaimable;     /* the directory must be removed */
-    bool is_reported;     /* the removal is recorded in its status */
-    enum reclaim_state state;     /* progress of the removal */
-    uint64_t due_ms;  /* monotonic; earliest removal attempt */
-    uint64_t report_ms; /* monotonic; earliest creation report */
+    char *claim;              /* owned; bound claim's namespace/name, or "" */
+    char *node;               /* owned; node affinity; "" = any node */
+    char *directory;          /* owned; absolute; "" = not mountable here */
+    char *type;               /* owned; hostPath type */
+    int64_t size;             /* bytes */
+    bool is_provisioned;      /* the agent creates the directory */
+    bool is_new;              /* its creation has not been recorded yet */
+    bool is_reclaimable;      /* the directory must be removed */
+    bool is_reported;         /* the removal is recorded in its status */
+    enum reclaim_state state; /* progress of the removal */
+    uint64_t due_ms;          /* monotonic; earliest removal attempt */
+    uint64_t report_ms;       /* monotonic; earliest creation report */
 };
 struct claims {
     struct claims_config config;
-    struct files files;          /* queue of removal jobs */
-    struct tt_map *by_name;      /* owned; name -> struct volume */
-    struct tt_map *by_claim;     /* namespace/name -> borrowed struct volume */
-    bool is_stopped;             /* the client is closing */
+    struct files files;      /* queue of removal jobs */
+    struct tt_map *by_name;  /* owned; name -> struct volume */
+    struct tt_map *by_claim; /* namespace/name -> borrowed struct volume */
+    bool is_stopped;         /* the client is closing */
 };
 /* The removal of one volume's directory. The volume's entry may be deleted meanwhile. */
 struct removal {
@@ -95,8 +95,9 @@ static char *directory_of(const struct claims *claims, const struct volume *volu
                           yyjson_val *spec, struct tt_str name)
 {
     struct tt_str host = tt_json_get_str(spec, "hostPath.path");
-    return volume->is_provisioned ? join(tt_str_c(claims->config.root), "/" TT_VOLUME_DIRECTORY, name)
-                           : tt_str_xdup(host.len > 0 ? host : tt_json_get_str(spec, "local.path"));
+    return volume->is_provisioned
+               ? join(tt_str_c(claims->config.root), "/" TT_VOLUME_DIRECTORY, name)
+               : tt_str_xdup(host.len > 0 ? host : tt_json_get_str(spec, "local.path"));
 }
 
 static struct volume *read_volume(const struct claims *claims, struct tt_str name, yyjson_val *root)
@@ -110,14 +111,16 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
                              : tt_str_xdup(TT_STR(""));
     volume->node = tt_str_xdup(tt_volume_node(spec));
     volume->is_provisioned = tt_volume_is_provisioned(spec, name);
-    volume->is_new =
-        volume->is_provisioned && !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_CREATED);
+    volume->is_new = volume->is_provisioned &&
+                     !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_CREATED);
     volume->directory = directory_of(claims, volume, spec, name);
-    volume->type = tt_str_xdup(yyjson_obj_get(spec, "local") != NULL
-                                   ? TT_STR("Directory") /* detects an unmounted disk */
-                                   : tt_json_get_str(spec, "hostPath.type"));
-    volume->is_reclaimable = volume->is_provisioned && strcmp(volume->node, claims->config.node_name) == 0 &&
-                      tt_volume_is_reclaimable(root);
+    /* Detects an unmounted disk. */
+    volume->type =
+        tt_str_xdup(yyjson_obj_get(spec, "local") != NULL ? TT_STR("Directory")
+                                                          : tt_json_get_str(spec, "hostPath.type"));
+    volume->is_reclaimable = volume->is_provisioned &&
+                             strcmp(volume->node, claims->config.node_name) == 0 &&
+                             tt_volume_is_reclaimable(root);
     volume->is_reported = tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_REMOVED);
     if (!tt_quantity_parse(tt_json_get_str(spec, "capacity.storage"), &size) ||
         !tt_quantity_value(&size, &volume->size)) {
@@ -189,10 +192,10 @@ static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed
     const struct volume *volume = tt_map_get(claims->by_claim, tt_str_c(key));
     tt_free(key);
     if (volume == NULL) {
-        return TT_FAIL(
-            err, TT_EBUSY,
-            "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that sets nodeName does not trigger provisioning)",
-            TT_STR_ARG(claim));
+        return TT_FAIL(err, TT_EBUSY,
+                       "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that sets nodeName "
+                       "does not trigger provisioning)",
+                       TT_STR_ARG(claim));
     }
     if (!is_on_this_node(claims, volume)) {
         return TT_FAIL(err, TT_EBADREQUEST,
@@ -236,7 +239,8 @@ static void set_state(struct removal *removal, enum reclaim_state state)
     }
 }
 
-static void removal_reported(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+static void removal_reported(void *ctx, int status, struct tt_str response,
+                             const struct tt_err *err)
 {
     struct removal *removal = ctx;
     (void)response; /* unused */
@@ -251,8 +255,9 @@ static void removal_reported(void *ctx, int status, struct tt_str response, cons
 
 /* Patches the volume's status.reason. `reason` must be a short literal, since it is not escaped. */
 static int patch_reason(struct claims *claims, struct tt_str name, const char *reason,
-               void (*done)(void *ctx, int status, struct tt_str response, const struct tt_err *err),
-               void *ctx)
+                        void (*done)(void *ctx, int status, struct tt_str response,
+                                     const struct tt_err *err),
+                        void *ctx)
 {
     static const struct tt_api_resource volumes = {"", "v1", "persistentvolumes"};
     char body[64];
@@ -279,7 +284,8 @@ static int patch_reason(struct claims *claims, struct tt_str name, const char *r
 static void report_removal(struct removal *removal)
 {
     set_state(removal, TELLING);
-    if (patch_reason(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, removal_reported, removal) != TT_OK) {
+    if (patch_reason(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, removal_reported,
+                     removal) != TT_OK) {
         set_state(removal, KEPT);
         removal_free(removal);
     }
@@ -301,8 +307,7 @@ static void removed(struct files_job *job, const struct tt_err *err)
         removal_free(removal);
         return;
     }
-    TT_LOG(TT_LOG_INFO, "claims", "removed a volume's directory",
-           TT_F_C("name", removal->name));
+    TT_LOG(TT_LOG_INFO, "claims", "removed a volume's directory", TT_F_C("name", removal->name));
     report_removal(removal);
 }
 
@@ -324,9 +329,10 @@ static void reclaim_volume(struct claims *claims, struct tt_str name, struct vol
     files_run(&claims->files, &removal->job);
 }
 
-static void creation_reported(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+static void creation_reported(void *ctx, int status, struct tt_str response,
+                              const struct tt_err *err)
 {
-    (void)ctx;    /* the watch confirms it; otherwise it is resent */
+    (void)ctx; /* the watch confirms it; otherwise it is resent */
     (void)status;
     (void)response;
     (void)err;
@@ -338,7 +344,8 @@ static void report_creation(struct claims *claims, struct tt_str name, struct vo
     if (volume->is_new && volume->claim[0] != '\0' && is_on_this_node(claims, volume) &&
         now_ms >= volume->report_ms && tt_path_exists(volume->directory)) {
         volume->report_ms = now_ms + RETRY_MS;
-        (void)patch_reason(claims, name, TT_VOLUME_CREATED, creation_reported, claims); /* retried later */
+        /* Retried later. */
+        (void)patch_reason(claims, name, TT_VOLUME_CREATED, creation_reported, claims);
     }
 }
 

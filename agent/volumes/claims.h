@@ -3,8 +3,8 @@
  * the first pod needs it.
  *
  * The module receives all PersistentVolumes. It removes a directory only if the claim is deleted,
- * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_reclaimable). It then
- * reports the removal, after which the object is deleted. An unknown volume is never removed.
+ * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_reclaimable). It
+ * then reports the removal, after which the object is deleted. An unknown volume is never removed.
  *
  * The creation of a directory is reported too, so that an unmounted disk or a restored backup
  * cannot silently give a database an empty volume.
@@ -23,7 +23,7 @@
 struct claimed {
     const char *directory; /* absolute */
     const char *type;      /* hostPath type; "" = any */
-    bool is_provisioned;          /* the agent creates the directory */
+    bool is_provisioned;   /* the agent creates the directory */
     bool is_new;           /* its creation has not been recorded yet */
     int64_t size;          /* free bytes required at creation */
 };

@@ -10,10 +10,10 @@ enum { FILE_MODE = 0644, GROUP_READS = 0040 };
 struct collector {
     const struct env_context *context; /* borrowed */
     struct tt_arena *arena;            /* the caller's; holds paths and contents */
-    struct atomic_writer_file *files;        /* capacity: ATOMIC_WRITER_FILES_MAX */
+    struct atomic_writer_file *files;  /* capacity: ATOMIC_WRITER_FILES_MAX */
     size_t count;
-    unsigned mode;                     /* default file mode */
-    unsigned group;                    /* the pod's fsGroup; 0 = none */
+    unsigned mode;  /* default file mode */
+    unsigned group; /* the pod's fsGroup; 0 = none */
 };
 
 static int add_file(struct collector *collector, struct tt_str path, struct tt_str bytes,
@@ -198,7 +198,8 @@ static int add_token(struct collector *collector, yyjson_val *part, struct tt_er
     const struct token_source *tokens = &collector->context->tokens;
     const struct token_spec spec = {.pod = collector->context->pod,
                                     .audience = tt_json_get_str(part, "audience"),
-                                    .expiration_s = tt_json_get_i64(part, "expirationSeconds", 3600)};
+                                    .expiration_s =
+                                        tt_json_get_i64(part, "expirationSeconds", 3600)};
     struct tt_str token;
     struct tt_str copy;
     int r = tokens->get != NULL ? tokens->get(tokens->ctx, &spec, &token, err)

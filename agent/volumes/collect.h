@@ -12,7 +12,7 @@
 
 struct collected {
     struct atomic_writer_file *files; /* in the caller's arena; paths not yet validated */
-    size_t count;               /* at most ATOMIC_WRITER_FILES_MAX */
+    size_t count;                     /* at most ATOMIC_WRITER_FILES_MAX */
 };
 /* Returns the volume's configMap, secret, projected or downwardAPI source, or NULL for other
  * types. */

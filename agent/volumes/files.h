@@ -20,8 +20,8 @@ struct files_job {
     struct tt_list link;
     struct files *files;
     uv_work_t uv;
-    int result;          /* written on the pool thread */
-    struct tt_err err;   /* written on the pool thread */
+    int result;        /* written on the pool thread */
+    struct tt_err err; /* written on the pool thread */
 };
 struct files {
     struct tt_loop *loop;   /* borrowed */

@@ -13,9 +13,9 @@ static void add_pod_entries(const struct env_context *context, struct tt_buf *ou
     struct tt_str name = pod_hostname(pod);
     struct tt_str subdomain = tt_json_get_str(pod->spec, "subdomain");
     tt_buf_c(out, MANAGED_HEADER "127.0.0.1\tlocalhost\n"
-                           "::1\tlocalhost ip6-localhost ip6-loopback\n"
-                           "fe00::\tip6-localnet\nfe00::\tip6-mcastprefix\n"
-                           "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
+                                 "::1\tlocalhost ip6-localhost ip6-loopback\n"
+                                 "fe00::\tip6-localnet\nfe00::\tip6-mcastprefix\n"
+                                 "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
     if (context->pod_ip[0] == '\0') {
         return;
     }

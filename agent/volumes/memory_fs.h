@@ -14,7 +14,7 @@
 struct memory_fs_options {
     uint64_t size_max; /* bytes; 0 = the kernel's default, half of RAM */
     unsigned mode;     /* mode of the root directory */
-    bool no_exec;  /* mount with noexec */
+    bool no_exec;      /* mount with noexec */
 };
 /* Mounts a tmpfs on the existing `directory`, unless it is already on a memory file system. Any
  * content on disk is removed first. */

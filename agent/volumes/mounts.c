@@ -89,7 +89,8 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
             return r;
         }
         if (strstr(path, "$(") != NULL) {
-            return TT_FAIL(err, TT_EBADREQUEST, "subPathExpr \"%.*s\" references an undefined variable",
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "subPathExpr \"%.*s\" references an undefined variable",
                            TT_STR_ARG(tt_str_head(expression, 128)));
         }
     } else if (plain.len > 0) {
@@ -115,10 +116,11 @@ static int add_part(const struct planner *planner, yyjson_val *volume, const cha
     if (target == NULL) {
         return too_many(err);
     }
-    parts->parts[parts->count++] = (struct mount_part){.target = target,
-                                                       .volume = mount->host_path,
-                                                       .sub_path = sub_path,
-                                                       .may_create = collect_source(volume) == NULL};
+    parts->parts[parts->count++] =
+        (struct mount_part){.target = target,
+                            .volume = mount->host_path,
+                            .sub_path = sub_path,
+                            .may_create = collect_source(volume) == NULL};
     mount->host_path = target;
     return TT_OK;
 }
@@ -127,7 +129,8 @@ static int propagation_of(const struct planner *planner, yyjson_val *item, int *
                           struct tt_err *err)
 {
     struct tt_str mode = tt_json_get_str(item, "mountPropagation");
-    const struct pod_container *container = &planner->context->pod->containers[planner->config->index];
+    const struct pod_container *container =
+        &planner->context->pod->containers[planner->config->index];
     *ret_propagation = tt_str_eq_c(mode, "Bidirectional")     ? PROPAGATION_BOTH
                        : tt_str_eq_c(mode, "HostToContainer") ? PROPAGATION_FROM_HOST
                                                               : PROPAGATION_PRIVATE;
@@ -137,8 +140,9 @@ static int propagation_of(const struct planner *planner, yyjson_val *item, int *
                        "mountPropagation: Bidirectional requires a privileged container");
     }
     if (tt_str_eq_c(tt_json_get_str(item, "recursiveReadOnly"), "Enabled")) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "recursiveReadOnly: Enabled is not supported: submounts cannot be made read-only");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "recursiveReadOnly: Enabled is not supported: submounts cannot be made read-only");
     }
     return TT_OK;
 }
@@ -230,8 +234,8 @@ static int plan_message(const struct planner *planner, struct rt_mount *mounts, 
     if (is_taken(mounts, *count, where)) {
         return TT_OK;
     }
-    int r =
-        mounts_message_path(planner->root, config->pod->uid, container->name, config->attempt, path, err);
+    int r = mounts_message_path(planner->root, config->pod->uid, container->name, config->attempt,
+                                path, err);
     if (r != TT_OK) {
         return r;
     }
@@ -278,7 +282,7 @@ static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_e
 
 /* Defines the container's variables for subPathExpr. */
 static int define_variables(struct expander *variables, const struct rt_container_config *config,
-                          struct tt_err *err)
+                            struct tt_err *err)
 {
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < config->env_count; i++) {
@@ -396,7 +400,8 @@ static int bind_fd(int fd, const char *target, struct tt_err *err)
     }
     int r = remove_target(target, err);
     if (r == TT_OK) {
-        r = S_ISDIR(st.st_mode) ? tt_dir_create(target, PRIVATE_MODE, err) : create_file(target, err);
+        r = S_ISDIR(st.st_mode) ? tt_dir_create(target, PRIVATE_MODE, err)
+                                : create_file(target, err);
     }
     if (r == TT_OK && mount(source, target, NULL, MS_BIND | MS_REC, NULL) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "bind %s", target);
@@ -423,11 +428,12 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
         fd = failed == 0 ? open_beneath(directory, part->sub_path) : -1;
         failed = failed == 0 && fd < 0 ? errno : failed;
     }
-    int r = fd >= 0           ? bind_fd(fd, part->target, err)
-            : failed == EXDEV ? TT_FAIL(err, TT_EBADREQUEST,
-                                        "subPath \"%s\" escapes its volume", part->sub_path)
+    int r = fd >= 0 ? bind_fd(fd, part->target, err)
+            : failed == EXDEV
+                ? TT_FAIL(err, TT_EBADREQUEST, "subPath \"%s\" escapes its volume", part->sub_path)
             : failed == ENOENT
-                ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" does not exist in its volume", part->sub_path)
+                ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" does not exist in its volume",
+                          part->sub_path)
                 : TT_FAIL_ERRNO(err, failed, "subPath \"%s\"", part->sub_path);
     if (fd >= 0) {
         (void)close(fd); /* the mount keeps a reference */

@@ -17,7 +17,7 @@ struct mount_part {       /* created before its container */
     const char *target;   /* host path that the container mounts */
     const char *volume;   /* volume directory; NULL = target is a plain file */
     const char *sub_path; /* relative to volume */
-    bool may_create;         /* create the directory if it is missing */
+    bool may_create;      /* create the directory if it is missing */
     struct tt_str text;   /* file content; empty = keep the existing content */
 };
 struct mount_parts {

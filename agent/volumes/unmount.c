@@ -18,7 +18,7 @@ enum {
     LAYERS_MAX = 64,
     ROUNDS_MAX = 64,           /* unmounting may reveal hidden mounts */
     LIST_SIZE_MAX = 256 << 20, /* 100,000 mounts with the longest names */
-    MOUNT_POINT_FIELD = 4,           /* zero-based field of a mountinfo line */
+    MOUNT_POINT_FIELD = 4,     /* zero-based field of a mountinfo line */
 };
 
 /* Unmounts `fd`. Returns 0 or errno, which is EINVAL if it is not a mount point. The tree is made
@@ -60,8 +60,9 @@ static void read_mount_point(struct tt_str line, struct tt_buf *mount_point)
     while (field.len > 0) {
         bool is_escaped = field.ptr[0] == '\\' && field.len >= 4;
         const char *c = field.ptr;
-        tt_buf_char(mount_point, is_escaped ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
-                                      : c[0]);
+        tt_buf_char(mount_point, is_escaped
+                                     ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
+                                     : c[0]);
         field = tt_str_skip(field, is_escaped ? 4 : 1);
     }
     tt_buf_char(mount_point, '\0');

@@ -34,7 +34,7 @@ enum {
 };
 
 enum item_kind { ITEM_PROJECTED, ITEM_EMPTY, ITEM_HOST_PATH, ITEM_CLAIM };
-struct item {                 /* all in the plan's arena */
+struct item { /* all in the plan's arena */
     enum item_kind kind;
     const char *volume;       /* name, for errors */
     const char *directory;    /* the host path for ITEM_HOST_PATH */
@@ -117,7 +117,7 @@ static int copy_text(struct tt_arena *arena, struct tt_str text, const char **re
 /* Marks the item's content as unavailable. Apply keeps the existing content, or fails if there is
  * none. */
 static int defer_item(struct volumes *plan, struct item *item, const struct tt_err *cause,
-                   struct tt_err *err)
+                      struct tt_err *err)
 {
     item->unknown = tt_arena_alloc(plan->arena, sizeof *item->unknown);
     if (item->unknown == NULL) {
@@ -358,7 +358,8 @@ static int provision(const struct claimed *claimed, struct tt_err *err)
     }
     if (!claimed->is_new) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "its data is missing: %s no longer exists (check that its disk is mounted, or delete the claim to start with an empty volume)",
+                       "its data is missing: %s no longer exists (check that its disk is mounted, "
+                       "or delete the claim to start with an empty volume)",
                        claimed->directory);
     }
     r = tt_dir_create(parent, PRIVATE_MODE, err);
@@ -410,7 +411,7 @@ static int apply_claim(const struct item *item, struct tt_err *err)
         return item->unknown->code;
     }
     int r = claimed->is_provisioned ? provision(claimed, err)
-                             : apply_host_path(claimed->directory, item->type, err);
+                                    : apply_host_path(claimed->directory, item->type, err);
     if (r == TT_OK && claimed->is_provisioned) {
         r = apply_fs_group(claimed->directory, item->group, err);
     }
@@ -454,9 +455,9 @@ static int apply_projected(const struct item *item, struct tt_err *err)
     if (r == TT_OK && item->in_memory) {
         r = memory_fs_mount(item->directory, &options, err);
     }
-    return r == TT_OK
-               ? atomic_writer_commit(item->directory, item->content.files, item->content.count, err)
-               : r;
+    return r == TT_OK ? atomic_writer_commit(item->directory, item->content.files,
+                                             item->content.count, err)
+                      : r;
 }
 
 static int apply_item(const struct item *item, struct tt_err *err)

@@ -6,7 +6,8 @@ enum { IN_FLIGHT_MAX = 16 };
 
 int tt_async_review_busy(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for webhooks, please try again later");
+    return TT_FAIL(err, TT_EBUSY,
+                   "too many requests are waiting for webhooks, please try again later");
 }
 
 static void complete_call(struct tt_async_review *async, struct tt_webhook_call *call)
@@ -42,7 +43,8 @@ static void send_more(struct tt_async_review *async)
         call->done = on_response;
         call->ctx = async;
         async->in_flight++;
-        if (left == 0 || async->caller->call(async->caller, call) != TT_OK) { /* ownership was not transferred */
+        /* Ownership was not transferred. */
+        if (left == 0 || async->caller->call(async->caller, call) != TT_OK) {
             call->code = TT_EBUSY;
             complete_call(async, call);
         }
@@ -67,6 +69,7 @@ int tt_async_review_start(struct tt_async_review *async, struct tt_err *err)
     if (async->in_flight > 0) {
         return TT_OK;
     }
-    return remaining_ms(async) > 0 ? tt_async_review_busy(err)
-                               : TT_FAIL(err, TT_ETIMEOUT, "timed out waiting for admission webhooks");
+    return remaining_ms(async) > 0
+               ? tt_async_review_busy(err)
+               : TT_FAIL(err, TT_ETIMEOUT, "timed out waiting for admission webhooks");
 }

@@ -14,14 +14,14 @@
 struct tt_async_review {
     struct tt_reviews reviews; /* pending and completed calls */
     /* Set by the caller before tt_async_review_start. */
-    struct tt_webhook_caller *caller;       /* borrowed */
-    struct tt_mailbox *reply;               /* borrowed; the calling thread's mailbox */
-    const struct tt_clock *clock;           /* borrowed */
-    uint64_t deadline_ms;                      /* monotonic deadline for all calls together */
+    struct tt_webhook_caller *caller;            /* borrowed */
+    struct tt_mailbox *reply;                    /* borrowed; the calling thread's mailbox */
+    const struct tt_clock *clock;                /* borrowed */
+    uint64_t deadline_ms;                        /* monotonic deadline for all calls together */
     void (*done)(struct tt_async_review *async); /* all calls completed; always asynchronous */
     /* Internal state. */
-    size_t in_flight;   /* calls in flight; do not free until 0 */
-    bool is_busy; /* a call hit a concurrency limit; retry later */
+    size_t in_flight; /* calls in flight; do not free until 0 */
+    bool is_busy;     /* a call hit a concurrency limit; retry later */
 };
 /* Sends the calls in reviews.pending, which must not be empty. On failure (TT_EBUSY, TT_ETIMEOUT),
  * `done` is not called. */

@@ -36,8 +36,8 @@ int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *a
     *evaluation =
         (struct tt_evaluation){.arena = admission->arena, .budget = &admission->reviews->budget};
     int r = tt_buf_ok(&attributes) ? tt_json_parse(admission->arena, tt_buf_view(&attributes),
-                                              TT_JSON_DUPLICATES_REJECT, NULL, &doc, err)
-                              : TT_FAIL(err, TT_ETOOLARGE, "the user has too many groups");
+                                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, err)
+                                   : TT_FAIL(err, TT_ETOOLARGE, "the user has too many groups");
     if (r == TT_OK) {
         evaluation->values[TT_EXPRESSION_OBJECT] = tt_cel_json(review->object);
         evaluation->values[TT_EXPRESSION_OLD_OBJECT] = tt_cel_json(review->old);
@@ -55,7 +55,7 @@ int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel
 }
 
 int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
-                      bool *ret_result, struct tt_err *err)
+                     bool *ret_result, struct tt_err *err)
 {
     struct tt_cel_value value = {.type = TT_CEL_NULL};
     int r = tt_evaluate(evaluation, cel, &value, err);
@@ -66,7 +66,8 @@ int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel
 }
 
 int tt_conditions_match(const struct tt_conditions *conditions,
-                       const struct tt_evaluation *evaluation, bool *ret_matches, struct tt_err *err)
+                        const struct tt_evaluation *evaluation, bool *ret_matches,
+                        struct tt_err *err)
 {
     int failed = TT_OK;
     *ret_matches = true;

@@ -26,7 +26,7 @@ int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_express
 struct tt_evaluation {
     struct tt_cel_value values[TT_EXPRESSION_ALL]; /* CEL variables; null unless set */
     struct tt_arena *arena;                        /* the admission's arena */
-    uint64_t *budget;                                /* remaining cost budget of the whole request */
+    uint64_t *budget;                              /* remaining cost budget of the whole request */
 };
 /* Initializes an evaluation and sets the variables object, oldObject and request. `as` is the API
  * version in which the object is presented. */
@@ -37,11 +37,11 @@ int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 /* Evaluates a boolean expression. A result of any other type is an error. */
 int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
-                      bool *ret_result, struct tt_err *err) TT_MUST_USE;
+                     bool *ret_result, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_matches to whether all conditions are true. A false condition takes precedence over
  * errors in other conditions. */
 int tt_conditions_match(const struct tt_conditions *conditions,
-                       const struct tt_evaluation *evaluation, bool *ret_matches,
-                       struct tt_err *err) TT_MUST_USE;
+                        const struct tt_evaluation *evaluation, bool *ret_matches,
+                        struct tt_err *err) TT_MUST_USE;
 
 #endif

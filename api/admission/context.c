@@ -31,7 +31,8 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
         if (tt_str_eq(admission->compares[i].key, key)) {
             return admission->compares[i].mod_revision == mod_revision
                        ? TT_OK
-                       : TT_FAIL(err, TT_ECONFLICT, "%.*s was modified concurrently", TT_STR_ARG(key));
+                       : TT_FAIL(err, TT_ECONFLICT, "%.*s was modified concurrently",
+                                 TT_STR_ARG(key));
         }
     }
     if (admission->compare_count == TT_ADMISSION_COMPARES_MAX) {
@@ -46,7 +47,7 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
 }
 
 int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
-                      struct tt_err *err)
+                        struct tt_err *err)
 {
     size_t i = 0;
     while (i < admission->extra_op_count && !tt_str_eq(admission->extra_ops[i].key, change->key)) {
@@ -106,12 +107,12 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
 bool admission_is_superuser(struct tt_admission *admission)
 {
     const struct tt_rbac_request request = {.verb = TT_STR("*"),
-                                             .group = TT_STR("*"),
-                                             .resource = TT_STR("*"),
-                                             .subresource = TT_STR(""),
-                                             .ns = TT_STR(""),
-                                             .name = TT_STR(""),
-                                             .every_name = true};
+                                            .group = TT_STR("*"),
+                                            .resource = TT_STR("*"),
+                                            .subresource = TT_STR(""),
+                                            .ns = TT_STR(""),
+                                            .name = TT_STR(""),
+                                            .every_name = true};
     return admission->subject && tt_admission_allows(admission, &request);
 }
 

@@ -10,7 +10,7 @@
 enum { BODY_MAX = TT_OBJECT_GROWN_MAX + 4096, TIMEOUT_S = 30 };
 
 static void write_request(struct tt_buf *buf, const struct tt_object *object,
-                           const struct tt_kind *target, size_t *ret_uid_end)
+                          const struct tt_kind *target, size_t *ret_uid_end)
 {
     struct tt_json_writer w;
     char uid[TT_UUID_TEXT_SIZE];
@@ -56,14 +56,15 @@ static const char *check_converted(const struct tt_object *object, const struct 
 }
 
 static int read_response(struct tt_admission *admission, struct tt_object *object,
-                       const struct tt_kind *target, const struct tt_webhook_call *call,
-                       struct tt_err *err)
+                         const struct tt_kind *target, const struct tt_webhook_call *call,
+                         struct tt_err *err)
 {
     struct tt_object other = {.kind = target, .arena = object->arena};
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
     if (call->code != TT_OK || tt_json_read(object->arena, call->response, &doc, NULL) != TT_OK) {
-        return failed(admission, object, call->code ? call->message : "its response is not valid JSON", err);
+        return failed(admission, object,
+                      call->code ? call->message : "its response is not valid JSON", err);
     }
     yyjson_val *response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
     yyjson_val *list = yyjson_obj_get(response, "convertedObjects");
@@ -97,7 +98,7 @@ static int convert_to(struct tt_admission *admission, struct tt_object *object,
     const struct tt_kind *kind = object->kind;
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
-                                   .version = REVIEW_VERSION};
+                                    .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);
     write_request(&body, object, target, &probe.uid_end);
     if (!tt_buf_ok(&body)) {
@@ -121,7 +122,8 @@ static int convert(struct tt_admission *admission, struct tt_object *object, str
     bool is_pending = false;
     int r = TT_OK;
     if (admission->reviews == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "the conversion webhook for %.*s cannot be called in this context",
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "the conversion webhook for %.*s cannot be called in this context",
                        TT_STR_ARG(kind->kind));
     }
     for (size_t i = 0; r == TT_OK && i < kind->sibling_count; i++) {

@@ -4,7 +4,7 @@
 
 struct choice {
     struct tt_admission *admission; /* borrowed */
-    const char *annotation;               /* annotation that marks the default class */
+    const char *annotation;         /* annotation that marks the default class */
     struct tt_str name;             /* best class so far; "" if none */
     struct tt_str created;          /* its creationTimestamp; sorts as text */
 };
@@ -20,7 +20,8 @@ static int visit_class(void *ctx, const struct tt_item *item, struct tt_err *err
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *mark = yyjson_obj_get(tt_json_get(class, "metadata.annotations"), choice->annotation);
+    yyjson_val *mark =
+        yyjson_obj_get(tt_json_get(class, "metadata.annotations"), choice->annotation);
     struct tt_str created = tt_json_get_str(class, "metadata.creationTimestamp");
     if (tt_str_eq_c(tt_json_str_of(mark), "true") &&
         (choice->name.len == 0 || tt_str_cmp(created, choice->created) > 0)) {

@@ -12,7 +12,8 @@
 #include "store/version.h"
 
 /* Reports whether the registry is up to date with the definitions in `version`. */
-bool tt_definitions_are_loaded(const struct tt_registry *registry, const struct tt_version *version);
+bool tt_definitions_are_loaded(const struct tt_registry *registry,
+                               const struct tt_version *version);
 /* Parses and compiles the definitions that changed. A large definition takes milliseconds, so do
  * not call this on an event loop. */
 void tt_definitions_load(struct tt_registry *registry, struct tt_version *version);

@@ -13,7 +13,7 @@
 #include "api/admission/object.h"
 
 enum {
-    EVENTS_MAX = 128, /* per object; the agent's recorder creates up to 85 per hour */
+    EVENTS_MAX = 128,         /* per object; the agent's recorder creates up to 85 per hour */
     EVENT_SIZE_MAX = 8 << 10, /* fits a 1 KiB message with any escaping */
     NAME_PREFIX_MAX = 236,    /* bytes of the object name that prefix Event names */
 };
@@ -26,8 +26,8 @@ static int forbid(const struct tt_admission *admission, const struct tt_object *
                    what);
 }
 
-static int check_involved_object(const struct tt_admission *admission, const struct tt_object *event,
-                       struct tt_err *err)
+static int check_involved_object(const struct tt_admission *admission,
+                                 const struct tt_object *event, struct tt_err *err)
 {
     yyjson_mut_val *involved = tt_json_mut_get(event->root, "involvedObject");
     struct tt_str kind = tt_json_mut_str_of(tt_json_member(involved, TT_STR("kind")));
@@ -38,7 +38,8 @@ static int check_involved_object(const struct tt_admission *admission, const str
         return tt_str_eq_c(tt_object_namespace(event), "default")
                    ? TT_OK
                    : forbid(admission, event,
-                            "may only report events about itself in the namespace \"default\"", err);
+                            "may only report events about itself in the namespace \"default\"",
+                            err);
     }
     if (!tt_str_eq_c(kind, "Pod") || ns.len == 0 ||
         !tt_auth_pod_on_node(admission->version, ns, name, node)) {
@@ -46,14 +47,14 @@ static int check_involved_object(const struct tt_admission *admission, const str
     }
     return tt_str_eq(ns, tt_object_namespace(event))
                ? TT_OK
-               : forbid(admission, event, "may only report events about a pod in the pod's namespace",
-                        err);
+               : forbid(admission, event,
+                        "may only report events about a pod in the pod's namespace", err);
 }
 
 /* Rejects an Event that has finalizers or owner references. Also applied to the existing Event,
  * because the agent must not remove them. */
 static int check_metadata(const struct tt_admission *admission, const struct tt_object *event,
-                       struct tt_err *err)
+                          struct tt_err *err)
 {
     static const struct {
         const char *path; /* dotted path; must be absent or empty */
@@ -109,8 +110,8 @@ static int serialize_creates(struct tt_admission *admission, struct tt_err *err)
         return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                   .key = tt_str(copy, key.len),
-                                   .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+                                  .key = tt_str(copy, key.len),
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
     return tt_admission_add_op(admission, &put, err);
 }
 
@@ -131,16 +132,17 @@ int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_ob
     }
     struct tt_str name = tt_object_name(event);
     involved = tt_str_head(involved, NAME_PREFIX_MAX);
-    if (!tt_str_starts(name, involved) || !tt_str_starts(tt_str_skip(name, involved.len), TT_STR("."))) {
-        return forbid(admission, event,
-                      "may only report Events named <object name>.<suffix>", err);
+    if (!tt_str_starts(name, involved) ||
+        !tt_str_starts(tt_str_skip(name, involved.len), TT_STR("."))) {
+        return forbid(admission, event, "may only report Events named <object name>.<suffix>", err);
     }
     uint64_t count =
         tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
     if (count >= EVENTS_MAX) {
-        return forbid(admission, event,
-                      "has reached the limit of 128 Events for this object: the oldest expire after an hour",
-                      err);
+        return forbid(
+            admission, event,
+            "has reached the limit of 128 Events for this object: the oldest expire after an hour",
+            err);
     }
     return serialize_creates(admission, err);
 }

@@ -64,7 +64,7 @@ static int reject(struct tt_admission *admission, const struct tt_object *budget
 }
 
 static int decrement_budget(struct tt_admission *admission, const struct tt_item *item,
-                    struct tt_object *budget, struct tt_str pod, struct tt_err *err)
+                            struct tt_object *budget, struct tt_str pod, struct tt_err *err)
 {
     char now[TT_TIME_TEXT_SIZE];
     struct tt_str since = tt_str(now, tt_time_format(admission->now_ms, now));
@@ -94,8 +94,8 @@ static int decrement_budget(struct tt_admission *admission, const struct tt_item
     return tt_admission_add_op(admission, &change, err);
 }
 
-static int check_budget(struct tt_admission *admission, const struct tt_item *item, struct tt_object *pod,
-               struct tt_err *err)
+static int check_budget(struct tt_admission *admission, const struct tt_item *item,
+                        struct tt_object *pod, struct tt_err *err)
 {
     const struct tt_kind *kind =
         tt_kinds_kind(admission->kinds, TT_STR("policy/v1"), TT_STR("PodDisruptionBudget"));
@@ -107,9 +107,10 @@ static int check_budget(struct tt_admission *admission, const struct tt_item *it
     int64_t healthy = tt_json_mut_get_i64(budget.root, "status.currentHealthy", 0);
     int64_t desired = tt_json_mut_get_i64(budget.root, "status.desiredHealthy", 0);
     bool is_observed = tt_json_mut_get_i64(budget.root, "status.observedGeneration", 0) >=
-                   tt_json_mut_get_i64(budget.root, "metadata.generation", 0);
+                       tt_json_mut_get_i64(budget.root, "metadata.generation", 0);
     struct tt_str policy = tt_json_mut_get_str(budget.root, "spec.unhealthyPodEvictionPolicy");
-    bool can_evict_unready = tt_str_eq_c(policy, "AlwaysAllow") || (desired > 0 && healthy >= desired);
+    bool can_evict_unready =
+        tt_str_eq_c(policy, "AlwaysAllow") || (desired > 0 && healthy >= desired);
     if (!is_ready(pod) && can_evict_unready) {
         return tt_admission_compare(admission, item->key, item->mod_revision, err);
     }

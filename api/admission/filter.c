@@ -58,7 +58,7 @@ static bool has_resource(yyjson_val *list, const struct tt_review *review)
 /* Returns the first of `versions` that is served, or NULL. For a kind with a conversion webhook,
  * returns the version that was written, because the object has not been converted yet. */
 static const struct tt_kind *equivalent_version(yyjson_val *versions, const struct tt_kind *kind,
-                                           const struct tt_kinds *kinds)
+                                                const struct tt_kinds *kinds)
 {
     size_t i, n;
     yyjson_val *item;
@@ -92,7 +92,7 @@ static bool rule_matches(yyjson_val *rule, const struct tt_review *review)
     struct tt_str scope = tt_json_get_str(rule, "scope");
     const char *own = review->kind->namespaced ? "Namespaced" : "Cluster";
     return list_matches(yyjson_obj_get(rule, "operations"),
-               tt_str_c(tt_review_operation_name(review->operation))) &&
+                        tt_str_c(tt_review_operation_name(review->operation))) &&
            list_matches(yyjson_obj_get(rule, "apiGroups"), review->kind->group) &&
            has_resource(yyjson_obj_get(rule, "resources"), review) &&
            has_name(yyjson_obj_get(rule, "resourceNames"), review) &&
@@ -195,9 +195,9 @@ int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *
     /* This group is exempt; otherwise a webhook could block its own removal. */
     bool is_exempt = tt_str_eq_c(review->kind->group, TT_REVIEW_GROUP);
     const struct tt_kind *as =
-        is_exempt   ? NULL
-        : is_any ? review->kind
-                 : match_rules(filter->rules, filter->is_exact, admission->kinds, review);
+        is_exempt ? NULL
+        : is_any  ? review->kind
+                  : match_rules(filter->rules, filter->is_exact, admission->kinds, review);
     bool matches = false;
     if (as != NULL && filter->excluded != NULL &&
         match_rules(filter->excluded, filter->is_exact, admission->kinds, review) != NULL) {

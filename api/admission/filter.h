@@ -26,8 +26,8 @@ const char *tt_review_operation_name(enum tt_review_operation operation); /* for
 struct tt_review {
     enum tt_review_operation operation;
     const struct tt_kind *kind;
-    struct tt_str subresource;          /* "" for the main resource */
-    struct tt_str ns, name;             /* name is "" if the server generates it */
+    struct tt_str subresource; /* "" for the main resource */
+    struct tt_str ns, name;    /* name is "" if the server generates it */
     /* Type of `object` and `old` if it differs from `kind`, such as "Scale" and "autoscaling/v1";
      * otherwise "". */
     struct tt_str body_kind, body_version;
@@ -39,7 +39,7 @@ struct tt_review {
 struct tt_review_filter {
     yyjson_val *rules;                          /* at least one must match */
     yyjson_val *excluded;                       /* none may match; NULL if there are none */
-    bool matches_by_default;                               /* empty rules match all requests instead of none */
+    bool matches_by_default;                    /* empty rules match all requests instead of none */
     bool is_exact;                              /* matchPolicy is Exact */
     const struct tt_label_selector *namespaces; /* never NULL */
     const struct tt_label_selector *objects;    /* never NULL */

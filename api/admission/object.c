@@ -75,7 +75,8 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
 {
     struct tt_str only_name = admission->grant.only_name;
     if (only_name.len > 0 && !tt_str_eq(tt_object_name(object), only_name)) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: node \"%.*s\" may only modify its own object",
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is forbidden: node \"%.*s\" may only modify its own object",
                        admission_title(object, admission->arena), TT_STR_ARG(only_name));
     }
     return tt_admit_own_event(admission, object, err);
@@ -84,7 +85,7 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
 /* Prepares a new object and runs the mutating webhooks. A mutated object is prepared again, so that
  * webhook output cannot bypass the common rules. */
 static int prepare_and_mutate(struct tt_admission *admission, struct tt_object *object,
-                           const struct tt_object_create *params, struct tt_err *err)
+                              const struct tt_object_create *params, struct tt_err *err)
 {
     bool is_changed = false;
     int r = tt_object_prepare_create(object, params, err);
@@ -143,7 +144,7 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
 /* ---- updates ---- */
 
 static struct tt_review update_review(const struct tt_object *object, const struct tt_object *old,
-                                  enum tt_object_part part)
+                                      enum tt_object_part part)
 {
     static const char *const subresources[] = {[TT_PART_MAIN] = "",
                                                [TT_PART_STATUS] = "status",

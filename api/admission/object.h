@@ -19,7 +19,7 @@
 struct tt_reviews;
 enum {
     TT_ADMISSION_COMPARES_MAX = 224, /* mostly for the objects that a saved plan read */
-    TT_ADMISSION_EXTRA_OPS_MAX = 11,      /* 8 ResourceQuotas plus the rows of an Execution */
+    TT_ADMISSION_EXTRA_OPS_MAX = 11, /* 8 ResourceQuotas plus the rows of an Execution */
 };
 struct tt_admission {
     struct tt_version *version;       /* borrowed */
@@ -35,9 +35,10 @@ struct tt_admission {
     size_t compare_cap;
     struct tt_issues *causes; /* borrowed; validation errors; required for creates */
     struct tt_str missing_ns; /* Namespace whose absence caused the rejection, or "" */
-    bool ns_is_terminating;        /* rejected because the Namespace is terminating */
-    struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX]; /* additional writes of the transaction; in the arena */
-    size_t extra_op_count;                            /* pending extra_ops are treated as stored */
+    bool ns_is_terminating;   /* rejected because the Namespace is terminating */
+    /* Additional writes of the transaction; in the arena. */
+    struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX];
+    size_t extra_op_count; /* pending extra_ops are treated as stored */
 };
 
 /* Admits a new object. Every create, by a client or by the control plane, goes through this
@@ -95,7 +96,7 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
 
 /* Returns the Pod Security level above which the object's pods cause a warning (pod_security.c). */
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
-                                         const struct tt_object *object);
+                                             const struct tt_object *object);
 
 /* Checks that the pod's PodDisruptionBudget allows an eviction, charges the budget and adds the
  * DisruptionTarget condition to the pod (eviction.c). Call it before tt_admit_delete. */
@@ -103,8 +104,8 @@ int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod,
                       struct tt_err *err) TT_MUST_USE;
 
 struct tt_delete_options {
-    struct tt_str uid;       /* precondition; "" if none */
-    uint64_t revision;       /* precondition; 0 if none */
+    struct tt_str uid; /* precondition; "" if none */
+    uint64_t revision; /* precondition; 0 if none */
     bool has_revision;
     bool has_grace;
     uint64_t grace_s;        /* valid if has_grace; a negative value becomes 1 */
@@ -132,6 +133,6 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
 /* Adds a write of another row to the transaction, conditional on that row being unchanged. A later
  * change to the same row replaces the earlier one. */
 int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
-                      struct tt_err *err) TT_MUST_USE;
+                        struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -49,7 +49,8 @@ static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, st
     policy->rule_count = yyjson_arr_size(rules);
     policy->variable_count = yyjson_arr_size(variables);
     policy->rules = alloc_zeroed(arena, policy->rule_count * sizeof *policy->rules, err);
-    policy->variables = alloc_zeroed(arena, policy->variable_count * sizeof *policy->variables, err);
+    policy->variables =
+        alloc_zeroed(arena, policy->variable_count * sizeof *policy->variables, err);
     int r = policy->rules != NULL && policy->variables != NULL ? TT_OK : TT_ETOOLARGE;
     yyjson_arr_foreach(variables, i, n, item)
     {
@@ -137,7 +138,7 @@ static const struct tt_kind *param_kind(const struct tt_admission *admission, st
  * refers to, so the user needs access to all objects of the kind, or to all kinds if the kind is
  * not known yet. */
 int admission_policy_authorize(struct tt_admission *admission, const struct tt_object *object,
-                            struct tt_err *err)
+                               struct tt_err *err)
 {
     yyjson_mut_val *own_kind = tt_json_mut_get(object->root, "spec.paramKind");
     struct tt_str name = tt_json_mut_get_str(object->root, "spec.policyName");
@@ -158,12 +159,12 @@ int admission_policy_authorize(struct tt_admission *admission, const struct tt_o
                           tt_json_get_str(policy, "spec.paramKind.kind"));
     }
     const struct tt_rbac_request request = {.verb = TT_STR("get"),
-                                             .group = kind ? kind->group : TT_STR("*"),
-                                             .resource = kind ? kind->plural : TT_STR("*"),
-                                             .subresource = TT_STR(""),
-                                             .ns = TT_STR(""),
-                                             .name = TT_STR(""),
-                                             .every_name = true};
+                                            .group = kind ? kind->group : TT_STR("*"),
+                                            .resource = kind ? kind->plural : TT_STR("*"),
+                                            .subresource = TT_STR(""),
+                                            .ns = TT_STR(""),
+                                            .name = TT_STR(""),
+                                            .every_name = true};
     return tt_admission_allows(admission, &request)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
@@ -272,7 +273,8 @@ static int code_of(struct tt_str reason)
 }
 
 static int enforce_actions(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                   const struct tt_review *review, int code, struct tt_str why, struct tt_err *err)
+                           const struct tt_review *review, int code, struct tt_str why,
+                           struct tt_err *err)
 {
     struct tt_issues *warnings = admission->reviews->warnings;
     const struct tt_kind *kind = review->kind;
@@ -319,16 +321,18 @@ static struct tt_str message_of(const struct tt_policy_rule *rule,
 }
 
 static int handle_error(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                  const struct tt_review *review, const struct tt_err *why, struct tt_err *err)
+                        const struct tt_review *review, const struct tt_err *why,
+                        struct tt_err *err)
 {
     return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore")
                ? TT_OK
-               : enforce_actions(admission, binding, review, TT_EINVALID, tt_str_c(tt_err_cause(why)), err);
+               : enforce_actions(admission, binding, review, TT_EINVALID,
+                                 tt_str_c(tt_err_cause(why)), err);
 }
 
 static int run_validations(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                 const struct tt_review *review, const struct tt_evaluation *evaluation,
-                 struct tt_err *err)
+                           const struct tt_review *review, const struct tt_evaluation *evaluation,
+                           struct tt_err *err)
 {
     const struct tt_policy *policy = binding->policy;
     int r = TT_OK;
@@ -344,8 +348,9 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
                           TT_STR_ARG(tt_str_head(expression, 96)), tt_err_cause(&why));
             r = handle_error(admission, binding, review, &cause, err);
         } else if (!is_true) {
-            r = enforce_actions(admission, binding, review, code_of(tt_json_get_str(rule->root, "reason")),
-                        message_of(rule, evaluation), err);
+            r = enforce_actions(admission, binding, review,
+                                code_of(tt_json_get_str(rule->root, "reason")),
+                                message_of(rule, evaluation), err);
         }
     }
     return r;
@@ -367,7 +372,8 @@ static int prepare(struct tt_admission *admission, const struct tt_policy_bindin
     if (r == TT_OK && review->ns.len > 0) {
         r = set_object(admission, &ns, &evaluation->values[TT_EXPRESSION_NAMESPACE], err);
     }
-    r = r || skips ? r : tt_conditions_match(&binding->policy->conditions, evaluation, &is_true, err);
+    r = r || skips ? r
+                   : tt_conditions_match(&binding->policy->conditions, evaluation, &is_true, err);
     *ret_applies = !skips && is_true;
     return r || !*ret_applies ? r : set_variables(binding->policy, evaluation, err);
 }
@@ -380,7 +386,8 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
     struct tt_err why;
     bool applies = false;
     int r = tt_filter_match(&binding->policy->filter, admission, review, &as, err);
-    r = r || as == NULL ? r : tt_filter_match(&binding->filter, admission, review, &binding_as, err);
+    r = r || as == NULL ? r
+                        : tt_filter_match(&binding->filter, admission, review, &binding_as, err);
     if (r || as == NULL || binding_as == NULL) {
         return r;
     }

@@ -23,7 +23,7 @@ struct tt_policy {
     struct tt_conditions conditions; /* matchConditions */
     struct tt_policy_rule *rules;    /* validations */
     size_t rule_count;
-    struct tt_cel **variables;       /* in the order of spec.variables */
+    struct tt_cel **variables; /* in the order of spec.variables */
     size_t variable_count;
 };
 struct tt_policy_binding {
@@ -39,7 +39,8 @@ struct tt_policies {
     struct tt_policy_binding *last;     /* tail of bindings */
     size_t binding_count;
 };
-bool tt_policies_is_key(struct tt_str key); /* Reports whether the key is a policy's or a binding's. */
+/* Reports whether the key is a policy's or a binding's. */
+bool tt_policies_is_key(struct tt_str key);
 /* Adds one policy or binding. Call it in key order, so that policies precede their bindings. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
@@ -49,6 +50,6 @@ int admission_policies(struct tt_admission *admission, const struct tt_review *r
                        struct tt_err *err) TT_MUST_USE;
 /* Checks that the user who writes a policy or binding may read the parameters that it refers to. */
 int admission_policy_authorize(struct tt_admission *admission, const struct tt_object *object,
-                            struct tt_err *err) TT_MUST_USE;
+                               struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -22,25 +22,25 @@
 /* The preview of one object. */
 struct tt_preview_item {
     struct tt_preview_item *next;
-    yyjson_mut_val *line;          /* requester's: the plan line for this item */
-    bool has_response;              /* false if no response arrived in time */
-    int code;                      /* 0; TT_EINVALID: will be rejected; other: unknown */
+    yyjson_mut_val *line;  /* requester's: the plan line for this item */
+    bool has_response;     /* false if no response arrived in time */
+    int code;              /* 0; TT_EINVALID: will be rejected; other: unknown */
     struct tt_str text;    /* if code is 0: JSON {action, why} overriding the plan */
-    void *target;             /* component to query; set by the previewer */
+    void *target;          /* component to query; set by the previewer */
     struct tt_str key;     /* the object's row; set by the previewer */
     struct tt_str request; /* the query; set by the previewer */
 };
 struct tt_preview {
-    struct tt_arena *arena;                     /* owned; holds the entire preview */
-    struct tt_preview_item *first;             /* NULL if there is nothing to query */
+    struct tt_arena *arena;        /* owned; holds the entire preview */
+    struct tt_preview_item *first; /* NULL if there is nothing to query */
     struct tt_preview_item *last;
-    struct tt_str user;                         /* requester; limits are per user */
-    struct tt_mailbox *reply;                   /* retained; done runs on its thread */
+    struct tt_str user;                       /* requester; limits are per user */
+    struct tt_mailbox *reply;                 /* retained; done runs on its thread */
     void (*done)(struct tt_preview *preview); /* returns ownership to the requester */
-    void *ctx;                                  /* owned by the requester */
-    struct tt_msg msg;                          /* carries the preview in both directions */
-    void *handler;                                /* component that it was submitted to */
-    bool is_rejected;                            /* not run: the user has too many queued previews */
+    void *ctx;                                /* owned by the requester */
+    struct tt_msg msg;                        /* carries the preview in both directions */
+    void *handler;                            /* component that it was submitted to */
+    bool is_rejected;                         /* not run: the user has too many queued previews */
 };
 /* Creates an empty preview in an arena limited to `size_max` bytes. Returns NULL if it does not
  * fit. */
@@ -49,12 +49,12 @@ void tt_preview_free(struct tt_preview *preview); /* accepts NULL */
 
 /* An object that is about to be written. All members except `line` are borrowed. */
 struct tt_preview_subject {
-    struct tt_version *version;      /* current state of the store */
+    struct tt_version *version; /* current state of the store */
     const struct tt_kind *kind;
     const struct tt_object_ref *ref;
-    yyjson_val *stored;              /* NULL for a create */
+    yyjson_val *stored;      /* NULL for a create */
     yyjson_mut_val *desired; /* may hold unknowns (model/stack/interpolate.h) */
-    yyjson_mut_val *line;   /* retained by the item */
+    yyjson_mut_val *line;    /* retained by the item */
 };
 struct tt_previewer {
     /* Adds an item for the object if some component can preview it. */

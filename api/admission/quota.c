@@ -225,7 +225,8 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
 static bool has_variable_usage(const struct tt_kind *kind)
 {
     bool found = false;
-    for (size_t i = 0; kind->group.len == 0 && !found && tt_quota_metered_resource(i) != NULL; i++) {
+    for (size_t i = 0; kind->group.len == 0 && !found && tt_quota_metered_resource(i) != NULL;
+         i++) {
         found = tt_str_eq_c(kind->plural, tt_quota_metered_resource(i));
     }
     return found;

@@ -22,7 +22,7 @@ enum {
     TIMEOUT_S_DEFAULT = 10,
     PORT_DEFAULT = 443,
     EXPRESSION_BUDGET = 500000, /* steps; about 20 ms */
-    ROUNDS = 2, /* of mutating webhooks: all, then reinvocations */
+    ROUNDS = 2,                 /* of mutating webhooks: all, then reinvocations */
 };
 
 /* ---- calls ---- */
@@ -134,7 +134,7 @@ static int no_memory(struct tt_err *err)
 }
 
 int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call *probe,
-                    const struct tt_webhook_options *options, struct tt_err *err)
+                       const struct tt_webhook_options *options, struct tt_err *err)
 {
     if (reviews->count == TT_REVIEW_CALLS_MAX ||
         reviews->size + probe->body.len > TT_REVIEW_SIZE_MAX) {
@@ -157,8 +157,7 @@ int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call 
     reviews->pending = call;
     reviews->count++;
     reviews->size += call->body.len;
-    return TT_FAIL(err, TT_EPENDING, "waiting for webhook \"%.*s\"",
-                   TT_STR_ARG(options->name));
+    return TT_FAIL(err, TT_EPENDING, "waiting for webhook \"%.*s\"", TT_STR_ARG(options->name));
 }
 
 const struct tt_webhook_call *tt_reviews_find(const struct tt_reviews *reviews,
@@ -189,8 +188,8 @@ static void warn(struct tt_reviews *reviews, yyjson_val *warnings)
     }
 }
 
-static int call_failed(struct tt_admission *admission, const struct tt_webhook *webhook, const char *why,
-                  struct tt_err *err)
+static int call_failed(struct tt_admission *admission, const struct tt_webhook *webhook,
+                       const char *why, struct tt_err *err)
 {
     if (webhook->is_optional) {
         return TT_OK;
@@ -215,7 +214,8 @@ static int denied(struct tt_admission *admission, const struct tt_webhook *webho
 
 /* Applies a webhook's verdict. Sets *ret_patch to "" if the object is unchanged. */
 static int handle_response(struct tt_admission *admission, const struct review_request *request,
-                 const struct tt_webhook_call *call, struct tt_str *ret_patch, struct tt_err *err)
+                           const struct tt_webhook_call *call, struct tt_str *ret_patch,
+                           struct tt_err *err)
 {
     struct review_response response;
     *ret_patch = TT_STR("");
@@ -341,7 +341,8 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
     if (count == 0) {
         return TT_OK;
     }
-    size_t *seen = tt_arena_alloc(admission->arena, count * sizeof *seen); /* value of changes after each webhook */
+    /* Value of changes after each webhook. */
+    size_t *seen = tt_arena_alloc(admission->arena, count * sizeof *seen);
     int r = seen != NULL ? TT_OK : no_memory(err);
     for (size_t k = 0; r == TT_OK && k < ROUNDS * count; k++) {
         const struct tt_webhook *webhook = &webhooks->items[k % count];
@@ -358,7 +359,7 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
 /* ---- validation ---- */
 
 static int consult_one(struct tt_admission *admission, const struct tt_webhook *webhook,
-                   const struct tt_review *review, struct tt_err *err)
+                       const struct tt_review *review, struct tt_err *err)
 {
     struct tt_str patch = TT_STR("");
     struct review_request request = {.webhook = webhook, .review = review};
@@ -368,12 +369,13 @@ static int consult_one(struct tt_admission *admission, const struct tt_webhook *
     }
     return r || patch.len == 0
                ? r
-               : call_failed(admission, webhook, "it returned a patch, but this request cannot be mutated", err);
+               : call_failed(admission, webhook,
+                             "it returned a patch, but this request cannot be mutated", err);
 }
 
 /* Records all calls before waiting for any of them. A known rejection is returned immediately. */
-static int consult_all(struct tt_admission *admission, const struct tt_review *review, bool is_mutating,
-                   struct tt_err *err)
+static int consult_all(struct tt_admission *admission, const struct tt_review *review,
+                       bool is_mutating, struct tt_err *err)
 {
     const struct tt_webhooks *webhooks = admission->reviews->webhooks;
     bool is_pending = false;

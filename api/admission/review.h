@@ -24,14 +24,14 @@ enum { TT_REVIEW_CALLS_MAX = 4096, TT_REVIEW_SIZE_MAX = 64 << 20 };
 
 struct tt_reviews {
     const struct tt_webhooks *webhooks; /* borrowed; loaded from the admission's version */
-    struct tt_webhook_call *completed;   /* owned; linked by next */
-    struct tt_webhook_call *pending;     /* owned; linked by next; not sent yet */
+    struct tt_webhook_call *completed;  /* owned; linked by next */
+    struct tt_webhook_call *pending;    /* owned; linked by next; not sent yet */
     size_t count;                       /* pending plus completed calls */
     size_t size;                        /* total size of their bodies, in bytes */
     struct tt_issues *warnings;         /* borrowed; returned to the client; may be NULL */
-    struct tt_str rejection;              /* untruncated message in the admission's arena, or "" */
+    struct tt_str rejection;            /* untruncated message in the admission's arena, or "" */
     bool is_dry_run;                    /* nothing will be written */
-    uint64_t budget;                      /* CEL steps remaining in this attempt */
+    uint64_t budget;                    /* CEL steps remaining in this attempt */
 };
 /* Starts an admission attempt. Discards pending calls that were never sent. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
@@ -39,7 +39,8 @@ void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webh
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
 /* Discards all calls and responses, when the request moves on to other objects. */
 void tt_reviews_clear(struct tt_reviews *reviews);
-void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call); /* takes ownership */
+/* Takes ownership. */
+void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call);
 void tt_reviews_fini(struct tt_reviews *reviews); /* accepts a zeroed struct */
 
 /* Returns the completed call that has the same webhook and request body as `probe`, or NULL. */
@@ -49,12 +50,12 @@ struct tt_webhook_options {
     yyjson_val *client; /* clientConfig */
     struct tt_str name; /* for messages */
     uint32_t timeout_s;
-    bool is_secret;     /* the request body contains a Secret */
+    bool is_secret; /* the request body contains a Secret */
 };
 /* Records a pending call with the webhook_id, body, uid_end and version of `probe`. Returns
  * TT_EPENDING on success. */
 int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call *probe,
-                    const struct tt_webhook_options *options, struct tt_err *err) TT_MUST_USE;
+                       const struct tt_webhook_options *options, struct tt_err *err) TT_MUST_USE;
 
 /* Sets call->endpoint from a clientConfig. Returns false if the call's arena is full. */
 bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client) TT_MUST_USE;
@@ -71,6 +72,6 @@ int tt_review_validate(struct tt_admission *admission, const struct tt_review *r
 /* Runs the mutating and validating webhooks for a request without a mutable object: a deletion, a
  * CONNECT, or a subresource with its own body type. */
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
-                  struct tt_err *err) TT_MUST_USE;
+                       struct tt_err *err) TT_MUST_USE;
 
 #endif

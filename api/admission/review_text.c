@@ -105,7 +105,8 @@ static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_v
     if (version != NULL) {
         struct tt_str api_version = request->as->api_version;
         saved = *version;
-        (void)yyjson_mut_set_strn(version, api_version.ptr, api_version.len); /* the value exists in the object */
+        /* The value exists in the object. */
+        (void)yyjson_mut_set_strn(version, api_version.ptr, api_version.len);
     }
     tt_json_mut_write(w->buf, object);
     if (version != NULL) {
@@ -130,7 +131,7 @@ static void write_options(struct tt_json_writer *w, const struct tt_review *revi
 
 /* Writes the request's attributes, except for its objects. */
 static void write_attributes(struct tt_json_writer *w, const struct review_request *request,
-                        const struct tt_admission *admission)
+                             const struct tt_admission *admission)
 {
     const struct tt_review *review = request->review;
     write_kind(w, "kind", review, request->as);
@@ -150,7 +151,7 @@ static void write_attributes(struct tt_json_writer *w, const struct review_reque
 }
 
 void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
-                        const struct tt_admission *admission)
+                             const struct tt_admission *admission)
 {
     struct tt_json_writer w;
     tt_json_begin(&w, buf);
@@ -242,8 +243,7 @@ void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
 {
     yyjson_doc *doc = NULL;
     if (tt_json_read(arena, call->response, &doc, NULL) != TT_OK) {
-        *ret_response =
-            (struct review_response){.problem = "webhook response is not valid JSON"};
+        *ret_response = (struct review_response){.problem = "webhook response is not valid JSON"};
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc), *response = yyjson_obj_get(root, "response");

@@ -12,7 +12,7 @@
 struct review_request {
     const struct tt_webhook *webhook; /* NULL for review_write_attributes */
     const struct tt_review *review;
-    const struct tt_kind *as;         /* version in which the object is presented */
+    const struct tt_kind *as; /* version in which the object is presented */
 };
 /* Appends the AdmissionReview body, including the admission's user. Sets *ret_uid_end to the offset
  * after the uid, which differs on every call. Returns the apiVersion used, a static string. */
@@ -21,10 +21,10 @@ const char *review_write(struct tt_buf *buf, const struct review_request *reques
 
 /* Appends the value of the CEL variable `request`: the request without its uid and objects. */
 void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
-                        const struct tt_admission *admission);
+                             const struct tt_admission *admission);
 
 struct review_response {
-    const char *problem;           /* why the response is invalid; NULL if valid */
+    const char *problem; /* why the response is invalid; NULL if valid */
     bool is_allowed;
     int code;                      /* TT_E* code of a denial */
     struct tt_str message, reason; /* of a denial; may be "" */

@@ -22,7 +22,8 @@ static bool is_plaintext_kind(struct tt_str kind)
         i++;
     }
     return i < TT_PLACED_COUNT &&
-           !tt_strategy_of(tt_str_c(tt_placed[i].group), tt_str_c(tt_placed[i].plural))->is_encrypted;
+           !tt_strategy_of(tt_str_c(tt_placed[i].group), tt_str_c(tt_placed[i].plural))
+                ->is_encrypted;
 }
 
 /* Reports whether a Delivery carries an object that is encrypted at rest. Most carry ConfigMaps,

@@ -26,26 +26,26 @@ struct tt_webhook_endpoint {
     struct tt_str ca_pem;      /* CA bundle; "" for the system CAs */
 };
 struct tt_webhook_call {
-    struct tt_msg msg;                          /* used by the current owner */
-    struct tt_webhook_call *next;               /* list link for the current owner */
-    struct tt_arena *arena;                     /* owned; holds the call and all its data */
+    struct tt_msg msg;            /* used by the current owner */
+    struct tt_webhook_call *next; /* list link for the current owner */
+    struct tt_arena *arena;       /* owned; holds the call and all its data */
     struct tt_webhook_endpoint endpoint;
     struct tt_str body;                         /* JSON */
     uint32_t timeout_ms;                        /* for the entire call */
-    bool is_shortened;                            /* timeout_ms is below the webhook's own timeout */
+    bool is_shortened;                          /* timeout_ms is below the webhook's own timeout */
     struct tt_webhook_caller *caller;           /* set by the webhook caller */
     struct tt_mailbox *reply;                   /* retained */
     void (*done)(struct tt_webhook_call *call); /* called once, on the thread that drains reply */
     void *ctx;                                  /* for done */
     /* Set by admission, to match the response to a later attempt. */
-    uint64_t webhook_id;      /* tt_webhook.id */
+    uint64_t webhook_id; /* tt_webhook.id */
     size_t uid_end;      /* offset in body after the random uid */
     const char *version; /* apiVersion of body; static */
     /* The result. TT_OK: the webhook responded with status 200. TT_EBUSY: the call was not sent
      * because of a concurrency limit. Any other code: the call failed, and `message` has the
      * reason. */
     int code;
-    struct tt_str response;                  /* response body */
+    struct tt_str response;                /* response body */
     char message[TT_WEBHOOK_MESSAGE_SIZE]; /* error text; "" if code is TT_OK */
 };
 /* Creates an empty call in its own arena, which is large enough for a request and its response. */

@@ -92,7 +92,8 @@ static int read_all(struct loader *loader, struct tt_version *version, struct tt
     return r;
 }
 
-int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version, struct tt_err *err)
+int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
+                        struct tt_err *err)
 {
     uint64_t changed_at = tt_version_marked(version, TT_MARK_WEBHOOKS);
     if (webhooks->arena != NULL && webhooks->changed_at == changed_at) {
@@ -136,11 +137,12 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
     *ret_as = NULL;
     return r == TT_OK || webhook->is_optional
                ? TT_OK
-               : admission_reject(admission, TT_EFORBIDDEN,
-                                  tt_arena_printf(admission->arena,
-                                                  "cannot evaluate the matchConditions of webhook \"%.*s\": %s",
-                                                  TT_STR_ARG(webhook->name), tt_err_cause(&why)),
-                                  err);
+               : admission_reject(
+                     admission, TT_EFORBIDDEN,
+                     tt_arena_printf(admission->arena,
+                                     "cannot evaluate the matchConditions of webhook \"%.*s\": %s",
+                                     TT_STR_ARG(webhook->name), tt_err_cause(&why)),
+                     err);
 }
 
 /* Loads the object as it will be stored, together with the other configurations. */
@@ -164,8 +166,9 @@ static int try_load(struct loader *loader, struct tt_version *version,
      * all. */
     r = read_all(loader, version, tt_buf_view(&key), NULL);
     const struct tt_item item = {.key = tt_buf_view(&key), .value = {.bytes = tt_buf_view(&text)}};
-    return r == TT_ETOOLARGE ? TT_FAIL(err, r, "the configurations together exceed the memory limit")
-                             : read_item(loader, &item, err);
+    return r == TT_ETOOLARGE
+               ? TT_FAIL(err, r, "the configurations together exceed the memory limit")
+               : read_item(loader, &item, err);
 }
 
 /* Every write waits until all configurations are loaded, so a stored one that fails to load would
@@ -179,7 +182,8 @@ int admission_webhooks_try(const struct tt_admission *admission, const struct tt
     tt_err_init(&why);
     int r = try_load(&loader, admission->version, object, &why);
     tt_webhooks_fini(&webhooks);
-    return r ? TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: the servers would be unable to load it: %s",
+    return r ? TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is forbidden: the servers would be unable to load it: %s",
                        admission_title(object, admission->arena), tt_err_cause(&why))
              : TT_OK;
 }

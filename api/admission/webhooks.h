@@ -23,12 +23,12 @@ struct tt_webhook {
     struct tt_review_filter filter;  /* rules and selectors */
     struct tt_conditions conditions; /* matchConditions */
     bool is_mutating;
-    bool allows_reinvocation;             /* reinvocationPolicy is IfNeeded */
-    bool is_optional;                /* failurePolicy is Ignore */
+    bool allows_reinvocation; /* reinvocationPolicy is IfNeeded */
+    bool is_optional;         /* failurePolicy is Ignore */
 };
 struct tt_webhooks {
-    struct tt_arena *arena;      /* owned; NULL before the first load */
-    struct tt_webhook *items;    /* in call order, mutating webhooks first */
+    struct tt_arena *arena;   /* owned; NULL before the first load */
+    struct tt_webhook *items; /* in call order, mutating webhooks first */
     size_t count;
     struct tt_policies policies; /* ValidatingAdmissionPolicies */
     uint64_t changed_at;         /* tt_version_marked at the time of loading */
@@ -36,7 +36,7 @@ struct tt_webhooks {
 /* Reloads the set if a configuration has changed in `version`. Zero `webhooks` before the first
  * call. */
 int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
-                       struct tt_err *err) TT_MUST_USE;
+                        struct tt_err *err) TT_MUST_USE;
 void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
 /* Reports whether any webhook or policy binding is registered. */
 static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)

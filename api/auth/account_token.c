@@ -29,7 +29,8 @@ static void write_claims(struct tt_buf *buf, const struct tt_token_key *key,
 {
     struct tt_json_writer w;
     char subject[600];
-    (void)snprintf(subject, sizeof subject, "system:serviceaccount:%.*s:%.*s", /* names always fit */
+    /* Names always fit. */
+    (void)snprintf(subject, sizeof subject, "system:serviceaccount:%.*s:%.*s",
                    TT_STR_ARG(token->ns), TT_STR_ARG(token->account.name));
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);

@@ -25,13 +25,13 @@ struct tt_token_object {
     struct tt_str uid;
 };
 struct tt_account_token {
-    struct tt_str key_id;                            /* signing key; set only when reading */
-    struct tt_str issuer;                            /* issuer of the signing key */
+    struct tt_str key_id; /* signing key; set only when reading */
+    struct tt_str issuer; /* issuer of the signing key */
     struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX];
-    size_t audience_count;                           /* at least 1 */
-    struct tt_str id;                                /* unique, for auditing */
-    struct tt_str ns;                                /* of the ServiceAccount */
-    struct tt_token_object account;                  /* the ServiceAccount */
+    size_t audience_count;                    /* at least 1 */
+    struct tt_str id;                         /* unique, for auditing */
+    struct tt_str ns;                         /* of the ServiceAccount */
+    struct tt_token_object account;           /* the ServiceAccount */
     struct tt_token_object pod, secret, node; /* bindings; node is informational if pod is set */
     uint64_t issued_s, expires_s;             /* Unix time */
 };

@@ -113,7 +113,7 @@ static bool pod_allowed(struct tt_str node, const struct tt_auth_request *reques
 }
 
 static bool referenced_allowed(struct tt_str node, const struct tt_auth_request *request,
-                           struct tt_version *version)
+                               struct tt_version *version)
 {
     if (request->verb != TT_VERB_GET && request->verb != TT_VERB_LIST &&
         request->verb != TT_VERB_WATCH) {
@@ -122,7 +122,8 @@ static bool referenced_allowed(struct tt_str node, const struct tt_auth_request 
     if (request->subresource.len > 0 || request->ns.len == 0 || requested_name(request).len == 0) {
         return false;
     }
-    return tt_auth_node_references(version, node, request->resource, request->ns, requested_name(request));
+    return tt_auth_node_references(version, node, request->resource, request->ns,
+                                   requested_name(request));
 }
 
 /* Reports whether the stored Event was reported by this node. */
@@ -255,10 +256,11 @@ static bool containers_reference(yyjson_val *containers, bool is_secret, struct 
     yyjson_arr_iter_init(containers, &iter);
     while ((container = yyjson_arr_iter_next(&iter))) {
         if (list_references(yyjson_obj_get(container, "env"),
-                       is_secret ? "valueFrom.secretKeyRef.name" : "valueFrom.configMapKeyRef.name",
-                       name) ||
+                            is_secret ? "valueFrom.secretKeyRef.name"
+                                      : "valueFrom.configMapKeyRef.name",
+                            name) ||
             list_references(yyjson_obj_get(container, "envFrom"),
-                       is_secret ? "secretRef.name" : "configMapRef.name", name)) {
+                            is_secret ? "secretRef.name" : "configMapRef.name", name)) {
             return true;
         }
     }
@@ -291,7 +293,7 @@ static bool pod_references(yyjson_val *pod, struct tt_str node, bool is_secret, 
 }
 
 static bool item_references(struct tt_arena *arena, const struct tt_item *item, struct tt_str node,
-                       bool is_secret, struct tt_str name)
+                            bool is_secret, struct tt_str name)
 {
     struct tt_str bytes = item->value.bytes;
     if (item->value.codec != TT_CODEC_JSON || !memmem(bytes.ptr, bytes.len, name.ptr, name.len) ||
@@ -307,7 +309,7 @@ static bool item_references(struct tt_arena *arena, const struct tt_item *item, 
 }
 
 bool tt_auth_node_references(struct tt_version *version, struct tt_str node, struct tt_str resource,
-                        struct tt_str ns, struct tt_str name)
+                             struct tt_str ns, struct tt_str name)
 {
     if (!version || ns.len == 0 || name.len == 0) {
         return false;

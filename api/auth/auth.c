@@ -89,13 +89,14 @@ static bool rbac_allows(const struct tt_subject *subject, const struct tt_auth_r
                         const struct tt_rbac *rbac, struct tt_auth_grant *grant)
 {
     struct tt_rbac_request attributes = {.verb = verb_names[request->verb],
-                                    .group = request->group,
-                                    .resource = request->resource,
-                                    .subresource = request->subresource,
-                                    .ns = request->ns,
-                                    .name = request->name};
+                                         .group = request->group,
+                                         .resource = request->resource,
+                                         .subresource = request->subresource,
+                                         .ns = request->ns,
+                                         .name = request->name};
     if (request->access != TT_ACCESS_RESOURCE) {
-        attributes = (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
+        attributes =
+            (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
     } else if (request->name.len == 0 && is_list(request->verb)) {
         attributes.name = request->selector_name; /* a list for one name reads no other object */
     }
@@ -180,12 +181,13 @@ static int forbid(const struct tt_subject *subject, const struct tt_auth_request
     const char *slash = request->subresource.len > 0 ? "/" : "";
     char scope[96] = "at the cluster scope";
     if (request->ns.len > 0) {
-        (void)snprintf(scope, sizeof scope, "in the namespace \"%.*s\"", /* truncation is harmless */
-                       TT_STR_ARG(request->ns));
+        /* Truncation is harmless. */
+        (void)snprintf(scope, sizeof scope, "in the namespace \"%.*s\"", TT_STR_ARG(request->ns));
     }
     char name[264] = "";
     if (request->name.len > 0) {
-        (void)snprintf(name, sizeof name, " \"%.*s\"", TT_STR_ARG(request->name)); /* truncation is harmless */
+        /* Truncation is harmless. */
+        (void)snprintf(name, sizeof name, " \"%.*s\"", TT_STR_ARG(request->name));
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%.*s%s%.*s%s is forbidden: User \"%.*s\" cannot %s resource \"%.*s%s%.*s\" in "
@@ -197,7 +199,7 @@ static int forbid(const struct tt_subject *subject, const struct tt_auth_request
 }
 
 bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
-                 const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows)
+                    const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows)
 {
     struct tt_auth_request request = {.access = TT_ACCESS_RESOURCE,
                                       .group = attributes->group,
@@ -210,8 +212,9 @@ bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_reque
     if (attributes->path.len == 0 && tt_verb_parse(attributes->verb, &request.verb)) {
         is_allowed = resource_allowed(subject, &request, basis, &grant);
     } else {
-        is_allowed = is_admin(subject) || (subject->kind == TT_SUBJECT_USER && basis->rbac != NULL &&
-                                    tt_rbac_allows(basis->rbac, subject, attributes, &grant.rows));
+        is_allowed =
+            is_admin(subject) || (subject->kind == TT_SUBJECT_USER && basis->rbac != NULL &&
+                                  tt_rbac_allows(basis->rbac, subject, attributes, &grant.rows));
     }
     *ret_rows = grant.rows;
     return is_allowed;

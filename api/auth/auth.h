@@ -39,9 +39,10 @@ enum tt_access {
     TT_ACCESS_PUBLIC,        /* no certificate needed: health, join */
     TT_ACCESS_AUTHENTICATED, /* discovery, OpenAPI, certificate renewal */
     TT_ACCESS_OPERATIONS,    /* metrics, cluster status, revocations: servers and RBAC */
-    TT_ACCESS_MEMBERS,       /* member list: servers and RBAC; servers even before revocations are loaded (ADR 0050) */
-    TT_ACCESS_REVOKED,       /* revocation list: as OPERATIONS, plus agents */
-    TT_ACCESS_ADMIN          /* tokens, members, backup, revoking: RBAC only */
+    /* Member list: servers and RBAC; servers even before revocations are loaded (ADR 0050). */
+    TT_ACCESS_MEMBERS,
+    TT_ACCESS_REVOKED, /* revocation list: as OPERATIONS, plus agents */
+    TT_ACCESS_ADMIN    /* tokens, members, backup, revoking: RBAC only */
 };
 struct tt_auth_request {
     enum tt_access access;       /* group and later members apply only to RESOURCE */
@@ -74,7 +75,7 @@ struct tt_auth_basis {
  * server, as in an access review. Sets *ret_rows to the rows that grant it. tt_authorize is the
  * equivalent for a routed request. */
 bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
-                 const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
+                    const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
 int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;
@@ -85,6 +86,6 @@ bool tt_auth_pod_on_node(struct tt_version *version, struct tt_str ns, struct tt
 /* Reports whether a pod in the namespace that is bound to the node references the Secret or
  * ConfigMap. */
 bool tt_auth_node_references(struct tt_version *version, struct tt_str node, struct tt_str resource,
-                        struct tt_str ns, struct tt_str name);
+                             struct tt_str ns, struct tt_str name);
 
 #endif

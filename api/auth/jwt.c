@@ -92,8 +92,8 @@ int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_
     return r;
 }
 
-int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt, const struct tt_signing_key *key,
-                yyjson_mut_val **ret_claims, struct tt_err *err)
+int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt,
+                  const struct tt_signing_key *key, yyjson_mut_val **ret_claims, struct tt_err *err)
 {
     if (!tt_str_eq_c(jwt->key_id, tt_signing_key_id(key)) ||
         !tt_signing_key_verify(key, jwt->signed_text, jwt->signature)) {

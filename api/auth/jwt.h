@@ -23,8 +23,9 @@ struct tt_jwt {
 int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_jwt,
                  struct tt_err *err) TT_MUST_USE;
 /* Verifies the token's signature with `key` and returns its claims as a JSON object. */
-int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt, const struct tt_signing_key *key,
-                yyjson_mut_val **ret_claims, struct tt_err *err) TT_MUST_USE;
+int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt,
+                  const struct tt_signing_key *key, yyjson_mut_val **ret_claims,
+                  struct tt_err *err) TT_MUST_USE;
 /* Signs `claims` and appends the token to `buf`. Returns TT_ETOOLARGE beyond TT_JWT_SIZE_MAX. */
 int tt_jwt_sign(const struct tt_signing_key *key, struct tt_str claims, struct tt_buf *buf,
                 struct tt_err *err) TT_MUST_USE;

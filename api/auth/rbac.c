@@ -93,12 +93,12 @@ uint64_t tt_rbac_revision(const struct tt_rbac *rbac)
 struct query {
     const struct tt_rbac_request *request; /* borrowed */
     uint64_t verb_bits;                    /* the verb's bit and RBAC_VERB_ANY */
-    uint32_t rare_verb;      /* ID of a verb without a bit; otherwise 0 */
-    uint32_t group;          /* ID */
-    uint32_t resources[3];   /* IDs that match: exact, wildcard with subresource, "*" */
+    uint32_t rare_verb;                    /* ID of a verb without a bit; otherwise 0 */
+    uint32_t group;                        /* ID */
+    uint32_t resources[3]; /* IDs that match: exact, wildcard with subresource, "*" */
     uint32_t resource_count;
-    uint32_t name;           /* ID; looked up lazily */
-    bool name_known;         /* name has been looked up */
+    uint32_t name;   /* ID; looked up lazily */
+    bool name_known; /* name has been looked up */
 };
 
 static bool run_has(const struct tt_rbac *rbac, struct rbac_run run, uint32_t id)
@@ -135,7 +135,7 @@ static bool names_match(const struct tt_rbac *rbac, const struct rbac_rule *rule
 }
 
 static bool verb_matches(const struct tt_rbac *rbac, const struct rbac_rule *rule,
-                      const struct query *q)
+                         const struct query *q)
 {
     return (rule->verbs & q->verb_bits) != 0 || run_has(rbac, rule->rare, q->rare_verb);
 }
@@ -216,8 +216,7 @@ static uint32_t resource_id(const struct tt_rbac *rbac, struct tt_str resource, 
                             tt_str(text, resource.len + sub.len + 1));
 }
 
-static struct query compile_query(const struct tt_rbac *rbac,
-                                   const struct tt_rbac_request *request)
+static struct query compile_query(const struct tt_rbac *rbac, const struct tt_rbac_request *request)
 {
     struct query q = {.request = request, .verb_bits = RBAC_VERB_ANY};
     uint32_t verb = rbac_string_find(&rbac->strings, RBAC_VERB, request->verb);
@@ -278,7 +277,7 @@ static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subjec
             }
             const struct rbac_pair *span = span_of(rbac, space, name, scopes[scope]);
             if (span && visit(ctx, (const struct rbac_binding *)rbac->bindings.items + span->value,
-                           span->count)) {
+                              span->count)) {
                 return true;
             }
         }
@@ -289,7 +288,7 @@ static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subjec
 struct decision {
     const struct tt_rbac *rbac;            /* borrowed */
     const struct tt_rbac_request *request; /* borrowed */
-    struct query query;              /* built lazily; shared by all roles */
+    struct query query;                    /* built lazily; shared by all roles */
     struct tt_rbac_grant grant;            /* set when allowed */
 };
 
@@ -327,7 +326,8 @@ struct visitor {
 
 /* Reports each part of a role as a grant through `binding`, which may be NULL. Returns false if the
  * callback stopped the iteration. */
-static bool visit_parts(const struct visitor *visitor, const struct tt_item *binding, uint32_t index)
+static bool visit_parts(const struct visitor *visitor, const struct tt_item *binding,
+                        uint32_t index)
 {
     const struct rbac_role *roles = visitor->rbac->roles.items;
     const struct rbac_run run = roles[index].parts;

@@ -38,8 +38,7 @@ struct tt_rbac_request {
 struct tt_rbac_grant {
     const struct tt_item *binding; /* RoleBinding or ClusterRoleBinding */
     const struct tt_item *role;    /* the bound role */
-    const struct tt_item
-        *part; /* aggregated ClusterRole that has the rule, or NULL */
+    const struct tt_item *part;    /* aggregated ClusterRole that has the rule, or NULL */
 };
 bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject,
                     const struct tt_rbac_request *request, struct tt_rbac_grant *ret_grant);

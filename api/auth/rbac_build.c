@@ -88,7 +88,8 @@ static uint32_t intern(struct rbac_strings *strings, struct tt_arena *arena, enu
     if (slot->id == 0) {
         char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
         TT_ASSERT(copy != NULL);
-        *slot = (struct rbac_string){tt_str(copy, text.len), hash, ++strings->last_id[space], space};
+        *slot =
+            (struct rbac_string){tt_str(copy, text.len), hash, ++strings->last_id[space], space};
         strings->count++;
     }
     return slot->id;

@@ -29,15 +29,15 @@ enum rbac_space {
 };
 /* An interned string. ID 0 is never assigned and means "occurs in no rule". */
 struct rbac_string {
-    struct tt_str text;    /* in the arena */
-    uint64_t hash;         /* of text and space */
-    uint32_t id;           /* starts at 1 in each space; 0 for an empty slot */
+    struct tt_str text; /* in the arena */
+    uint64_t hash;      /* of text and space */
+    uint32_t id;        /* starts at 1 in each space; 0 for an empty slot */
     enum rbac_space space;
 };
 struct rbac_strings {
-    struct rbac_string *slots;        /* owned; open addressing, power-of-two size */
+    struct rbac_string *slots; /* owned; open addressing, power-of-two size */
     size_t slot_count;
-    size_t count;                     /* slots in use */
+    size_t count;                       /* slots in use */
     uint32_t last_id[RBAC_SPACE_COUNT]; /* last ID assigned in each space */
 };
 /* An entry of a hash table with 64-bit keys. The key is never 0. */
@@ -49,7 +49,7 @@ struct rbac_pair {
 struct rbac_pairs {
     struct rbac_pair *slots; /* owned; open addressing, power-of-two size */
     size_t slot_count;
-    size_t count;            /* slots in use */
+    size_t count; /* slots in use */
 };
 static inline uint64_t rbac_key(uint32_t high, uint32_t low)
 {
@@ -97,9 +97,9 @@ struct rbac_marks {
 };
 /* A growable array whose elements are addressed by index. */
 struct rbac_array {
-    void *items;         /* owned */
-    size_t count, capacity;  /* in elements */
-    size_t element_size; /* bytes */
+    void *items;            /* owned */
+    size_t count, capacity; /* in elements */
+    size_t element_size;    /* bytes */
 };
 
 struct tt_rbac {
@@ -111,7 +111,8 @@ struct tt_rbac {
     struct rbac_marks marks;     /* filter over the keys of spans */
     uint32_t every_resource;     /* ID of "*"; 0 if it occurs in no rule */
     struct rbac_pairs chains;    /* (role + 1, resource) → first link */
-    struct rbac_array ids, rules, links, urls, roles, bindings, held; /* held retains the binding rows */
+    /* Held retains the binding rows. */
+    struct rbac_array ids, rules, links, urls, roles, bindings, held;
 };
 
 /* Returns a subject ID that is odd for groups and even for users, so that they never collide. */
@@ -119,8 +120,9 @@ static inline uint32_t rbac_subject_id(uint32_t id, bool is_group)
 {
     return id * 2 + (is_group ? 1 : 0);
 }
+/* 0 if it occurs in no rule. */
 uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space space,
-                          struct tt_str text); /* 0 if it occurs in no rule */
+                          struct tt_str text);
 const struct rbac_pair *rbac_pair_find(const struct rbac_pairs *pairs, uint64_t key); /* or NULL */
 uint64_t rbac_hash(enum rbac_space space, struct tt_str text);
 uint64_t rbac_mix(uint64_t key);

@@ -53,7 +53,8 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header is incomplete");
     }
     if (out.scope.len < DATE_SIZE || !tt_str_ends(out.scope, TT_STR(SCOPE_END))) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "the credential must be scoped to the service states");
+        return TT_FAIL(err, TT_EUNAUTHORIZED,
+                       "the credential must be scoped to the service states");
     }
     *ret_signature = out;
     return TT_OK;
@@ -128,7 +129,9 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
     tt_buf_char(buf, '\n');
     tt_buf_str(buf, signature->headers);
     tt_buf_printf(buf, "\n%s", body);
-    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_EUNAUTHORIZED, "the signed headers exceed the size limit");
+    return tt_buf_ok(buf)
+               ? TT_OK
+               : TT_FAIL(err, TT_EUNAUTHORIZED, "the signed headers exceed the size limit");
 }
 
 /* ---- verification ---- */
@@ -177,7 +180,8 @@ static int check_time(const struct tt_signature *signature, struct tt_str time, 
     uint64_t signed_ms;
     if (!parse_time(time, &signed_ms) ||
         !tt_str_eq(tt_str_head(time, DATE_SIZE), tt_str_head(signature->scope, DATE_SIZE))) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "x-amz-date is invalid or does not match the credential scope");
+        return TT_FAIL(err, TT_EUNAUTHORIZED,
+                       "x-amz-date is invalid or does not match the credential scope");
     }
     if (signed_ms + skew_ms < wall_ms || wall_ms + skew_ms < signed_ms) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,

@@ -22,24 +22,26 @@ enum tt_subject_kind {
 };
 /* One entry of Kubernetes' userInfo.extra. */
 struct tt_subject_extra {
-    struct tt_str key;           /* lower case */
+    struct tt_str key; /* lower case */
     const struct tt_str *values;
-    uint32_t value_count;        /* at least 1 */
+    uint32_t value_count; /* at least 1 */
 };
 /* Authenticators must set every member, and the views must live as long as the request. */
 struct tt_subject {
-    enum tt_subject_kind kind;            /* selects the authorization rules */
-    struct tt_str user;                   /* "alice", "system:node:n1", "system:anonymous" */
-    struct tt_str uid;                    /* never reused; "" if none */
-    const struct tt_str *groups;          /* includes system:authenticated or system:unauthenticated */
+    enum tt_subject_kind kind;   /* selects the authorization rules */
+    struct tt_str user;          /* "alice", "system:node:n1", "system:anonymous" */
+    struct tt_str uid;           /* never reused; "" if none */
+    const struct tt_str *groups; /* includes system:authenticated or system:unauthenticated */
     uint32_t group_count;
     const struct tt_subject_extra *extra; /* NULL if extra_count is 0 */
     uint32_t extra_count;
-    struct tt_str node;                   /* an agent's node; otherwise "" */
-    struct tt_str site;                   /* a site's name; otherwise "" */
-    struct tt_str actor;                  /* Identity recorded in transactions and used for limits: the SPIFFE URI of a certificate; "" if anonymous. */
-    struct tt_str impersonator;           /* actor of the real caller; "" without impersonation */
-    uint64_t expires_ms;                  /* Unix time at which the credential expires */
+    struct tt_str node; /* an agent's node; otherwise "" */
+    struct tt_str site; /* a site's name; otherwise "" */
+    /* Identity recorded in transactions and used for limits: the SPIFFE URI of a certificate; "" if
+     * anonymous. */
+    struct tt_str actor;
+    struct tt_str impersonator; /* actor of the real caller; "" without impersonation */
+    uint64_t expires_ms;        /* Unix time at which the credential expires */
 };
 /* Builds the subject of a verified certificate, or the anonymous subject if `peer` is NULL. Returns
  * false if the arena is full. */

@@ -145,7 +145,8 @@ int tt_token_keys_write(const struct tt_token_keys *keys, struct tt_buf *buf, st
     }
     tt_json_array_end(&w);
     tt_json_object_end(&w);
-    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the token signing keys are too large");
+    return tt_buf_ok(buf) ? TT_OK
+                          : TT_FAIL(err, TT_ETOOLARGE, "the token signing keys are too large");
 }
 
 static bool parse_key(struct tt_token_keys *keys, yyjson_val *val)

@@ -37,17 +37,17 @@ struct tt_api_client {
     struct tt_tls_context *tls;                    /* retained */
     struct tt_http_client *http[TT_ENDPOINTS_MAX]; /* owned; in kubeconfig order */
     uint32_t endpoint_count;
-    uint32_t endpoint;                             /* current: the last one that responded */
-    char *user_agent;                              /* owned */
-    char *path;                                    /* owned; prefix of request paths; may be NULL */
-    uint64_t timeout_ms;                           /* default for calls */
-    uint64_t backoff_ms_max;                       /* upper limit of the backoff */
-    struct tt_list trying;                         /* calls with an attempt in progress */
-    struct tt_list sleeping;                       /* calls waiting for wake_ms */
-    struct tt_timer timer;                         /* wakes the next sleeping call */
-    uint64_t timer_ms;                             /* when it fires; UINT64_MAX if not set */
-    uint32_t open_count;                           /* HTTP clients and timer not yet closed */
-    bool is_closing;                               /* no new calls or attempts */
+    uint32_t endpoint;         /* current: the last one that responded */
+    char *user_agent;          /* owned */
+    char *path;                /* owned; prefix of request paths; may be NULL */
+    uint64_t timeout_ms;       /* default for calls */
+    uint64_t backoff_ms_max;   /* upper limit of the backoff */
+    struct tt_list trying;     /* calls with an attempt in progress */
+    struct tt_list sleeping;   /* calls waiting for wake_ms */
+    struct tt_timer timer;     /* wakes the next sleeping call */
+    uint64_t timer_ms;         /* when it fires; UINT64_MAX if not set */
+    uint32_t open_count;       /* HTTP clients and timer not yet closed */
+    bool is_closing;           /* no new calls or attempts */
     bool is_shutting;          /* all calls have ended; closing the handles */
     void (*closed)(void *ctx); /* close callback; may be NULL */
     void *closed_ctx;
@@ -79,8 +79,9 @@ int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context 
                       struct tt_err *err)
 {
     if (!config->ca_pem || !config->cert_pem || !config->key_pem) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "kubeconfig: certificate-authority, client-certificate and client-key are required");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "kubeconfig: certificate-authority, client-certificate and client-key are required");
     }
     const char *texts[3] = {config->cert_pem, config->key_pem, config->ca_pem};
     char paths[3][32];
@@ -349,7 +350,8 @@ static void report_warning(struct tt_api_call *call, struct tt_str value)
     }
     for (size_t i = 0; i < rest.len && rest.ptr[i] != '"'; i++) {
         i += rest.ptr[i] == '\\' && i + 1 < rest.len ? 1 : 0;
-        tt_buf_char(&text, (unsigned char)rest.ptr[i] < ' ' ? ' ' : rest.ptr[i]); /* strip control characters */
+        /* Strip control characters. */
+        tt_buf_char(&text, (unsigned char)rest.ptr[i] < ' ' ? ' ' : rest.ptr[i]);
     }
     if (tt_buf_ok(&text) && text.len > 0) {
         call->warning(call, tt_buf_view(&text));
@@ -593,7 +595,7 @@ void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx)
 }
 
 static int create_endpoints(struct tt_api_client *client, const struct tt_api_client_config *config,
-                          struct tt_err *err)
+                            struct tt_err *err)
 {
     for (uint32_t i = 0; i < config->kubeconfig->endpoint_count; i++) {
         const struct tt_endpoint *endpoint = &config->kubeconfig->endpoint[i];

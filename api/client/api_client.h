@@ -34,11 +34,11 @@ struct tt_api_client_config {
 enum { TT_API_HEADERS_MAX = 8, TT_API_TYPE_SIZE = 160 };
 struct tt_api_call {
     /* Set before starting the call; must not change until `done`. */
-    const char *method;                        /* "GET", "POST", "PUT", "PATCH", "DELETE" */
-    struct tt_str path;                        /* with query; see tt_api_path */
-    struct tt_str body;                        /* JSON; may be empty */
-    const char *content_type;                  /* NULL = application/json */
-    const char *accept;                        /* NULL = application/json */
+    const char *method;                         /* "GET", "POST", "PUT", "PATCH", "DELETE" */
+    struct tt_str path;                         /* with query; see tt_api_path */
+    struct tt_str body;                         /* JSON; may be empty */
+    const char *content_type;                   /* NULL = application/json */
+    const char *accept;                         /* NULL = application/json */
     const struct tt_http_header *extra_headers; /* borrowed; may be NULL */
     size_t extra_header_count;                  /* at most 4 */
     const char *request_key; /* Tutti-Request-Id, which makes a write retryable; or NULL */
@@ -56,18 +56,18 @@ struct tt_api_call {
     void (*done)(struct tt_api_call *call, const struct tt_err *err);
     void *ctx; /* for the caller */
     /* Response. */
-    int status;           /* HTTP status; 0 without a response */
-    struct tt_str response; /* body (a Status on errors); valid until done returns */
+    int status;                           /* HTTP status; 0 without a response */
+    struct tt_str response;               /* body (a Status on errors); valid until done returns */
     char response_type[TT_API_TYPE_SIZE]; /* content type; "" if absent or too long */
     /* Internal state. */
     struct tt_http_call http;
-    struct tt_api_client *client; /* NULL when not running */
-    struct tt_list link;          /* in the client's trying or sleeping list */
+    struct tt_api_client *client;                      /* NULL when not running */
+    struct tt_list link;                               /* in the client's trying or sleeping list */
     struct tt_http_header headers[TT_API_HEADERS_MAX]; /* storage for http */
     struct tt_buf error_body;                          /* error body of a streaming call */
     struct tt_err err;                                 /* error of the last attempt */
     char *full_path;         /* owned; with the kubeconfig's prefix; NULL if none */
-    struct tt_err tls_error;   /* first TLS failure; code is 0 if none */
+    struct tt_err tls_error; /* first TLS failure; code is 0 if none */
     uint64_t deadline_ms;    /* monotonic; UINT64_MAX if none */
     uint64_t wake_ms;        /* time of the next attempt, while sleeping */
     uint64_t backoff_ms;     /* for the next round */

@@ -134,7 +134,7 @@ static void report_error(struct tt_informer *informer, const struct tt_err *err)
 }
 
 static void notify_changed(struct tt_informer *informer, enum tt_informer_change change,
-                         const struct tt_informer_object *object)
+                           const struct tt_informer_object *object)
 {
     if (informer->state != CLOSING) {
         informer->config.changed(informer->config.ctx, change, object);
@@ -320,7 +320,7 @@ static bool depth_is_sane(struct tt_str text)
 
 /* Processes one page and sets *ret_version to the list's resourceVersion. */
 static int handle_page(struct tt_informer *informer, struct tt_str text, uint64_t *ret_version,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -329,8 +329,9 @@ static int handle_page(struct tt_informer *informer, struct tt_str text, uint64_
     if (!depth_is_sane(text)) {
         return TT_FAIL(err, TT_EPROTO, "the list is nested too deeply");
     }
+    /* The text is not modified without the in-situ flag. */
     doc = yyjson_read_opts((char *)(uintptr_t)text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc,
-                           NULL); /* the text is not modified without the in-situ flag */
+                           NULL);
     yyjson_val *root = yyjson_doc_get_root(doc);
     yyjson_val *items = yyjson_obj_get(root, "items");
     if (!tt_str_to_u64(tt_json_get_str(root, "metadata.resourceVersion"), ret_version)) {
@@ -359,8 +360,8 @@ static int handle_page(struct tt_informer *informer, struct tt_str text, uint64_
     tt_buf_reset(&informer->page_next);
     tt_buf_str(&informer->page_next, tt_json_get_str(root, "metadata.continue"));
     if (r == 0 && !tt_buf_ok(&informer->page_next)) {
-        r = TT_FAIL(err, TT_EPROTO,
-                    "the list's continue token is too long"); /* must not be mistaken for the last page */
+        /* Must not be mistaken for the last page. */
+        r = TT_FAIL(err, TT_EPROTO, "the list's continue token is too long");
     }
     return r;
 }
@@ -463,7 +464,8 @@ static int handle_event(struct tt_informer *informer, struct tt_str line, struct
         return TT_FAIL(err, TT_EPROTO, "malformed watch event");
     }
     object.json = tt_json_find_value(line, TT_STR("object"));
-    if (!tt_str_starts(object.json, TT_STR("{"))) { /* other servers may write whitespace before it */
+    /* Other servers may write whitespace before it. */
+    if (!tt_str_starts(object.json, TT_STR("{"))) {
         return TT_FAIL(err, TT_EPROTO, "the watch event is not in the format of a tutti server");
     }
     if (tt_str_eq_c(type, "DELETED")) {

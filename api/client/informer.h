@@ -22,7 +22,8 @@ struct tt_informer_object {
     struct tt_str uid;         /* may be empty */
     uint64_t resource_version; /* the last one seen, if a relist found the deletion */
     int64_t generation;        /* as for resource_version; 0 if absent */
-    struct tt_str json; /* The object, followed by 64 readable bytes. Empty for a deletion found by a relist. */
+    /* The object, followed by 64 readable bytes. Empty for a deletion found by a relist. */
+    struct tt_str json;
 };
 struct tt_informer_config {
     struct tt_loop *loop;            /* must outlive the informer */
@@ -32,8 +33,8 @@ struct tt_informer_config {
     struct tt_str field_selector;    /* copied; not URL-encoded; may be empty */
     struct tt_str label_selector;    /* copied; not URL-encoded; may be empty */
     size_t object_count_max;         /* 0 = 100,000; more are reported as TT_ETOOLARGE */
-    bool omit_status; /* defer status-only changes until another change */
-    bool keep_json;   /* cache the JSON for tt_informer_get, not only metadata */
+    bool omit_status;                /* defer status-only changes until another change */
+    bool keep_json;                  /* cache the JSON for tt_informer_get, not only metadata */
     /* Called for each change. `object` is borrowed until it returns. It may close the informer. */
     void (*changed)(void *ctx, enum tt_informer_change change,
                     const struct tt_informer_object *object);
@@ -41,8 +42,9 @@ struct tt_informer_config {
     void (*on_error)(void *ctx, const struct tt_err *err); /* may be NULL */
     void *ctx;
 };
+/* Starts immediately. */
 int tt_informer_new(const struct tt_informer_config *config, struct tt_informer **ret_informer,
-                    struct tt_err *err) TT_MUST_USE; /* starts immediately */
+                    struct tt_err *err) TT_MUST_USE;
 /* Stops the informer. No callback other than `closed` runs afterwards, and the informer is then
  * freed. */
 void tt_informer_close(struct tt_informer *informer, void (*closed)(void *ctx), void *ctx);

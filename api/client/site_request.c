@@ -12,16 +12,18 @@ static bool is_printable(struct tt_str text, char min_char)
 }
 
 int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
-                           struct tt_err *err)
+                          struct tt_err *err)
 {
     if (user.len == 0 || user.len > TT_SITE_USER_SIZE_MAX || !is_printable(user, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "a user name sent to a site must be 1 to %d printable ASCII characters",
                        TT_SITE_USER_SIZE_MAX);
     }
-    if (!tt_str_starts(path, TT_STR("/")) || !is_printable(path, '!') || !is_printable(accept, ' ')) {
+    if (!tt_str_starts(path, TT_STR("/")) || !is_printable(path, '!') ||
+        !is_printable(accept, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "a path sent to a site must begin with /, and the path and Accept must be printable ASCII");
+                       "a path sent to a site must begin with /, and the path and Accept must be "
+                       "printable ASCII");
     }
     return TT_OK;
 }
@@ -37,14 +39,16 @@ int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str
     return is_known && is_printable(type, ' ') && is_printable(key, ' ')
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST,
-                         "a request to a site must use GET, POST, PUT, PATCH or DELETE, with a content type and request ID in printable ASCII");
+                         "a request to a site must use GET, POST, PUT, PATCH or DELETE, with a "
+                         "content type and request ID in printable ASCII");
 }
 
 int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err)
 {
     bool is_known = upgrade.len == 0 || tt_str_eq_nocase(upgrade, TT_STR("websocket")) ||
                     tt_str_eq_nocase(upgrade, TT_STR("SPDY/3.1"));
-    return is_known ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "sessions must use WebSocket or SPDY/3.1");
+    return is_known ? TT_OK
+                    : TT_FAIL(err, TT_EBADREQUEST, "sessions must use WebSocket or SPDY/3.1");
 }
 
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header)

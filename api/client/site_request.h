@@ -17,7 +17,7 @@ enum { TT_SITE_USER_SIZE_MAX = 512, TT_SITE_HANDSHAKE_MAX = 8 };
 /* Checks that the values are safe to use in headers and a request line. `path` includes the query,
  * and `accept` may be empty. */
 int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
-                           struct tt_err *err) TT_MUST_USE;
+                          struct tt_err *err) TT_MUST_USE;
 /* Checks a request's method, content type and Tutti-Request-Id. `type` and `key` may be empty. */
 int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str key,
                          struct tt_err *err) TT_MUST_USE;

@@ -31,7 +31,7 @@ static bool node_address(yyjson_val *node, char out[TT_AGENT_HOST_SIZE])
 }
 
 int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
-                        struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
+                           struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
 {
     struct tt_str node_name = tt_json_get_str(pod, "spec.nodeName");
     if (node_name.len == 0) {
@@ -59,7 +59,7 @@ int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, y
 }
 
 int tt_agent_endpoint_identity(const char *cluster, const struct tt_agent_endpoint *endpoint,
-                            char uri[TT_AGENT_HOST_SIZE], struct tt_err *err)
+                               char uri[TT_AGENT_HOST_SIZE], struct tt_err *err)
 {
     return tt_identity_format(cluster, TT_IDENTITY_AGENT, tt_str_c(endpoint->node), uri,
                               TT_AGENT_HOST_SIZE, err);

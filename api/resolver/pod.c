@@ -10,11 +10,11 @@ struct search {
     struct tt_version *version; /* borrowed */
     struct tt_arena *arena;     /* borrowed */
     struct tt_str ns;
-    struct tt_str name;         /* of the Pod or Service */
-    struct tt_str port;         /* number or name; "" for the only port */
-    struct tt_str pod;          /* result; "" until found */
-    uint16_t number;            /* port in the pod; 0 until found */
-    uint64_t seen;              /* eligible endpoints so far */
+    struct tt_str name; /* of the Pod or Service */
+    struct tt_str port; /* number or name; "" for the only port */
+    struct tt_str pod;  /* result; "" until found */
+    uint16_t number;    /* port in the pod; 0 until found */
+    uint64_t seen;      /* eligible endpoints so far */
 };
 
 static int read_object(struct search *search, const char *resource, struct tt_str name,
@@ -87,8 +87,8 @@ static int name_port(struct search *search, yyjson_val *service, struct tt_err *
     {
         struct tt_str name = tt_json_get_str(port, "name");
         bool matches = search->port.len == 0 ? count == 1
-                        : is_number           ? (uint64_t)tt_json_get_i64(port, "port", 0) == number
-                                              : tt_str_eq(name, search->port);
+                       : is_number           ? (uint64_t)tt_json_get_i64(port, "port", 0) == number
+                                             : tt_str_eq(name, search->port);
         if (matches) {
             search->port = name;
             return TT_OK;
@@ -154,7 +154,8 @@ static int scan_slices(struct search *search, struct tt_err *err)
     const struct tt_item *item;
     while (r == TT_OK && search->seen < ENDPOINTS_MAX && (item = tt_scan_next(scan))) {
         yyjson_doc *doc = NULL;
-        if (tt_str_find_str(item->value.bytes, search->name) >= 0) { /* most belong to other Services */
+        /* Most belong to other Services. */
+        if (tt_str_find_str(item->value.bytes, search->name) >= 0) {
             r = tt_json_read(search->arena, item->value.bytes, &doc, err);
             visit_slice(search, r ? NULL : yyjson_doc_get_root(doc));
         }

@@ -20,8 +20,8 @@ struct tt_pod_port_query {
     struct tt_str port;         /* number or name; "" for the only port */
 };
 struct tt_pod_port {
-    struct tt_str pod;           /* name, in the query's namespace */
-    uint16_t port;               /* of the pod */
+    struct tt_str pod;              /* name, in the query's namespace */
+    uint16_t port;                  /* of the pod */
     struct tt_agent_endpoint agent; /* the agent of the pod's node */
 };
 int tt_pod_port_find(const struct tt_pod_port_query *query, struct tt_pod_port *ret_port,

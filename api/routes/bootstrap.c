@@ -37,7 +37,7 @@ struct bootstrap {
 };
 
 static int build_object(struct bootstrap *b, const struct tt_kind *kind, const char *json,
-                struct tt_object *ret_object, struct tt_err *err)
+                        struct tt_object *ret_object, struct tt_err *err)
 {
     struct tt_issues issues;
     tt_issues_init(&issues, b->arena);
@@ -204,7 +204,8 @@ static bool has_default_rules(struct tt_str stored, const char *json)
 {
     const char *rules = strstr(json, "\"rules\":[");
     const char *end = strrchr(json, ']');
-    if (rules == NULL || tt_str_find_str(stored, TT_STR(AUTOUPDATE_ANNOTATION "\":\"false\"")) >= 0) {
+    if (rules == NULL ||
+        tt_str_find_str(stored, TT_STR(AUTOUPDATE_ANNOTATION "\":\"false\"")) >= 0) {
         return true;
     }
     rules += strlen("\"rules\":[");
@@ -212,8 +213,8 @@ static bool has_default_rules(struct tt_str stored, const char *json)
 }
 
 /* Adds the missing default rules to an existing role. */
-static int reconcile_role(struct bootstrap *b, const struct tt_kind *kind, const struct tt_default_role *role,
-                struct tt_err *err)
+static int reconcile_role(struct bootstrap *b, const struct tt_kind *kind,
+                          const struct tt_default_role *role, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     const struct tt_item *item;
@@ -313,7 +314,8 @@ static void add_initial_level(struct bootstrap *b)
 
 /* Returns the command that raises a new cluster to its initial level, or NULL if it has that level
  * or a member is unreachable. */
-static struct tt_bytes *initial_level_command(const struct tt_api *api, const struct tt_version *version)
+static struct tt_bytes *initial_level_command(const struct tt_api *api,
+                                              const struct tt_version *version)
 {
     uint32_t level = tt_version_feature_level(version), common = 0;
     const struct tt_item *initial =

@@ -200,9 +200,9 @@ static int find_member(struct api_request *rq, struct change *change, struct tt_
             return TT_OK;
         }
     }
-    return member->id != 0 ? TT_FAIL(err, TT_ENOTFOUND, "no member has ID %llu",
-                                     (unsigned long long)member->id)
-                           : TT_FAIL(err, TT_ENOTFOUND, "no member is named %s", member->name);
+    return member->id != 0
+               ? TT_FAIL(err, TT_ENOTFOUND, "no member has ID %llu", (unsigned long long)member->id)
+               : TT_FAIL(err, TT_ENOTFOUND, "no member is named %s", member->name);
 }
 
 /* Revokes a member's certificates in the log entry that removes it, so that it cannot act as a
@@ -217,7 +217,8 @@ static int add_revocation(struct api_request *rq, struct change *change, struct 
 static int check_new_member(const struct tt_member *member, struct tt_err *err)
 {
     if (member->id != 0) { /* the ID encodes when the member was added */
-        return TT_FAIL(err, TT_EBADREQUEST, "id must not be set: the cluster assigns it to a new member");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "id must not be set: the cluster assigns it to a new member");
     }
     return member->name[0] != '\0' && member->peer_address[0] != '\0'
                ? TT_OK
@@ -316,9 +317,11 @@ static int handle_snapshot(struct api_request *rq, struct tt_err *err)
 /* ---- backup ---- */
 
 struct backup_op {
-    struct tt_snapshot_writer *writer; /* Owned; NULL after cleanup. Pins the version until the end, because freeing rows would stall the worker. */
-    struct tt_buf chunk;               /* encoded but not yet accepted by the stream */
-    bool ended;                        /* chunk is the last one */
+    /* Owned; NULL after cleanup. Pins the version until the end, because freeing rows would stall
+     * the worker. */
+    struct tt_snapshot_writer *writer;
+    struct tt_buf chunk; /* encoded but not yet accepted by the stream */
+    bool ended;          /* chunk is the last one */
 };
 
 static void backup_cleanup(struct api_request *rq)

@@ -18,9 +18,9 @@ struct document {
     uint64_t generation;    /* of the kinds it was built from */
 };
 struct openapi_entry {
-    char path[128];           /* "apis/apps/v1" */
+    char path[128]; /* "apis/apps/v1" */
     struct document document;
-    uint64_t used;            /* time of last use, for LRU eviction */
+    uint64_t used; /* time of last use, for LRU eviction */
 };
 /* Per-worker cache. */
 struct documents {

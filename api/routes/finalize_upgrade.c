@@ -12,17 +12,20 @@
 #include "api/serve/worker.h"
 #include "base/json.h"
 
-int api_upgrade_level(const struct tt_cluster_status *status, uint32_t *ret_level, struct tt_err *err)
+int api_upgrade_level(const struct tt_cluster_status *status, uint32_t *ret_level,
+                      struct tt_err *err)
 {
     uint32_t level = UINT32_MAX;
     if (status->state != TT_STATE_LEADER) {
-        return TT_FAIL(err, TT_ENOTLEADER, "only the leader knows every member's level: send the request to it");
+        return TT_FAIL(err, TT_ENOTLEADER,
+                       "only the leader knows every member's level: send the request to it");
     }
     for (uint32_t i = 0; i < status->member_count; i++) {
         const struct tt_member *member = &status->members[i];
         if (!member->reachable || member->feature_level == 0) {
             return TT_FAIL(err, TT_EUNAVAILABLE,
-                           "%s is unreachable, so its feature level is unknown: start it, or remove it from the cluster",
+                           "%s is unreachable, so its feature level is unknown: start it, or "
+                           "remove it from the cluster",
                            member->name);
         }
         level = member->feature_level < level ? member->feature_level : level;
@@ -53,7 +56,8 @@ static void respond(struct api_request *rq, const struct upgrade *upgrade)
     api_respond_json(rq, 200, tt_buf_view(buf));
 }
 
-static int on_committed(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+static int on_committed(struct api_request *rq, const struct api_outcome *outcome,
+                        struct tt_err *err)
 {
     if (outcome->code) {
         return TT_FAIL(err, outcome->code, "the feature level could not be committed");
@@ -86,4 +90,4 @@ static const struct api_route routes[] = {
     {"/tutti/v1/cluster/raise", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_upgrade},
 };
 const struct api_feature api_upgrade_feature = {.name = "raising the feature level",
-                                              API_ROUTES(routes)};
+                                                API_ROUTES(routes)};

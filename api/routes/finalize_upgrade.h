@@ -12,6 +12,6 @@
  * with TT_ENOTLEADER if this server is not the leader, and with TT_EUNAVAILABLE if a member is
  * unreachable, because it might return with any release. */
 int api_upgrade_level(const struct tt_cluster_status *status, uint32_t *ret_level,
-                    struct tt_err *err) TT_MUST_USE;
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

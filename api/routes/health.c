@@ -68,8 +68,7 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
                       tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
-        tt_buf_printf(buf,
-                      "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
+        tt_buf_printf(buf, "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
                       status->disk_free >> 20);
     }
     write_rbac_check(rq, has_rbac, buf);
@@ -86,7 +85,7 @@ struct collector {
     struct tt_api_worker *origin; /* the request's worker; responds and frees */
     struct api_request *rq;       /* NULL after the client disconnects */
     struct api_metrics sum;       /* over the workers visited so far */
-    uint32_t next; /* worker to visit; UINT32_MAX when returning */
+    uint32_t next;                /* worker to visit; UINT32_MAX when returning */
 };
 
 static void write_gauge(struct tt_buf *buf, const char *name, const char *help, uint64_t value)
@@ -113,8 +112,8 @@ static void write_store(struct tt_buf *buf, struct tt_store *store)
     struct tt_version *version = tt_store_version(store);
     write_gauge(buf, "tutti_store_revision", "Newest revision published on this server.",
                 tt_version_revision(version));
-    write_gauge(buf, "tutti_store_compacted_revision", "Revision below which history has been compacted.",
-                tt_version_compacted(version));
+    write_gauge(buf, "tutti_store_compacted_revision",
+                "Revision below which history has been compacted.", tt_version_compacted(version));
     write_gauge(buf, "tutti_store_keys", "Live keys.", tt_version_count(version));
     write_gauge(buf, "tutti_store_bytes", "Bytes of live keys and values.",
                 tt_version_bytes(version));
@@ -131,8 +130,10 @@ static void write_raft(struct tt_buf *buf, struct tt_cluster *cluster)
     write_gauge(buf, "tutti_raft_commit_index", "Last committed log index.", status.commit_index);
     write_gauge(buf, "tutti_raft_applied_index", "Last applied log index.", status.applied_index);
     write_gauge(buf, "tutti_raft_last_index", "Last appended log index.", status.last_index);
-    write_gauge(buf, "tutti_disk_free_bytes", "Free space in the data directory.", status.disk_free);
-    write_gauge(buf, "tutti_disk_pressure", "1 when this server has too little disk space for new objects.",
+    write_gauge(buf, "tutti_disk_free_bytes", "Free space in the data directory.",
+                status.disk_free);
+    write_gauge(buf, "tutti_disk_pressure",
+                "1 when this server has too little disk space for new objects.",
                 is_disk_short(&status));
     const struct tt_member *self = find_self(&status);
     uint64_t voters = 0;
@@ -161,7 +162,8 @@ static void respond_metrics(struct collector *collector)
         config->write_metrics(config->metrics_ctx, buf);
     }
     write_gauge(buf, "process_resident_memory_bytes", "Resident memory.", resident_bytes());
-    write_gauge(buf, "process_start_time_seconds", "Start time of the API server since the Unix epoch.",
+    write_gauge(buf, "process_start_time_seconds",
+                "Start time of the API server since the Unix epoch.",
                 rq->worker->api->started_ms / 1000);
     rq->op = NULL;
     rq->cleanup = NULL;

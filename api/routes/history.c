@@ -49,7 +49,8 @@ static uint64_t first_event(const struct tt_item *item)
 {
     enum { DIGITS = 12 };
     uint64_t id = 0;
-    (void)tt_str_to_u64(tt_str_skip(item->key, item->key.len - DIGITS), &id); /* stays 0 on failure */
+    /* Stays 0 on failure. */
+    (void)tt_str_to_u64(tt_str_skip(item->key, item->key.len - DIGITS), &id);
     return id;
 }
 
@@ -73,7 +74,7 @@ static int write_rows(struct api_request *rq, struct tt_version *version, yyjson
     size_t at = has_any ? row_of(&rows, from) : 0;
     while (has_any && r == TT_OK && at < rows.count && page->next == 0) {
         r = tt_journal_expand(&rq->worker->text, rows.items[at]->value.bytes, execution, page,
-                            rq->worker->scratch, err);
+                              rq->worker->scratch, err);
         tt_arena_reset(rq->worker->scratch);
         at = page->is_reverse ? at - 1 : at + 1; /* decrementing 0 wraps, which ends the loop */
     }
@@ -158,15 +159,16 @@ static int respond_machine(struct api_request *rq, struct tt_version *version, s
     yyjson_val *execution;
     int r = read_execution(rq, version, &execution, err);
     bool is_inline = r == TT_OK && tt_json_get_str(execution, "spec.definition").len > 0;
-    const struct tt_item *item = r != TT_OK ? NULL
-                                 : is_inline   ? tt_version_get(version, rq->key)
-                                            : find_machine(rq, version, execution);
+    const struct tt_item *item = r != TT_OK  ? NULL
+                                 : is_inline ? tt_version_get(version, rq->key)
+                                             : find_machine(rq, version, execution);
     if (r != TT_OK) {
         return r;
     }
     if (item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "the state machine has changed, and the definition that %s started with is no longer retained",
+                       "the state machine has changed, and the definition that %s started with is "
+                       "no longer retained",
                        api_object_title(rq, rq->path.name));
     }
     api_respond_json(rq, 200, item->value.bytes);

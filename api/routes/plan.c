@@ -22,7 +22,7 @@ enum { PLAN_MEMORY_MAX = 64 << 20 };
 struct planning {
     struct api_request *rq;        /* borrowed */
     struct tt_admission admission; /* reused for each object */
-    struct tt_preview *preview;  /* borrowed; its arena holds the plan */
+    struct tt_preview *preview;    /* borrowed; its arena holds the plan */
 };
 /* A plan that is waiting for previews. Also allocated in the preview's arena. */
 struct pending {
@@ -39,16 +39,16 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
            TT_OK;
 }
 
-static int authorize_verb(struct planning *planning, const struct tt_object_ref *ref, const char *verb,
-               struct tt_err *err)
+static int authorize_verb(struct planning *planning, const struct tt_object_ref *ref,
+                          const char *verb, struct tt_err *err)
 {
     bool is_create = strcmp(verb, "create") == 0;
     const struct tt_rbac_request request = {.verb = tt_str_c(verb),
-                                             .group = ref->group,
-                                             .resource = ref->resource,
-                                             .subresource = TT_STR(""),
-                                             .ns = ref->ns,
-                                             .name = is_create ? TT_STR("") : ref->name};
+                                            .group = ref->group,
+                                            .resource = ref->resource,
+                                            .subresource = TT_STR(""),
+                                            .ns = ref->ns,
+                                            .name = is_create ? TT_STR("") : ref->name};
     planning->admission.compare_count = 0; /* no write depends on the compares */
     return tt_admission_allows(&planning->admission, &request)
                ? TT_OK
@@ -73,7 +73,8 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                                       kind->namespaced ? tt_object_namespace(&object) : TT_STR(""),
                                       tt_object_name(&object)};
     const char *verb = write->is_changing && write->old ? "update" : "create";
-    bool is_allowed = !write->is_changing && authorize_verb(planning, &ref, "update", NULL) == TT_OK;
+    bool is_allowed =
+        !write->is_changing && authorize_verb(planning, &ref, "update", NULL) == TT_OK;
     int r = is_allowed ? TT_OK : authorize_verb(planning, &ref, verb, err);
     if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
         r = admission_roles_plugin.on_create(&planning->admission, &object, err);
@@ -83,16 +84,17 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);
 }
 
-static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_mut_val *line, struct tt_err *err)
+static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_mut_val *line,
+                       struct tt_err *err)
 {
     const struct planning *planning = ctx;
     struct tt_previewer *previewer = planning->rq->worker->api->config.previewer;
     const struct tt_preview_subject subject = {.version = planning->admission.version,
-                                              .kind = step->resource->kind,
-                                              .ref = &step->resource->ref,
-                                              .stored = step->stored,
-                                              .desired = step->desired.root,
-                                              .line = line};
+                                               .kind = step->resource->kind,
+                                               .ref = &step->resource->ref,
+                                               .stored = step->stored,
+                                               .desired = step->desired.root,
+                                               .line = line};
     return previewer ? previewer->add(previewer, planning->preview, &subject, err) : TT_OK;
 }
 
@@ -125,9 +127,10 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
                                  fields[i].what);
         }
     }
-    return TT_FAIL(err, TT_EBADREQUEST,
-                   "unknown field \"%.*s\": supported fields are objects, stacks, namespace and whole",
-                   TT_STR_ARG(tt_utf8_head(name, 64)));
+    return TT_FAIL(
+        err, TT_EBADREQUEST,
+        "unknown field \"%.*s\": supported fields are objects, stacks, namespace and whole",
+        TT_STR_ARG(tt_utf8_head(name, 64)));
 }
 
 static int check_body(yyjson_val *body, struct tt_err *err)
@@ -170,11 +173,12 @@ static bool amend(const struct pending *pending, yyjson_mut_val *line, struct tt
 {
     yyjson_mut_val *summary = yyjson_mut_obj_get(pending->plan, "summary");
     struct tt_str before = tt_json_mut_get_str(line, "action");
-    yyjson_mut_val *old_entry = tt_json_member(summary, before), *new_entry = tt_json_member(summary, action);
+    yyjson_mut_val *old_entry = tt_json_member(summary, before),
+                   *new_entry = tt_json_member(summary, action);
     int64_t old_count = 0, new_count = 0;
     bool ok = why.len == 0 || tt_json_put_str(pending->doc, line, TT_STR("why"), why);
-    if (!ok || !new_entry || !tt_json_mut_to_i64(old_entry, &old_count) || !tt_json_mut_to_i64(new_entry, &new_count) ||
-        old_entry == new_entry) {
+    if (!ok || !new_entry || !tt_json_mut_to_i64(old_entry, &old_count) ||
+        !tt_json_mut_to_i64(new_entry, &new_count) || old_entry == new_entry) {
         return ok;
     }
     return tt_json_put_i64(pending->doc, summary, before, old_count - 1) &&
@@ -183,7 +187,7 @@ static bool amend(const struct pending *pending, yyjson_mut_val *line, struct tt
 }
 
 static bool merge_preview(const struct pending *pending, struct tt_arena *arena,
-                     const struct tt_preview_item *item)
+                          const struct tt_preview_item *item)
 {
     yyjson_doc *doc = NULL;
     if (item->has_response && item->code == TT_EINVALID) {
@@ -192,7 +196,8 @@ static bool merge_preview(const struct pending *pending, struct tt_arena *arena,
     if (!item->has_response || item->code != TT_OK) {
         const char *why = tt_arena_printf(
             arena, "cannot preview this change: %.*s",
-            TT_STR_ARG(item->has_response ? item->text : TT_STR("timed out waiting for a response")));
+            TT_STR_ARG(item->has_response ? item->text
+                                          : TT_STR("timed out waiting for a response")));
         return why && amend(pending, item->line, TT_STR(""), tt_str_c(why));
     }
     if (tt_json_read(arena, item->text, &doc, NULL) != TT_OK) {
@@ -215,9 +220,10 @@ static void on_preview_done(struct tt_preview *preview)
     }
     if (rq) {
         rq->op = NULL;
-        int r = preview->is_rejected ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
-                : ok                 ? respond(rq, pending->plan, &err)
-                                     : api_no_memory(&err);
+        int r = preview->is_rejected
+                    ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
+                : ok ? respond(rq, pending->plan, &err)
+                     : api_no_memory(&err);
         api_settle(rq, r, &err);
     }
     tt_preview_free(preview);
@@ -233,7 +239,7 @@ static void cleanup(struct api_request *rq)
 
 /* Submits the preview. Takes ownership of it, even on failure. */
 static int submit_preview(struct api_request *rq, struct tt_preview *preview, yyjson_mut_doc *doc,
-                      yyjson_mut_val *plan, struct tt_err *err)
+                          yyjson_mut_val *plan, struct tt_err *err)
 {
     struct tt_previewer *previewer = rq->worker->api->config.previewer;
     struct pending *pending = tt_arena_alloc(preview->arena, sizeof *pending);
@@ -262,8 +268,8 @@ static int submit_preview(struct api_request *rq, struct tt_preview *preview, yy
 /* ---- planning ---- */
 
 /* Computes the plan and responds. Takes ownership of the preview, even on failure. */
-static int plan_and_respond(struct api_request *rq, struct tt_version *version, struct tt_preview *preview,
-                  struct tt_err *err)
+static int plan_and_respond(struct api_request *rq, struct tt_version *version,
+                            struct tt_preview *preview, struct tt_err *err)
 {
     struct tt_arena *scratch = rq->worker->scratch;
     struct planning planning = {.rq = rq,

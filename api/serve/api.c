@@ -56,7 +56,8 @@ static void set_idle(struct tt_api_worker *worker, bool is_idle)
     uint64_t every_ms = is_idle ? API_TICK_IDLE_MS : API_TICK_MS;
     if (is_idle != worker->is_idle) {
         worker->is_idle = is_idle;
-        (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms); /* fails only when closed */
+        /* Fails only when closed. */
+        (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms);
     }
 }
 
@@ -165,7 +166,8 @@ static void open_handles(struct tt_api_worker *worker)
     worker->tick.data = worker;
     worker->handles_open = 3;
     (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
-    (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS); /* fails only without a callback */
+    /* Fails only without a callback. */
+    (void)uv_timer_start(&worker->tick, on_tick, API_TICK_MS, API_TICK_MS);
 }
 
 /* Opens the API's HTTP server, and the dialect's if it has an address. */

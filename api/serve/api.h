@@ -34,26 +34,27 @@ struct tt_api_worker;
 enum { TT_API_WORKERS_MAX = 64 };
 
 struct tt_api_config {
-    struct tt_store *store;                 /* source of published versions */
-    struct tt_registry *registry;           /* each request uses a snapshot of it */
-    struct tt_proposer *proposer;           /* for all writes except membership changes */
-    struct tt_cluster *cluster;             /* read indexes, status, membership changes */
-    struct tt_previewer *previewer;       /* previews external effects for plans; may be NULL */
-    const struct tt_clock *clock;           /* for deadlines, ages and timestamps */
-    const struct tt_sealer *sealer;         /* if NULL, Secrets cannot be read or written */
-    const struct tt_secret *seal_key;       /* encryption key text, for new servers; may be NULL */
-    struct tt_pool *pool;                   /* compiles roles and bindings */
-    struct tt_tls_context *server_tls;      /* for the API's listeners; receives revocations */
-    struct tt_tls_context *peer_tls;        /* for the peer listener; receives revocations; or NULL */
+    struct tt_store *store;            /* source of published versions */
+    struct tt_registry *registry;      /* each request uses a snapshot of it */
+    struct tt_proposer *proposer;      /* for all writes except membership changes */
+    struct tt_cluster *cluster;        /* read indexes, status, membership changes */
+    struct tt_previewer *previewer;    /* previews external effects for plans; may be NULL */
+    const struct tt_clock *clock;      /* for deadlines, ages and timestamps */
+    const struct tt_sealer *sealer;    /* if NULL, Secrets cannot be read or written */
+    const struct tt_secret *seal_key;  /* encryption key text, for new servers; may be NULL */
+    struct tt_pool *pool;              /* compiles roles and bindings */
+    struct tt_tls_context *server_tls; /* for the API's listeners; receives revocations */
+    struct tt_tls_context *peer_tls;   /* for the peer listener; receives revocations; or NULL */
     struct tt_tls_context *peer_client_tls; /* for dialling peers; receives revocations; or NULL */
-    struct tt_tls_context *client_tls; /* For connecting to agents; receives revocations. If NULL, log requests get a 503. */
+    /* For connecting to agents; receives revocations. If NULL, log requests get a 503. */
+    struct tt_tls_context *client_tls;
     struct tt_webhook_caller *webhooks; /* calls registered webhooks; NULL skips them */
-    const char *ca_cert_path; /* signs for joins and renewals; if NULL, they get a 503 */
-    const char *ca_key_path;  /* the CA's private key; NULL as for ca_cert_path */
-    const char *version;      /* of this build, for /version and metrics */
-    const char *cluster_name; /* the trust domain of identities */
+    const char *ca_cert_path;           /* signs for joins and renewals; if NULL, they get a 503 */
+    const char *ca_key_path;            /* the CA's private key; NULL as for ca_cert_path */
+    const char *version;                /* of this build, for /version and metrics */
+    const char *cluster_name;           /* the trust domain of identities */
     const struct api_feature *const *features; /* NULL-terminated */
-    const struct api_dialect *dialect;         /* protocol of the signed-request listeners; or NULL */
+    const struct api_dialect *dialect; /* protocol of the signed-request listeners; or NULL */
     /* Appends the metrics of other components to /metrics. Runs on any worker. May be NULL. */
     void (*write_metrics)(void *ctx, struct tt_buf *buf);
     void *metrics_ctx;
@@ -69,7 +70,7 @@ struct tt_api_worker_config {
     const char *signed_host;      /* address of the dialect's listener; NULL if none */
     uint16_t signed_port;         /* its port; must not be 0 */
     struct tt_http_limits limits; /* zero members use defaults; response backlog: 256 KiB */
-    uint32_t tunnels_max; /* agent connections for sessions and proxying; 0 = 256 */
+    uint32_t tunnels_max;         /* agent connections for sessions and proxying; 0 = 256 */
 };
 /* Creates a worker and its listeners. Call it before the loop runs. */
 int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *config,

@@ -29,8 +29,8 @@ int api_authorize(struct api_request *rq, struct tt_version *version, struct tt_
 
 int api_rbac_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    if (rq->authorized_at == 0 || rq->authorized_at > tt_version_marked(version, TT_MARK_PERMISSIONS) ||
-        !rq->uses_rbac) {
+    if (rq->authorized_at == 0 ||
+        rq->authorized_at > tt_version_marked(version, TT_MARK_PERMISSIONS) || !rq->uses_rbac) {
         return TT_OK;
     }
     return api_authorize(rq, version, err);

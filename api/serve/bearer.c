@@ -25,14 +25,14 @@ enum {
 };
 
 struct api_bearer {
-    uint32_t refs;                 /* held by the cache and by requests */
-    struct tt_list lru;           /* in bearers.lru; self-linked after eviction */
-    char digest[DIGEST_SIZE];      /* SHA-256 of the token; the cache key */
-    struct tt_arena *arena;        /* owned; holds the strings below */
+    uint32_t refs;            /* held by the cache and by requests */
+    struct tt_list lru;       /* in bearers.lru; self-linked after eviction */
+    char digest[DIGEST_SIZE]; /* SHA-256 of the token; the cache key */
+    struct tt_arena *arena;   /* owned; holds the strings below */
     struct tt_account_token token;
-    struct tt_subject subject;     /* borrows from token */
-    uint64_t stamp;                /* newest revision of its dependencies at the last check */
-    uint64_t checked_ms;           /* monotonic time of the last check */
+    struct tt_subject subject; /* borrows from token */
+    uint64_t stamp;            /* newest revision of its dependencies at the last check */
+    uint64_t checked_ms;       /* monotonic time of the last check */
 };
 
 static void bearer_unref(struct api_bearer *bearer)
@@ -210,7 +210,7 @@ static bool token_text(const struct api_request *rq, struct tt_str *ret_text)
 }
 
 static int verify_and_cache(struct api_request *rq, struct tt_version *version, struct tt_str text,
-                 const char digest[DIGEST_SIZE], struct tt_err *err)
+                            const char digest[DIGEST_SIZE], struct tt_err *err)
 {
     struct api_bearers *bearers = &rq->worker->bearers;
     struct api_bearer *bearer = TT_NEW(struct api_bearer);
@@ -220,8 +220,7 @@ static int verify_and_cache(struct api_request *rq, struct tt_version *version, 
     bearer->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     int r = api_token_read(rq->worker, version, bearer->arena, text, &bearer->token, err);
     if (r == TT_OK && !api_token_has_api_audience(&bearer->token)) {
-        r = TT_FAIL(err, TT_EUNAUTHORIZED,
-                    "the bearer token has the wrong audience: expected %.*s",
+        r = TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token has the wrong audience: expected %.*s",
                     TT_STR_ARG(bearer->token.issuer));
     }
     if (r == TT_OK && !api_token_subject(bearer->arena, &bearer->token, &bearer->subject)) {
@@ -242,7 +241,7 @@ static int verify_and_cache(struct api_request *rq, struct tt_version *version, 
 }
 
 static int authenticate(struct api_request *rq, struct tt_version *version, struct tt_str text,
-                struct tt_err *err)
+                        struct tt_err *err)
 {
     struct api_bearers *bearers = &rq->worker->bearers;
     char digest[DIGEST_SIZE];
@@ -250,8 +249,8 @@ static int authenticate(struct api_request *rq, struct tt_version *version, stru
     int ok = EVP_Digest(text.ptr, text.len, (unsigned char *)digest, &size, EVP_sha256(), NULL);
     TT_ASSERT(ok == 1 && size == DIGEST_SIZE); /* SHA-256 over memory cannot fail */
     struct api_bearer *cached = tt_map_get(bearers->cache, tt_str(digest, DIGEST_SIZE));
-    int r =
-        cached ? confirm(rq->worker, version, cached, err) : verify_and_cache(rq, version, text, digest, err);
+    int r = cached ? confirm(rq->worker, version, cached, err)
+                   : verify_and_cache(rq, version, text, digest, err);
     if (r) {
         return r;
     }

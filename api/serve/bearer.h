@@ -27,7 +27,7 @@ enum { API_BEARER_RECHECK_MS = 500 };
 
 struct api_bearers {
     struct tt_map *cache;       /* struct api_bearer by digest; each retained */
-    struct tt_list lru;        /* struct api_bearer; least recently used first */
+    struct tt_list lru;         /* struct api_bearer; least recently used first */
     struct tt_list requests;    /* open requests with a token, by bearer_link */
     struct tt_token_keys *keys; /* owned; as of keys_revision; may be NULL */
     uint64_t keys_revision;     /* of the row that keys was read from */
@@ -45,8 +45,8 @@ int api_bearer_identify(struct api_request *rq, struct tt_version *version,
 /* Reports whether this cluster signed the request's token, for any audience. Uses the newest local
  * version. */
 bool api_bearer_is_ours(struct api_request *rq);
-void api_bearer_release(
-    struct api_request *rq); /* call when the request ends; no-op without a token */
+/* Call when the request ends; no-op without a token. */
+void api_bearer_release(struct api_request *rq);
 /* Checks that the token of an authenticated request is still valid in this version. */
 int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
                        struct tt_err *err) TT_MUST_USE;
@@ -68,7 +68,7 @@ bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *to
                        struct tt_subject *ret_subject) TT_MUST_USE;
 /* Decrypts and parses the key set in `item` (token_keys.c). */
 int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
-                        struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
+                           struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
 /* Builds the encrypted put of a key set. Its data is allocated in the arena. */
 int api_token_keys_put(const struct tt_sealer *sealer, const struct tt_token_keys *keys,
                        struct tt_arena *arena, struct tt_txn_op *ret_op,

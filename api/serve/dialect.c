@@ -23,7 +23,8 @@ void api_subrequest(struct api_request *rq, const struct tt_http_request *http)
     api_settle(rq, api_serve(rq, &err), &err);
 }
 
-void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type, struct tt_str body)
+void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type,
+                         struct tt_str body)
 {
     char id[TT_UUID_TEXT_SIZE]; /* AWS clients expect a request ID and show it in errors */
     tt_uuid_v4(id);

@@ -31,7 +31,7 @@ void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
                             struct tt_err *err));
 /* Responds to the client and ends the request. */
 void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type,
-              struct tt_str body);
+                         struct tt_str body);
 
 /* Authenticates a signed request (signed.c). `version` and TT_ENOTFOUND are as for
  * api_bearer_identify. */

@@ -115,7 +115,8 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
         r = tt_field_selector_check(rq->fields, rq->kind, err);
         r = r || rq->kind->alias == NULL
                 ? r
-                : tt_field_selector_stored(rq->arena, rq->fields, rq->kind->alias, &rq->fields, err);
+                : tt_field_selector_stored(rq->arena, rq->fields, rq->kind->alias, &rq->fields,
+                                           err);
     }
     if (r == TT_OK && !rq->path.is_proxied) {
         r = negotiate(rq->http->accept, &rq->format, err);
@@ -267,9 +268,9 @@ static int begin_caught_up(struct api_request *rq, struct tt_version *version, s
     struct tt_tls_context *tls = rq->worker->api->config.server_tls;
     const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
     if (tls && peer && tt_tls_context_is_revoked(tls, peer)) {
-        return TT_FAIL(
-            err, TT_EUNAUTHORIZED,
-            "the certificate is revoked: an administrator must readmit its holder (docs/ops/joining.md)");
+        return TT_FAIL(err, TT_EUNAUTHORIZED,
+                       "the certificate is revoked: an administrator must readmit its holder "
+                       "(docs/ops/joining.md)");
     }
     int r = api_identify(rq, version, err);
     return r ? r : begin(rq, err);

@@ -38,16 +38,18 @@ struct api_operation {
 };
 
 struct api_feature {
-    const char *name;                       /* for messages */
-    const struct api_route *routes;         /* see API_ROUTES */
+    const char *name;               /* for messages */
+    const struct api_route *routes; /* see API_ROUTES */
     size_t route_count;
     const struct api_operation *operations; /* see API_OPERATIONS */
     size_t operation_count;
     bool allows_basic_auth; /* its routes accept a token as a Basic password */
     /* Every hook is optional. `state` is the result of `open`, or NULL without it. */
     int (*open)(struct tt_api_worker *worker, void **ret_state, struct tt_err *err);
-    void (*publish)(void *state, struct tt_version *version); /* newest version; see api_worker_listen */
-    void (*tick)(void *state, struct tt_version *version);    /* every API_TICK_MS; less often when idle */
+    /* Newest version; see api_worker_listen. */
+    void (*publish)(void *state, struct tt_version *version);
+    /* Every API_TICK_MS; less often when idle. */
+    void (*tick)(void *state, struct tt_version *version);
     void (*drain)(void *state); /* the worker is stopping: end open-ended streams */
     void (*close)(void *state); /* all requests have ended: close handles (api_worker_hold) */
     void (*free)(void *state);  /* all handles are closed */

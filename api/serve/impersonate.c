@@ -14,16 +14,16 @@ enum { CLAIMS_MAX = 64, ROWS_MAX = 16 };
 #define ACCOUNT "system:serviceaccount:"
 
 struct api_claims {
-    struct tt_subject real;                    /* the authenticated caller */
-    struct tt_rbac_request items[CLAIMS_MAX];  /* permissions that the caller needs */
+    struct tt_subject real;                   /* the authenticated caller */
+    struct tt_rbac_request items[CLAIMS_MAX]; /* permissions that the caller needs */
     size_t count;
-    struct tt_str account_ns;                  /* of a ServiceAccount; otherwise "" */
-    struct tt_str groups[CLAIMS_MAX + 3];      /* of the impersonated subject */
+    struct tt_str account_ns;             /* of a ServiceAccount; otherwise "" */
+    struct tt_str groups[CLAIMS_MAX + 3]; /* of the impersonated subject */
     uint32_t group_count;
     struct tt_subject_extra extra[CLAIMS_MAX]; /* of the impersonated subject */
     struct tt_str values[CLAIMS_MAX];          /* one per entry of extra */
     uint32_t extra_count;
-    struct tt_compare rows[ROWS_MAX];          /* granted the claims at the last check */
+    struct tt_compare rows[ROWS_MAX]; /* granted the claims at the last check */
     size_t row_count;
 };
 
@@ -75,7 +75,7 @@ static bool claim_extra(struct api_claims *claims, struct tt_str key, struct tt_
 
 /* Returns false for an unknown or duplicate header, or if there are too many. */
 static bool parse_header(struct api_claims *claims, const struct tt_http_header *header,
-                        struct tt_str *user, struct tt_str *uid)
+                         struct tt_str *user, struct tt_str *uid)
 {
     const struct tt_str extra = TT_STR("impersonate-extra-");
     if (tt_str_eq_c(header->name, "impersonate-user") && user->len == 0) {
@@ -135,10 +135,10 @@ int api_impersonate(struct api_request *rq, struct tt_err *err)
     claims->real = rq->subject;
     for (; at; at = at->next) {
         if (!parse_header(claims, &at->header, &user, &uid)) {
-            return TT_FAIL(
-                err, TT_EBADREQUEST,
-                "impersonation: header %.*s is unknown or duplicated, or there are more than %d headers",
-                TT_STR_ARG(tt_str_head(at->header.name, 80)), CLAIMS_MAX);
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "impersonation: header %.*s is unknown or duplicated, or there are more "
+                           "than %d headers",
+                           TT_STR_ARG(tt_str_head(at->header.name, 80)), CLAIMS_MAX);
         }
     }
     if (user.len == 0) {
@@ -191,7 +191,7 @@ static bool add_row(struct api_claims *claims, const struct tt_item *item)
 }
 
 int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
-                     struct tt_err *err)
+                         struct tt_err *err)
 {
     claims->row_count = 0;
     for (size_t i = 0; i < claims->count; i++) {
@@ -202,7 +202,8 @@ int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *
         if (!add_row(claims, rows.binding) || !add_row(claims, rows.role) ||
             !add_row(claims, rows.part)) {
             return TT_FAIL(err, TT_EFORBIDDEN,
-                           "the permissions to impersonate come from more than %d roles and bindings: combine them into one",
+                           "the permissions to impersonate come from more than %d roles and "
+                           "bindings: combine them into one",
                            ROWS_MAX);
         }
     }

@@ -56,8 +56,9 @@ static const char *verb_text(unsigned verb)
  * rate. */
 static void write_requests(struct tt_buf *buf, const struct api_metrics *metrics)
 {
-    tt_buf_c(buf, "# HELP tutti_api_requests_total Completed requests, by verb and status class (0: the client disconnected).\n"
-"# TYPE tutti_api_requests_total counter\n");
+    tt_buf_c(buf, "# HELP tutti_api_requests_total Completed requests, by verb and status class "
+                  "(0: the client disconnected).\n"
+                  "# TYPE tutti_api_requests_total counter\n");
     for (unsigned verb = 0; verb < API_METRIC_VERBS; verb++) {
         for (unsigned i = 0; i < API_METRIC_CLASSES; i++) {
             if (metrics->requests[verb][i] > 0 || i == SERVER_ERROR) {
@@ -71,8 +72,9 @@ static void write_requests(struct tt_buf *buf, const struct api_metrics *metrics
 
 static void write_durations(struct tt_buf *buf, const struct api_metrics *metrics)
 {
-    tt_buf_c(buf, "# HELP tutti_api_request_duration_seconds Time from the complete request to the response, or to the end of a watch.\n"
-"# TYPE tutti_api_request_duration_seconds histogram\n");
+    tt_buf_c(buf, "# HELP tutti_api_request_duration_seconds Time from the complete request to the "
+                  "response, or to the end of a watch.\n"
+                  "# TYPE tutti_api_request_duration_seconds histogram\n");
     for (unsigned verb = 0; verb < API_METRIC_VERBS; verb++) {
         uint64_t count = 0;
         const char *name = verb_text(verb);

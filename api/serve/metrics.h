@@ -17,11 +17,11 @@ struct api_metrics {
     uint64_t requests[API_METRIC_VERBS][API_METRIC_CLASSES];            /* completed requests */
     uint64_t duration_bucket[API_METRIC_VERBS][API_METRIC_BUCKETS + 1]; /* the last is +Inf */
     uint64_t duration_sum_us[API_METRIC_VERBS];
-    uint64_t conflicts;                         /* writes admitted again after a failed compare */
-    uint64_t read_index;                        /* read operations submitted */
-    uint64_t watches;                           /* currently open */
-    uint64_t events;                            /* watch events sent */
-    uint64_t denied;                            /* authorization failures */
+    uint64_t conflicts;  /* writes admitted again after a failed compare */
+    uint64_t read_index; /* read operations submitted */
+    uint64_t watches;    /* currently open */
+    uint64_t events;     /* watch events sent */
+    uint64_t denied;     /* authorization failures */
 };
 void api_metrics_count(struct api_metrics *metrics, unsigned verb, int http_status,
                        uint64_t duration_us);

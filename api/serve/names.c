@@ -27,7 +27,7 @@ static void row_id(enum tt_role role, const char *name, char out[ID_SIZE])
 }
 
 static int copy_key(struct api_request *rq, const struct tt_buf *buf, struct tt_str *ret_key,
-                struct tt_err *err)
+                    struct tt_err *err)
 {
     char *copy = tt_arena_strndup(rq->arena, buf->ptr, buf->len);
     *ret_key = tt_str(copy, buf->len);
@@ -122,7 +122,8 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
         taken = tt_version_get(version, keys[i]) != NULL;
     }
     return taken ? TT_FAIL(err, TT_EEXISTS,
-                           "the name \"%s\" is or was in use; an administrator can reassign it with tuttictl pki token %s --name %s",
+                           "the name \"%s\" is or was in use; an administrator can reassign it "
+                           "with tuttictl pki token %s --name %s",
                            name, tt_role_name(role), name)
                  : TT_OK;
 }

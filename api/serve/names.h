@@ -20,10 +20,9 @@ enum { API_NAME_ROWS = 3, API_NAMES_KNOWN = 2048 };
 
 /* One worker's cache of registered clients. */
 struct api_names {
-    uint64_t
-        known[API_NAMES_KNOWN]; /* hashes of registered identities, indexed by low bits */
-    struct tt_propose_op op;    /* registers a new identity; valid while is_pending */
-    bool is_pending;                /* one at a time; a later request retries */
+    uint64_t known[API_NAMES_KNOWN]; /* hashes of registered identities, indexed by low bits */
+    struct tt_propose_op op;         /* registers a new identity; valid while is_pending */
+    bool is_pending;                 /* one at a time; a later request retries */
 };
 /* Registers the name of a server or agent that presented a certificate, unless it is already
  * registered. Does nothing for other roles or a NULL `peer`. */

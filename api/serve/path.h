@@ -24,7 +24,9 @@ struct api_path {
     struct tt_str name;            /* "" for a collection */
     struct tt_str subresource;     /* "" for none */
     struct tt_str rest;            /* suffix of a wildcard route or proxy path */
-    bool is_proxied;             /* A proxy request: `rest` (empty, or starting with "/"), the query and the body belong to a pod or site. */
+    /* A proxy request: `rest` (empty, or starting with "/"), the query and the body belong to a pod
+     * or site. */
+    bool is_proxied;
 };
 /* Reports whether the path is parsed and names a collection, an object or a subresource. */
 bool api_path_is_resource(const struct api_path *path);

@@ -75,8 +75,8 @@ void api_rbac_refresh(struct tt_api *api)
 bool api_rbac_is_current(struct tt_api *api)
 {
     struct tt_version *version = tt_store_version(api->config.store);
-    bool known = api_rbac_covers(
-                     version, atomic_load_explicit(&api->rbac_cache.revision, memory_order_acquire)) &&
+    bool known = api_rbac_covers(version, atomic_load_explicit(&api->rbac_cache.revision,
+                                                               memory_order_acquire)) &&
                  tt_definitions_are_loaded(api->config.registry, version);
     tt_version_unref(version);
     return known;

@@ -50,8 +50,8 @@ const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
 /* Must be called before a request uses a version. Returns true if the index does not cover that
  * version yet; the request then waits, and `resume` continues with the same version. */
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err));
+                   int (*resume)(struct api_request *rq, struct tt_version *version,
+                                 struct tt_err *err));
 /* Returns true if the registry lacks custom resource definitions of `version`; the request then
  * waits. `resume` must take a new registry snapshot. */
 bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
@@ -59,7 +59,7 @@ bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
 /* Authorizes the request again if it was authorized with rules older than those of `version`. */
 int api_rbac_confirm(struct api_request *rq, struct tt_version *version,
-                      struct tt_err *err) TT_MUST_USE;
+                     struct tt_err *err) TT_MUST_USE;
 /* api_rbac_rows returns the rows that granted the last api_authorize call, and their number. A
  * write compares them, so that it fails if the permission is revoked concurrently. The keys are
  * borrowed until the loop's next request. */

@@ -54,7 +54,7 @@ struct api_request {
     struct api_bearer *bearer;          /* its token, retained; NULL if none */
     struct tt_list bearer_link;         /* in worker->bearers.requests, or self-linked */
     struct api_claims *claims;          /* impersonation (impersonate.c); NULL if none */
-    bool uses_rbac;              /* authorization needs the index (rbac_cache.h) */
+    bool uses_rbac;                     /* authorization needs the index (rbac_cache.h) */
     struct tt_auth_grant grant; /* latest decision; rows valid until the loop's next request */
     struct api_path path;       /* zero until parsed */
     struct api_query query;     /* zero until parsed */
@@ -67,7 +67,7 @@ struct api_request {
     struct tt_str key;                      /* of the object; "" for collections */
     uint64_t start_ns;                      /* monotonic; base of durations and deadlines */
     uint64_t deadline_ms;                   /* monotonic; while waiting */
-    uint64_t min_revision;               /* while waiting: the revision to resume at */
+    uint64_t min_revision;                  /* while waiting: the revision to resume at */
     struct tt_issues warnings;              /* become Warning headers */
     const struct tt_issues *causes;         /* of a failure; may be NULL */
     struct tt_str status_name;              /* details.name of a Status when the path has none */
@@ -81,15 +81,15 @@ struct api_request {
      * because a partial list or log would appear complete. */
     void (*revoked)(struct api_request *rq);
     struct tt_version *pending_version; /* retained while waiting for its RBAC index */
-    bool waits_for_kinds;           /* waiting for that version's kinds instead */
-    bool has_new_kinds;         /* the registry snapshot was refreshed */
-    uint64_t authorized_at;         /* index revision + 1 at the last decision; 0 if none */
-    void *op;                   /* the handler's state, in the arena */
-    const struct api_dialect *dialect; /* of its listener (dialect.h); NULL for the native API */
-    void *dialect_op;                        /* the dialect's state, in the arena */
-    bool resumes_on_timeout; /* at the deadline, resume instead of failing */
-    void *proposal;  /* struct api_proposal, while writing */
-    struct api_reviews *reviews; /* webhook calls (reviews.h); NULL if none */
+    bool waits_for_kinds;               /* waiting for that version's kinds instead */
+    bool has_new_kinds;                 /* the registry snapshot was refreshed */
+    uint64_t authorized_at;             /* index revision + 1 at the last decision; 0 if none */
+    void *op;                           /* the handler's state, in the arena */
+    const struct api_dialect *dialect;  /* of its listener (dialect.h); NULL for the native API */
+    void *dialect_op;                   /* the dialect's state, in the arena */
+    bool resumes_on_timeout;            /* at the deadline, resume instead of failing */
+    void *proposal;                     /* struct api_proposal, while writing */
+    struct api_reviews *reviews;        /* webhook calls (reviews.h); NULL if none */
 };
 
 /* Waits for a linearizable version, then calls `resume`. Like the other wait functions, it may be
@@ -145,18 +145,21 @@ void api_stream_begin(struct api_request *rq, const char *content_type,
 void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *upgrade);
 /* Starts a streaming response with a backend's status and headers. */
 void api_stream_proxy(struct api_request *rq, int http_status, const struct tt_http_header *headers,
-                     size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
-void api_stream_end(struct api_request *rq);    /* ends the request */
-void api_stream_abort(struct api_request *rq);  /* ends the request */
-void api_stream_revoke(struct api_request *rq); /* permission revoked: calls rq->revoked, or aborts */
+                      size_t header_count,
+                      void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
+void api_stream_end(struct api_request *rq);   /* ends the request */
+void api_stream_abort(struct api_request *rq); /* ends the request */
+/* Permission revoked: calls rq->revoked, or aborts. */
+void api_stream_revoke(struct api_request *rq);
 
 /* ---- helpers ---- */
 int api_no_memory(struct tt_err *err); /* returns TT_ETOOLARGE: the arena is full */
 /* Sets rq->causes to a new empty list of failure causes and returns it, or NULL if the arena is
  * full. */
 struct tt_issues *api_request_causes(struct api_request *rq);
+/* In the arena. */
 int api_object_key(struct api_request *rq, struct tt_str name, struct tt_str *ret_key,
-                   struct tt_err *err) TT_MUST_USE; /* in the arena */
+                   struct tt_err *err) TT_MUST_USE;
 struct tt_object_ref api_ref(const struct api_request *rq, struct tt_str name);
 /* Returns the object's name as used in messages, such as `deployments.apps "x"`, allocated in the
  * arena. */
@@ -183,7 +186,7 @@ int api_identify(struct api_request *rq, struct tt_version *version,
 int api_impersonate(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Checks that the real caller may impersonate the subject. */
 int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
-                     struct tt_err *err) TT_MUST_USE;
+                         struct tt_err *err) TT_MUST_USE;
 /* Returns the rows that granted the impersonation, and their number. They are borrowed until the
  * loop's next request. */
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows);

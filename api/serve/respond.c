@@ -43,7 +43,7 @@ static bool warning_text(struct tt_arena *arena, struct tt_str message, struct t
 }
 
 static size_t build_headers(struct api_request *rq, int http_status, const char *content_type,
-                           struct tt_http_header headers[HEADERS_MAX])
+                            struct tt_http_header headers[HEADERS_MAX])
 {
     size_t count = 0;
     headers[count++] = (struct tt_http_header){TT_STR("content-type"), tt_str_c(content_type)};
@@ -378,7 +378,7 @@ void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *up
 }
 
 void api_stream_proxy(struct api_request *rq, int http_status, const struct tt_http_header *headers,
-                     size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
+                      size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
 {
     tt_sm_move(&rq->sm, API_STREAMING);
     add_guard(rq);

@@ -89,15 +89,16 @@ void api_reviews_clear(struct api_request *rq)
 
 void api_reviews_set_message(struct api_request *rq)
 {
-    struct tt_str rejection = rq->reviews != NULL ? rq->reviews->async.reviews.rejection : TT_STR("");
+    struct tt_str rejection =
+        rq->reviews != NULL ? rq->reviews->async.reviews.rejection : TT_STR("");
     struct tt_issues *causes = rejection.len > 0 ? api_request_causes(rq) : NULL;
     if (causes != NULL) {
         causes->rejection = rejection;
     }
 }
 
-int api_reviews_connect(struct api_request *rq, struct tt_version *version, struct tt_review *review,
-                    struct tt_err *err)
+int api_reviews_connect(struct api_request *rq, struct tt_version *version,
+                        struct tt_review *review, struct tt_err *err)
 {
     struct tt_admission *admission = tt_arena_alloc(rq->arena, sizeof *admission);
     if (admission == NULL) {

@@ -20,7 +20,7 @@ struct tt_api_worker;
 enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start to the last response */
 
 struct api_reviews {
-    struct tt_async_review async;      /* pending and completed calls */
+    struct tt_async_review async; /* pending and completed calls */
     struct tt_list link;          /* in worker->reviews */
     struct tt_api_worker *worker; /* borrowed */
     struct api_request *rq;       /* NULL after the request has ended */
@@ -35,9 +35,9 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
 /* Sends the pending calls. When all have completed, calls `resume` with the newest local
  * version. */
 int api_reviews_send(struct api_request *rq,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err),
-                    struct tt_err *err) TT_MUST_USE;
+                     int (*resume)(struct api_request *rq, struct tt_version *version,
+                                   struct tt_err *err),
+                     struct tt_err *err) TT_MUST_USE;
 /* Discards the request's calls and responses, when it moves on to other objects. */
 void api_reviews_clear(struct api_request *rq);
 /* Makes a webhook's full rejection message, which the error may have truncated, the message of the
@@ -51,7 +51,7 @@ void api_reviews_free(struct api_reviews *reviews);
 void api_reviews_fini(struct tt_api_worker *worker);
 
 /* Admits a request that writes nothing (CONNECT). On TT_EPENDING, call api_reviews_send. */
-int api_reviews_connect(struct api_request *rq, struct tt_version *version, struct tt_review *review,
-                    struct tt_err *err) TT_MUST_USE;
+int api_reviews_connect(struct api_request *rq, struct tt_version *version,
+                        struct tt_review *review, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -77,8 +77,8 @@ static void revoke_everywhere(const struct tt_api_config *config, const char *st
     }
 }
 
-static void load_revocations(struct tt_api_worker *worker, struct tt_version *version, struct tt_str from,
-                      struct tt_str to)
+static void load_revocations(struct tt_api_worker *worker, struct tt_version *version,
+                             struct tt_str from, struct tt_str to)
 {
     struct tt_scan *scan = NULL;
     if (tt_scan_new(version, from, to, 0, &scan, NULL)) {

@@ -14,14 +14,15 @@ struct api_routing {
     const struct api_feature *features[API_FEATURES_MAX]; /* in registration order */
     size_t feature_count;
     struct api_routing_row {
-        struct tt_str path;             /* without the "*" */
-        bool is_prefix;                 /* the path ended with "*" */
-        bool allows_basic_auth;           /* copied from its feature */
+        struct tt_str path;     /* without the "*" */
+        bool is_prefix;         /* the path ended with "*" */
+        bool allows_basic_auth; /* copied from its feature */
         const struct api_route *route;
-    } routes[API_ROUTES_MAX];           /* inner routes first (api_routing_is_inner) */
+    } routes[API_ROUTES_MAX]; /* inner routes first (api_routing_is_inner) */
     size_t route_count, inner_count;
     api_handler objects[TT_VERB_COUNT]; /* operations for all kinds */
-    const struct api_operation *special[API_OPERATIONS_MAX]; /* operations for a subresource or group */
+    /* Operations for a subresource or group. */
+    const struct api_operation *special[API_OPERATIONS_MAX];
     size_t special_count;
 };
 

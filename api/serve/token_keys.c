@@ -17,7 +17,7 @@ static void wipe(struct tt_buf *text)
 }
 
 int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
-                        struct tt_token_keys **ret_keys, struct tt_err *err)
+                           struct tt_token_keys **ret_keys, struct tt_err *err)
 {
     struct tt_buf text;
     if (!sealer) {

@@ -17,7 +17,8 @@ int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
     }
     if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_SHARE) {
         return TT_FAIL(err, TT_EBUSY,
-                       "too many sessions and pod proxy requests on this server, %u of them yours: close some, or use another server",
+                       "too many sessions and pod proxy requests on this server, %u of them yours: "
+                       "close some, or use another server",
                        own);
     }
     tt_list_push_back(&tunnels->requests, &rq->tunnel);

@@ -34,11 +34,13 @@ static int fail_read(const struct tt_api_worker *worker, int code, struct tt_err
     return TT_FAIL(err, code, "%s",
                    worker->caught_up
                        ? "the server cannot confirm that it is up to date: no leader"
-                       : "the server has just started and cannot reach a quorum: it does not yet know what is committed or revoked (see /readyz)");
+                       : "the server has just started and cannot reach a quorum: it does not yet "
+                         "know what is committed or revoked (see /readyz)");
 }
 
 /* Calls rq->resume once the RBAC index covers the version and still allows the request. */
-static int authorize_and_resume(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int authorize_and_resume(struct api_request *rq, struct tt_version *version,
+                                struct tt_err *err)
 {
     if (api_rbac_wait(rq, version, rq->resume)) {
         return TT_OK;
@@ -101,7 +103,7 @@ void api_barrier(struct api_request *rq,
 
 /* Returns a version at or above the read index, or NULL while a snapshot is being installed. */
 static struct tt_version *read_index_version(struct tt_api_worker *worker,
-                                           const struct tt_read_op *op)
+                                             const struct tt_read_op *op)
 {
     struct tt_version *version = tt_store_version(worker->api->config.store);
     if (tt_version_revision(version) < op->revision) {
@@ -262,8 +264,9 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
 /* Reports whether the RBAC index or the kinds that the request waits for are up to date. */
 static bool is_ready(const struct api_request *rq, const struct tt_version *version)
 {
-    return rq->waits_for_kinds ? tt_definitions_are_loaded(rq->worker->api->config.registry, version)
-                           : api_rbac_covers(version, tt_rbac_revision(api_rbac_index(rq->worker)));
+    return rq->waits_for_kinds
+               ? tt_definitions_are_loaded(rq->worker->api->config.registry, version)
+               : api_rbac_covers(version, tt_rbac_revision(api_rbac_index(rq->worker)));
 }
 
 static void wait_for_index(struct api_request *rq, struct tt_version *version,
@@ -280,8 +283,8 @@ static void wait_for_index(struct api_request *rq, struct tt_version *version,
 }
 
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err))
+                   int (*resume)(struct api_request *rq, struct tt_version *version,
+                                 struct tt_err *err))
 {
     rq->waits_for_kinds = false;
     if (!rq->uses_rbac || is_ready(rq, version)) {
@@ -309,7 +312,8 @@ void api_rbac_resume(struct tt_api_worker *worker)
     struct tt_list ready;
     struct tt_list *next;
     tt_list_init(&ready);
-    for (struct tt_list *node = worker->awaiting_rbac.next; node != &worker->awaiting_rbac; node = next) {
+    for (struct tt_list *node = worker->awaiting_rbac.next; node != &worker->awaiting_rbac;
+         node = next) {
         next = node->next;
         const struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
         if (is_ready(rq, rq->pending_version) || now_ms >= rq->deadline_ms) {
@@ -339,14 +343,16 @@ static void on_reviews_done(struct tt_async_review *review)
     tt_err_init(&err);
     tt_loop_mark(reviews->worker->loop, "api reviews");
     struct tt_version *version = tt_store_version(reviews->worker->api->config.store);
-    api_settle(rq, review->is_busy ? tt_async_review_busy(&err) : reviews->resume(rq, version, &err), &err);
+    api_settle(rq,
+               review->is_busy ? tt_async_review_busy(&err) : reviews->resume(rq, version, &err),
+               &err);
     tt_version_unref(version);
 }
 
 int api_reviews_send(struct api_request *rq,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err),
-                    struct tt_err *err)
+                     int (*resume)(struct api_request *rq, struct tt_version *version,
+                                   struct tt_err *err),
+                     struct tt_err *err)
 {
     rq->reviews->resume = resume;
     rq->reviews->async.done = on_reviews_done;

@@ -22,7 +22,7 @@ enum {
     API_WRITE_WAIT_MS = 10000, /* for a commit, if the client sets no timeout */
     API_TICK_MS = 250,
     API_TICK_IDLE_MS = 1000, /* while there are no requests */
-    API_RANDOM_SIZE = 1024,     /* bytes per system call */
+    API_RANDOM_SIZE = 1024,  /* bytes per system call */
     API_SCRATCH_CHUNK_SIZE = 32 << 10,
     API_SCRATCH_SIZE_MAX = 64 << 20, /* worst case for one parsed object */
 };
@@ -31,17 +31,17 @@ struct tt_api {
     struct tt_api_config config;                       /* immutable copy */
     struct tt_api_worker *workers[TT_API_WORKERS_MAX]; /* set before the loops run */
     uint32_t worker_count;
-    struct tt_store_listener listener;                 /* wakes every worker */
-    struct api_routing routing;                        /* immutable */
-    struct api_rbac_cache rbac_cache;                            /* RBAC cache, shared by all workers */
-    uint64_t started_ms;                               /* wall clock, for metrics */
+    struct tt_store_listener listener; /* wakes every worker */
+    struct api_routing routing;        /* immutable */
+    struct api_rbac_cache rbac_cache;  /* RBAC cache, shared by all workers */
+    uint64_t started_ms;               /* wall clock, for metrics */
 };
 
 /* One read index, shared by all requests of a loop iteration. */
 struct api_batch {
-    struct tt_read_op op;    /* ctx is this struct */
-    struct tt_list link;     /* in free_batches */
-    struct tt_list requests; /* api_request in state BARRIER; empty when pooled */
+    struct tt_read_op op;         /* ctx is this struct */
+    struct tt_list link;          /* in free_batches */
+    struct tt_list requests;      /* api_request in state BARRIER; empty when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
 };
 /* A proposal in flight. rq is NULL after its client disconnects. */
@@ -58,8 +58,8 @@ struct api_proposal {
 struct api_guards {
     struct tt_list requests; /* agents' streams, which depend on pods */
     uint64_t revision;       /* changes are processed up to here */
-    struct tt_list by_rbac;    /* users' streams, which depend on RBAC */
-    uint64_t rbac_revision;      /* RBAC index revision of the last check */
+    struct tt_list by_rbac;  /* users' streams, which depend on RBAC */
+    uint64_t rbac_revision;  /* RBAC index revision of the last check */
 };
 /* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
  * one of the server's file descriptors (tunnels.c). */
@@ -70,7 +70,7 @@ struct api_tunnels {
 /* The error of a server that was removed from the cluster. Takes the configuration index as
  * PRIu64. */
 #define API_REMOVED                                                                                \
-    "this server was removed from the cluster (configuration index %" PRIu64              \
+    "this server was removed from the cluster (configuration index %" PRIu64                       \
     "): use another server; stop this one or add it again (docs/ops/joining.md)"
 /* The worker's reference to a registry snapshot, shared by its requests. This takes one lock per
  * snapshot instead of two per request. */
@@ -80,48 +80,48 @@ struct api_kinds {
 };
 
 struct tt_api_worker {
-    struct tt_api *api;            /* borrowed */
-    struct tt_loop *loop;          /* borrowed; guards all but published and interested */
-    struct tt_http_server *server; /* owned */
+    struct tt_api *api;                   /* borrowed */
+    struct tt_loop *loop;                 /* borrowed; guards all but published and interested */
+    struct tt_http_server *server;        /* owned */
     struct tt_http_server *signed_server; /* owned; serves the dialect; may be NULL */
     void *states[API_FEATURES_MAX];       /* private state of each feature, in routing order */
     void *dialect_state;                  /* private state of the dialect; may be NULL */
     uint32_t index;                       /* in api->workers */
     struct api_kinds *kinds;              /* newest snapshot; NULL before the first request */
-    uv_prepare_t turn;             /* submits batched reads before the loop blocks */
-    struct tt_poke published;      /* fired by the store's writer */
-    atomic_bool interested;        /* read by the store's writer; see note_interest */
-    uint32_t listeners;            /* subscribers to every version (api_worker_listen) */
-    uv_timer_t tick;               /* timeouts and feature hooks */
-    bool is_idle;                    /* ticking every API_TICK_IDLE_MS */
-    uint32_t requests_open;        /* requests in progress */
-    struct tt_list barrier;        /* requests waiting for a linearizable version */
-    struct tt_list waiting;        /* requests waiting for a revision */
-    struct tt_list awaiting_rbac;        /* requests waiting for the RBAC index or kinds */
-    struct tt_rbac *rbac;          /* reference to the newest index; NULL at first */
-    struct tt_list free_batches;   /* owned pool of struct api_batch */
-    struct tt_list free_proposals; /* owned pool of struct api_proposal */
-    struct tt_list corked;         /* proposals to submit at the end of the iteration */
-    uv_idle_t uncork;              /* keeps the loop awake while corked is not empty */
-    uint32_t ops_in_flight;           /* asynchronous operations in flight */
-    struct tt_arena *scratch;   /* for one object; reset by its user and each turn */
-    struct tt_buf key;          /* scratch for keys */
-    struct tt_buf text;         /* scratch for encoded objects and small bodies */
-    struct api_metrics metrics; /* thread-local; gathered by message (health.c) */
-    struct api_revocations revocations; /* last observed */
-    struct api_bearers bearers;         /* clients that present a bearer token */
-    struct api_guards guards;           /* streams to reauthorize */
-    struct tt_webhooks webhooks;        /* from the newest version used for a write */
-    struct tt_list reviews;             /* struct api_reviews of requests and their calls */
-    struct api_tunnels tunnels;         /* connections to agents */
-    struct api_names *names;            /* owned; registered clients (names.h) */
-    bool caught_up; /* a read index was reached; revocations are known */
-    uint8_t random[API_RANDOM_SIZE]; /* system randomness; each byte is used once */
-    size_t random_left;              /* unused bytes at the end of random */
-    bool stopping, http_closed;      /* stop was called; the HTTP server has drained */
-    unsigned servers_open;           /* server and signed_server */
-    unsigned handles_open;           /* turn, tick, uncork and holds */
-    void (*closed)(void *ctx);       /* stop callback; NULL before stop and after it ran */
+    uv_prepare_t turn;                    /* submits batched reads before the loop blocks */
+    struct tt_poke published;             /* fired by the store's writer */
+    atomic_bool interested;               /* read by the store's writer; see note_interest */
+    uint32_t listeners;                   /* subscribers to every version (api_worker_listen) */
+    uv_timer_t tick;                      /* timeouts and feature hooks */
+    bool is_idle;                         /* ticking every API_TICK_IDLE_MS */
+    uint32_t requests_open;               /* requests in progress */
+    struct tt_list barrier;               /* requests waiting for a linearizable version */
+    struct tt_list waiting;               /* requests waiting for a revision */
+    struct tt_list awaiting_rbac;         /* requests waiting for the RBAC index or kinds */
+    struct tt_rbac *rbac;                 /* reference to the newest index; NULL at first */
+    struct tt_list free_batches;          /* owned pool of struct api_batch */
+    struct tt_list free_proposals;        /* owned pool of struct api_proposal */
+    struct tt_list corked;                /* proposals to submit at the end of the iteration */
+    uv_idle_t uncork;                     /* keeps the loop awake while corked is not empty */
+    uint32_t ops_in_flight;               /* asynchronous operations in flight */
+    struct tt_arena *scratch;             /* for one object; reset by its user and each turn */
+    struct tt_buf key;                    /* scratch for keys */
+    struct tt_buf text;                   /* scratch for encoded objects and small bodies */
+    struct api_metrics metrics;           /* thread-local; gathered by message (health.c) */
+    struct api_revocations revocations;   /* last observed */
+    struct api_bearers bearers;           /* clients that present a bearer token */
+    struct api_guards guards;             /* streams to reauthorize */
+    struct tt_webhooks webhooks;          /* from the newest version used for a write */
+    struct tt_list reviews;               /* struct api_reviews of requests and their calls */
+    struct api_tunnels tunnels;           /* connections to agents */
+    struct api_names *names;              /* owned; registered clients (names.h) */
+    bool caught_up;                       /* a read index was reached; revocations are known */
+    uint8_t random[API_RANDOM_SIZE];      /* system randomness; each byte is used once */
+    size_t random_left;                   /* unused bytes at the end of random */
+    bool stopping, http_closed;           /* stop was called; the HTTP server has drained */
+    unsigned servers_open;                /* server and signed_server */
+    unsigned handles_open;                /* turn, tick, uncork and holds */
+    void (*closed)(void *ctx);            /* stop callback; NULL before stop and after it ran */
     void *closed_ctx;
 };
 

@@ -6,9 +6,9 @@
 
 static void respond_activity(struct states_call *call, const char *template)
 {
-    states_respond(call,
-                TT_JSON_BUILD(call->doc, template, TT_IN(call->arn), TT_IN(call->title),
-                              TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
+    states_respond(
+        call, TT_JSON_BUILD(call->doc, template, TT_IN(call->arn), TT_IN(call->title),
+                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
 }
 
 /* Handles the create response. CreateActivity is idempotent. */
@@ -58,7 +58,7 @@ static void on_describe(struct states_call *call)
 }
 
 void states_send_activity(struct states_call *call, enum tt_http_method method,
-                         void (*next)(struct states_call *call))
+                          void (*next)(struct states_call *call))
 {
     if (states_parse_arn(call, "activityArn", "activity", MISSING)) {
         const struct states_subrequest request = {

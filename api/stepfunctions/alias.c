@@ -8,8 +8,8 @@ enum { TRIES_MAX = 10, NAME_MAX_SIZE = 80, ROUTES_MAX = 2, WEIGHT_TOTAL = 100 };
 #define MISSING "ResourceNotFound"
 #define PATTERN "^(?=.*[a-zA-Z_\\-\\.])[a-zA-Z0-9_\\-\\.]+$"
 
-static void request_alias(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
-                      void (*next)(struct states_call *call))
+static void request_alias(struct states_call *call, enum tt_http_method method,
+                          yyjson_mut_val *body, void (*next)(struct states_call *call))
 {
     const struct states_subrequest request = {
         .method = method,
@@ -104,9 +104,9 @@ static void send_create(struct states_call *call);
 static void respond_created(struct states_call *call)
 {
     struct tt_str arn = tt_workflow_alias_arn(call->arena, call->title, call->alias);
-    states_respond(call,
-                TT_JSON_BUILD(call->doc, "{stateMachineAliasArn: %, creationDate: %}", TT_IN(arn),
-                              TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
+    states_respond(
+        call, TT_JSON_BUILD(call->doc, "{stateMachineAliasArn: %, creationDate: %}", TT_IN(arn),
+                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
 }
 
 static bool is_same(struct states_call *call)
@@ -238,14 +238,14 @@ static void on_describe(struct states_call *call)
             return;
         }
     }
-    states_respond(call,
-                TT_JSON_BUILD(call->doc,
-                              "{stateMachineAliasArn: %, name: %, description: %?, "
-                              "routingConfiguration: %, creationDate: %, updateDate: %}",
-                              TT_IN(call->arn), TT_IN(call->alias),
-                              TT_IN(tt_json_get_str(call->out, "spec.description")), TT_IN(routes),
-                              TT_IN(states_time(call, call->out, "metadata.creationTimestamp")),
-                              TT_IN(states_time(call, call->out, "status.updateTime"))));
+    states_respond(
+        call, TT_JSON_BUILD(call->doc,
+                            "{stateMachineAliasArn: %, name: %, description: %?, "
+                            "routingConfiguration: %, creationDate: %, updateDate: %}",
+                            TT_IN(call->arn), TT_IN(call->alias),
+                            TT_IN(tt_json_get_str(call->out, "spec.description")), TT_IN(routes),
+                            TT_IN(states_time(call, call->out, "metadata.creationTimestamp")),
+                            TT_IN(states_time(call, call->out, "status.updateTime"))));
 }
 
 static void describe(struct states_call *call)
@@ -258,8 +258,9 @@ static void describe(struct states_call *call)
 static void on_update(struct states_call *call)
 {
     if (call->http_status == 200) {
-        states_respond(call, TT_JSON_BUILD(call->doc, "{updateDate: %}",
-                                        TT_IN(states_time(call, call->out, "status.updateTime"))));
+        states_respond(call,
+                       TT_JSON_BUILD(call->doc, "{updateDate: %}",
+                                     TT_IN(states_time(call, call->out, "status.updateTime"))));
     } else if (call->http_status == 404) {
         states_fail_missing(call, MISSING);
     } else {
@@ -286,10 +287,10 @@ static void update(struct states_call *call)
         return;
     }
     bool ok = (description == NULL || tt_json_put_str(call->doc, spec, TT_STR("description"),
-                                                           states_text(call, "description"))) &&
-                   (routes == NULL || tt_json_put(call->doc, spec, TT_STR("routes"), routes));
+                                                      states_text(call, "description"))) &&
+              (routes == NULL || tt_json_put(call->doc, spec, TT_STR("routes"), routes));
     request_alias(call, TT_HTTP_PATCH,
-              TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(ok ? spec : NULL)), on_update);
+                  TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(ok ? spec : NULL)), on_update);
 }
 
 static void delete (struct states_call *call)

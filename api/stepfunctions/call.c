@@ -41,7 +41,7 @@ void states_respond(struct states_call *call, yyjson_mut_val *result)
 static void fail(struct states_call *call, int http_status, const char *type, struct tt_str message)
 {
     respond(call, http_status,
-         TT_JSON_BUILD(call->doc, "{__type: %, message: %}", TT_IN(type), TT_IN(message)));
+            TT_JSON_BUILD(call->doc, "{__type: %, message: %}", TT_IN(type), TT_IN(message)));
 }
 
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...)
@@ -89,8 +89,8 @@ void states_respond_deleted(struct states_call *call)
 }
 
 void states_respond_list(struct states_call *call, const char *name,
-                      bool (*add)(const struct states_call *call, yyjson_val *object,
-                                  yyjson_mut_val *list))
+                         bool (*add)(const struct states_call *call, yyjson_val *object,
+                                     yyjson_mut_val *list))
 {
     size_t i, count;
     yyjson_val *object;
@@ -168,11 +168,12 @@ static void on_response(struct api_request *rq, int http_status, struct tt_str b
         call = tt_arena_alloc(rq->arena, sizeof *call);
         yyjson_mut_doc *response_doc = tt_json_new(rq->arena);
         if (call == NULL || response_doc == NULL) {
-            api_dialect_respond(rq, 503, CONTENT_TYPE, TT_STR("{\"__type\":\"ServiceUnavailable\"}"));
+            api_dialect_respond(rq, 503, CONTENT_TYPE,
+                                TT_STR("{\"__type\":\"ServiceUnavailable\"}"));
             return;
         }
-        *call =
-            (struct states_call){.rq = rq, .arena = rq->arena, .doc = response_doc, .next = states_forward_error};
+        *call = (struct states_call){
+            .rq = rq, .arena = rq->arena, .doc = response_doc, .next = states_forward_error};
     }
     int r = tt_json_read(rq->arena, body, &doc, NULL);
     call->http_status = http_status;
@@ -185,8 +186,8 @@ static void on_response(struct api_request *rq, int http_status, struct tt_str b
 static const struct states_operation *find(struct tt_str target)
 {
     static const struct states_operation *const lists[] = {
-        states_machine_operations,   states_version_operations,  states_alias_operations,
-        states_execution_operations, states_activity_operations, states_task_operations,
+        states_machine_operations,   states_version_operations,   states_alias_operations,
+        states_execution_operations, states_activity_operations,  states_task_operations,
         states_tag_operations,       states_test_state_operations};
     if (!tt_str_starts(target, TT_STR(TARGET))) {
         return NULL;

@@ -39,8 +39,8 @@ struct states_call {
     uint64_t revision;                       /* last seen revision of the awaited object */
     uint64_t deadline_ms;                    /* monotonic; when waiting ends */
     unsigned tries;                          /* writes retried after a conflict */
-    struct test_state *test_state;                     /* set during TestState */
-    bool is_retry;                          /* this is the second lookup */
+    struct test_state *test_state;           /* set during TestState */
+    bool is_retry;                           /* this is the second lookup */
     bool is_sync;                            /* respond when the execution ends */
 };
 struct states_operation {
@@ -53,12 +53,12 @@ extern const struct states_operation states_machine_operations[], states_executi
 /* Each table ends with a NULL name. */
 
 struct states_subrequest {
-    enum tt_http_method method; /* PATCH sends a merge patch */
-    const char *plural;         /* resource name */
-    struct tt_str name;         /* object name; "": the collection */
-    const char *suffix;           /* URL suffix: "/status", "?limit=5"; may be NULL */
-    yyjson_mut_val *body;       /* may be NULL */
-    bool is_metadata_only;              /* request only metadata */
+    enum tt_http_method method;             /* PATCH sends a merge patch */
+    const char *plural;                     /* resource name */
+    struct tt_str name;                     /* object name; "": the collection */
+    const char *suffix;                     /* URL suffix: "/status", "?limit=5"; may be NULL */
+    yyjson_mut_val *body;                   /* may be NULL */
+    bool is_metadata_only;                  /* request only metadata */
     void (*next)(struct states_call *call); /* handles the response */
 };
 void states_send(struct states_call *call, const struct states_subrequest *request);
@@ -75,8 +75,8 @@ void states_respond_deleted(struct states_call *call);
 /* Responds with a page of a collection as the member `name`, after its GET subrequest. add appends
  * the entry for an object, if any, and returns false if out of memory. */
 void states_respond_list(struct states_call *call, const char *name,
-                      bool (*add)(const struct states_call *call, yyjson_val *object,
-                                  yyjson_mut_val *list));
+                         bool (*add)(const struct states_call *call, yyjson_val *object,
+                                     yyjson_mut_val *list));
 
 /* Returns a string member of the client's request, or "" if it is absent. */
 struct tt_str states_text(const struct states_call *call, const char *member);
@@ -96,7 +96,7 @@ yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *val
  * call->title. Returns false after responding with InvalidArn or the error `missing`
  * ("StateMachineDoesNotExist"). */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
-                  const char *missing);
+                      const char *missing);
 /* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
  * Returns false after responding with an error. */
 bool states_parse_target(struct states_call *call, const char *member, const char *missing);
@@ -152,14 +152,15 @@ yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_va
 /* Makes spec, a merge patch, remove the log destinations that the request omits. Returns false if
  * out of memory. */
 bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec);
-bool states_has_logging(const struct states_call *call, yyjson_val *machine); /* equals the request's */
+/* Equals the request's. */
+bool states_has_logging(const struct states_call *call, yyjson_val *machine);
 /* Returns the loggingConfiguration of a StateMachine, for a response. */
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine);
 /* tags.c: returns the request's tags as an object, or NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
 /* activity.c: sends a subrequest for the Activity named by the request's activityArn. */
 void states_send_activity(struct states_call *call, enum tt_http_method method,
-                         void (*next)(struct states_call *call));
+                          void (*next)(struct states_call *call));
 /* history.c: implements GetExecutionHistory. */
 void states_get_history(struct states_call *call);
 

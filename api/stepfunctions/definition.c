@@ -12,7 +12,8 @@ enum { LOCATION_SIZE_MAX = 16 << 10 };
 static bool find_activity(yyjson_val *machine, struct tt_buf *location);
 
 /* Searches a nested state machine for an activity. Leaves location unchanged if there is none. */
-static bool find_nested(yyjson_val *machine, struct tt_buf *location, const char *member, size_t index)
+static bool find_nested(yyjson_val *machine, struct tt_buf *location, const char *member,
+                        size_t index)
 {
     size_t size = location->len;
     tt_buf_printf(location, "/%s", member);
@@ -38,7 +39,8 @@ static bool find_in_state(yyjson_val *state, struct tt_buf *location)
             return true;
         }
     }
-    return find_nested(yyjson_obj_get(state, "ItemProcessor"), location, "ItemProcessor", SIZE_MAX) ||
+    return find_nested(yyjson_obj_get(state, "ItemProcessor"), location, "ItemProcessor",
+                       SIZE_MAX) ||
            find_nested(yyjson_obj_get(state, "Iterator"), location, "Iterator", SIZE_MAX);
 }
 
@@ -83,7 +85,7 @@ static void check_express(const struct states_call *call, struct tt_str definiti
 
 /* Returns the diagnostics for a definition, or NULL if out of memory. */
 static struct tt_asl_diagnostics *check(const struct states_call *call, struct tt_str definition,
-                                   struct tt_str type)
+                                        struct tt_str type)
 {
     struct tt_asl_diagnostics *diagnostics = tt_arena_alloc(call->arena, sizeof *diagnostics);
     if (diagnostics != NULL) {
@@ -122,20 +124,23 @@ void states_validate(struct states_call *call)
     bool is_json = text.len == 0 || tt_json_read(call->arena, text, &doc, NULL) == TT_OK;
     const char *code = is_json ? "SCHEMA_VALIDATION_FAILED" : "INVALID_JSON_DESCRIPTION";
     int64_t requested = tt_json_get_i64(call->in, "maxResults", 0);
-    size_t max = requested > 0 && requested < TT_ASL_DIAGNOSTICS_MAX ? (size_t)requested : TT_ASL_DIAGNOSTICS_MAX;
+    size_t max = requested > 0 && requested < TT_ASL_DIAGNOSTICS_MAX ? (size_t)requested
+                                                                     : TT_ASL_DIAGNOSTICS_MAX;
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
     for (size_t i = 0; diagnostics != NULL && i < diagnostics->count && i < max; i++) {
         const struct tt_asl_diagnostic *diagnostic = &diagnostics->items[i];
-        yyjson_mut_val *item =
-            TT_JSON_BUILD(call->doc, "{severity: %, code: %, message: %, location: %}",
-                          TT_IN("ERROR"), TT_IN(code), TT_IN(diagnostic->message), TT_IN(diagnostic->path));
+        yyjson_mut_val *item = TT_JSON_BUILD(
+            call->doc, "{severity: %, code: %, message: %, location: %}", TT_IN("ERROR"),
+            TT_IN(code), TT_IN(diagnostic->message), TT_IN(diagnostic->path));
         if (!yyjson_mut_arr_append(list, item)) {
             states_respond(call, NULL);
             return;
         }
     }
     bool is_valid = diagnostics != NULL && diagnostics->count == 0;
-    bool is_truncated = diagnostics != NULL && (diagnostics->count > max || diagnostics->dropped > 0);
+    bool is_truncated =
+        diagnostics != NULL && (diagnostics->count > max || diagnostics->dropped > 0);
     states_respond(call, TT_JSON_BUILD(call->doc, "{result: %, diagnostics: %, truncated: %}",
-                                    TT_IN(is_valid ? "OK" : "FAIL"), TT_IN(list), TT_IN(is_truncated)));
+                                       TT_IN(is_valid ? "OK" : "FAIL"), TT_IN(list),
+                                       TT_IN(is_truncated)));
 }

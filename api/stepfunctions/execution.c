@@ -81,8 +81,8 @@ static struct tt_str machine_title(const struct states_call *call)
 
 /* Adds the ARNs of the version and alias that started the execution. machine is the state machine's
  * title. */
-static bool add_target_arns(const struct states_call *call, yyjson_mut_val *to, struct tt_str machine,
-                       yyjson_val *execution)
+static bool add_target_arns(const struct states_call *call, yyjson_mut_val *to,
+                            struct tt_str machine, yyjson_val *execution)
 {
     struct tt_str version = tt_workflow_version_arn(call->arena, machine,
                                                     tt_json_get_i64(execution, "spec.version", 0));
@@ -152,8 +152,8 @@ static void describe(struct states_call *call)
 
 static void respond_started(struct states_call *call, yyjson_val *execution)
 {
-    states_respond(call, TT_JSON_BUILD(call->doc, "{executionArn: %, startDate: %}", TT_IN(call->arn),
-                                    TT_IN(start_date(call, execution))));
+    states_respond(call, TT_JSON_BUILD(call->doc, "{executionArn: %, startDate: %}",
+                                       TT_IN(call->arn), TT_IN(start_date(call, execution))));
 }
 
 static bool has_same_input(const struct states_call *call)
@@ -254,19 +254,18 @@ static void send_create(struct states_call *call)
                     "Invalid State Machine Execution Input: 'Invalid execution input.'");
         return;
     }
-    call->name =
-        states_object_name(call, call->title, call->is_retry ? call->machine : TT_STR(""));
+    call->name = states_object_name(call, call->title, call->is_retry ? call->machine : TT_STR(""));
     bool is_titled = !tt_str_eq(call->name, call->title);
     yyjson_mut_val *spec =
         TT_JSON_BUILD(call->doc, "{stateMachine: %, version: %?, alias: %?, title: %?, input: %}",
                       TT_IN(call->machine), TT_IN(call->version), TT_IN(call->alias),
                       TT_IN(is_titled ? call->title : TT_STR("")), TT_IN(yyjson_doc_get_root(doc)));
-    const struct states_subrequest request = {.method = TT_HTTP_POST,
-                                             .plural = "executions",
-                                             .body = TT_JSON_BUILD(call->doc,
-                                                                   "{metadata: {name: %}, spec: %}",
-                                                                   TT_IN(call->name), TT_IN(spec)),
-                                             .next = on_create};
+    const struct states_subrequest request = {
+        .method = TT_HTTP_POST,
+        .plural = "executions",
+        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
+                              TT_IN(spec)),
+        .next = on_create};
     states_send(call, &request);
 }
 
@@ -335,9 +334,9 @@ static void get_machine(struct states_call *call, void (*found)(struct states_ca
     }
     call->found = found;
     const struct states_subrequest request = {.plural = "statemachines",
-                                             .name = call->machine,
-                                             .suffix = STATES_LOCAL_READ,
-                                             .next = on_machine};
+                                              .name = call->machine,
+                                              .suffix = STATES_LOCAL_READ,
+                                              .next = on_machine};
     states_send(call, &request);
 }
 
@@ -419,8 +418,8 @@ static void on_stop(struct states_call *call)
 {
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
     if (call->http_status == 200) {
-        states_respond(call,
-                    TT_JSON_BUILD(call->doc, "{stopDate: %}", TT_IN(states_time_ms(call, now_ms))));
+        states_respond(
+            call, TT_JSON_BUILD(call->doc, "{stopDate: %}", TT_IN(states_time_ms(call, now_ms))));
     } else {
         states_forward_error(call);
     }
@@ -450,7 +449,7 @@ static void on_redrive(struct states_call *call)
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
     if (call->http_status == 200) {
         states_respond(call, TT_JSON_BUILD(call->doc, "{redriveDate: %}",
-                                        TT_IN(states_time_ms(call, now_ms))));
+                                           TT_IN(states_time_ms(call, now_ms))));
     } else {
         states_forward_error(call);
     }
@@ -491,10 +490,9 @@ static yyjson_mut_val *list_item(const struct states_call *call, yyjson_val *exe
         TT_IN(tt_workflow_execution_name(title)), TT_IN(tt_workflow_status(execution)),
         TT_IN(start_date(call, execution)),
         TT_IN(tt_json_get_i64(execution, "status.redriveCount", 0)));
-    bool ok =
-        add_target_arns(call, item, call->title, execution) &&
-        add(call, item, "stopDate", states_time(call, execution, "status.completionTime")) &&
-        add(call, item, "redriveDate", states_time(call, execution, "status.redriveTime"));
+    bool ok = add_target_arns(call, item, call->title, execution) &&
+              add(call, item, "stopDate", states_time(call, execution, "status.completionTime")) &&
+              add(call, item, "redriveDate", states_time(call, execution, "status.redriveTime"));
     return ok ? item : NULL;
 }
 
@@ -508,7 +506,8 @@ static bool matches_redrive_filter(const struct states_call *call, yyjson_val *e
 
 static bool add_listed(const struct states_call *call, yyjson_val *execution, yyjson_mut_val *list)
 {
-    return !matches_redrive_filter(call, execution) || yyjson_mut_arr_append(list, list_item(call, execution));
+    return !matches_redrive_filter(call, execution) ||
+           yyjson_mut_arr_append(list, list_item(call, execution));
 }
 
 static void on_list(struct states_call *call)
@@ -540,7 +539,7 @@ static bool check_filters(struct states_call *call)
                   redrive = states_text(call, "redriveFilter");
     bool has_status = status.len == 0 || phase_of(status) != NULL;
     bool ok = has_status && (redrive.len == 0 || tt_str_eq_c(redrive, "REDRIVEN") ||
-                                  tt_str_eq_c(redrive, "NOT_REDRIVEN"));
+                             tt_str_eq_c(redrive, "NOT_REDRIVEN"));
     if (!ok) {
         states_fail(call, "ValidationException",
                     "Value '%.*s' at '%s' is not valid for executions of a state machine",

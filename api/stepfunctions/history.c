@@ -13,8 +13,8 @@ static yyjson_mut_val *event_of(const struct states_call *call, yyjson_val *even
         call->doc, "{timestamp: %, type: %, id: %, previousEventId: %}",
         TT_IN(states_time_ms(call, time_ms)), TT_IN(tt_json_get_str(event, "type")),
         TT_IN(tt_json_get_i64(event, "id", 0)), TT_IN(tt_json_get_i64(event, "previous", 0)));
-    bool ok = key.len == 0 ||
-                   tt_json_put(call->doc, item, key, tt_journal_event_details(call->doc, event, has_data));
+    bool ok = key.len == 0 || tt_json_put(call->doc, item, key,
+                                          tt_journal_event_details(call->doc, event, has_data));
     return ok ? item : NULL;
 }
 
@@ -48,10 +48,10 @@ static void get_history_page(struct states_call *call)
         states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));
         return;
     }
-    const char *part = tt_arena_printf(call->arena, "/history?limit=%d&reverse=%s%s%.*s",
-                                       requested > 0 && requested <= PAGE_MAX ? (int)requested : PAGE_DEFAULT,
-                                       is_reverse ? "true" : "false",
-                                       token.len > 0 ? "&continue=" : "", TT_STR_ARG(token));
+    const char *part = tt_arena_printf(
+        call->arena, "/history?limit=%d&reverse=%s%s%.*s",
+        requested > 0 && requested <= PAGE_MAX ? (int)requested : PAGE_DEFAULT,
+        is_reverse ? "true" : "false", token.len > 0 ? "&continue=" : "", TT_STR_ARG(token));
     const struct states_subrequest request = {
         .plural = "executions", .name = call->name, .suffix = part, .next = on_history};
     if (part == NULL) {

@@ -46,9 +46,10 @@ bool states_check_logging(struct states_call *call)
     {
         struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
         if (arn.len == 0 || arn.len > ARN_SIZE_MAX) {
-            states_fail(call, INVALID_LOGGING,
-                        "Invalid Logging Configuration: the log group ARN must be 1 to %d characters long",
-                        ARN_SIZE_MAX);
+            states_fail(
+                call, INVALID_LOGGING,
+                "Invalid Logging Configuration: the log group ARN must be 1 to %d characters long",
+                ARN_SIZE_MAX);
             return false;
         }
     }
@@ -73,7 +74,7 @@ static yyjson_mut_val *logging_spec(const struct states_call *call)
         ok = ok && yyjson_mut_arr_add_strncpy(call->doc, list, arn.ptr, arn.len);
     }
     return ok && (destinations == NULL ||
-                       tt_json_put(call->doc, result, TT_STR("destinations"), list))
+                  tt_json_put(call->doc, result, TT_STR("destinations"), list))
                ? result
                : NULL;
 }
@@ -87,7 +88,8 @@ bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec
 
 yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec)
 {
-    return requested(call) == NULL || tt_json_put(call->doc, spec, TT_STR("logging"), logging_spec(call))
+    return requested(call) == NULL ||
+                   tt_json_put(call->doc, spec, TT_STR("logging"), logging_spec(call))
                ? spec
                : NULL;
 }
@@ -114,13 +116,12 @@ yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machi
     bool ok = result != NULL && list != NULL;
     yyjson_arr_foreach(destinations, i, count, arn)
     {
-        ok = ok &&
-                  yyjson_mut_arr_append(
-                      list, TT_JSON_BUILD(call->doc, "{cloudWatchLogsLogGroup: {logGroupArn: %}}",
-                                          TT_IN(tt_json_str_of(arn))));
+        ok = ok && yyjson_mut_arr_append(
+                       list, TT_JSON_BUILD(call->doc, "{cloudWatchLogsLogGroup: {logGroupArn: %}}",
+                                           TT_IN(tt_json_str_of(arn))));
     }
     return ok && (destinations == NULL ||
-                       tt_json_put(call->doc, result, TT_STR("destinations"), list))
+                  tt_json_put(call->doc, result, TT_STR("destinations"), list))
                ? result
                : NULL;
 }

@@ -162,8 +162,8 @@ static bool check_value(struct states_mock *mock, struct tt_str field, struct tt
     switch (shape.ptr[0]) {
     case 's':
         return yyjson_mut_is_str(value)
-                   ? check_limits(mock, field, rest,
-                                  (double)characters(tt_json_mut_str_of(value)), true)
+                   ? check_limits(mock, field, rest, (double)characters(tt_json_mut_str_of(value)),
+                                  true)
                    : reject(mock, field, "must be a string");
     case 'n':
         return tt_json_to_double(value, &number) ? check_limits(mock, field, rest, number, false)

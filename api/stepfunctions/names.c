@@ -4,7 +4,7 @@
 enum { TITLE_SIZE_MAX = 80 };
 
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
-                  const char *missing)
+                      const char *missing)
 {
     struct tt_str arn = states_text(call, member), rest = arn, part;
     call->arn = arn;

@@ -18,7 +18,8 @@ static bool check_options(struct states_call *call)
     if (yyjson_is_true(tt_json_get(call->in, "tracingConfiguration.enabled"))) {
         states_fail(call, "InvalidTracingConfiguration", "tracing is not supported");
     } else if (key.len > 0 && !tt_str_eq_c(key, "AWS_OWNED_KEY")) {
-        states_fail(call, "InvalidEncryptionConfiguration", "customer managed keys are not supported");
+        states_fail(call, "InvalidEncryptionConfiguration",
+                    "customer managed keys are not supported");
     } else if (states_text(call, "versionDescription").len > 0 && !should_publish(call)) {
         states_fail(call, "ValidationException",
                     "Version description can only be set when publish is true");
@@ -109,8 +110,8 @@ static void on_describe(struct states_call *call)
                       TT_IN((bool)false), TT_IN(states_revision(call, machine))));
 }
 
-static void request_machine(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
-                        void (*next)(struct states_call *call))
+static void request_machine(struct states_call *call, enum tt_http_method method,
+                            yyjson_mut_val *body, void (*next)(struct states_call *call))
 {
     if (states_parse_arn(call, "stateMachineArn", "stateMachine", MISSING)) {
         const struct states_subrequest request = {
@@ -141,12 +142,12 @@ static void describe(struct states_call *call)
 
 static void respond_created(struct states_call *call)
 {
-    states_respond(call,
-                TT_JSON_BUILD(call->doc,
-                              "{stateMachineArn: %, creationDate: %, stateMachineVersionArn: %?}",
-                              TT_IN(call->arn),
-                              TT_IN(states_time(call, call->object, "metadata.creationTimestamp")),
-                              TT_IN(states_published_arn(call))));
+    states_respond(
+        call, TT_JSON_BUILD(call->doc,
+                            "{stateMachineArn: %, creationDate: %, stateMachineVersionArn: %?}",
+                            TT_IN(call->arn),
+                            TT_IN(states_time(call, call->object, "metadata.creationTimestamp")),
+                            TT_IN(states_published_arn(call))));
 }
 
 /* Publishes a version of the created state machine if requested, then responds. If this is
@@ -223,11 +224,11 @@ static void create(struct states_call *call)
 static void respond_updated(struct states_call *call)
 {
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
-    states_respond(call, TT_JSON_BUILD(call->doc,
-                                    "{updateDate: %, revisionId: %?, stateMachineVersionArn: %?}",
-                                    TT_IN(states_time_ms(call, now_ms)),
-                                    TT_IN(states_revision(call, call->object)),
-                                    TT_IN(states_published_arn(call))));
+    states_respond(
+        call, TT_JSON_BUILD(
+                  call->doc, "{updateDate: %, revisionId: %?, stateMachineVersionArn: %?}",
+                  TT_IN(states_time_ms(call, now_ms)), TT_IN(states_revision(call, call->object)),
+                  TT_IN(states_published_arn(call))));
 }
 
 static void on_update(struct states_call *call)
@@ -258,7 +259,7 @@ static void send_update(struct states_call *call)
     spec = states_put_logging(call, spec);
     spec = states_replace_logging(call, spec) ? spec : NULL;
     request_machine(call, TT_HTTP_PATCH, TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(spec)),
-                on_update);
+                    on_update);
 }
 
 static void on_type(struct states_call *call)
@@ -283,7 +284,8 @@ static void update(struct states_call *call)
                     "Either the definition, the role ARN, the LoggingConfiguration, or the "
                     "TracingConfiguration must be specified");
     } else if (tt_str_find_str(definition, TT_STR(STATES_ACTIVITY)) >= 0) {
-        request_machine(call, TT_HTTP_GET, NULL, on_type); /* Express state machines cannot use activities */
+        /* Express state machines cannot use activities. */
+        request_machine(call, TT_HTTP_GET, NULL, on_type);
     } else {
         send_update(call);
     }
@@ -296,14 +298,15 @@ static void delete (struct states_call *call)
     }
     if (call->version > 0 || call->alias.len > 0) { /* would delete the whole state machine */
         states_fail(call, "ValidationException",
-                    "'%.*s' is a version or an alias: use DeleteStateMachineVersion or DeleteStateMachineAlias",
+                    "'%.*s' is a version or an alias: use DeleteStateMachineVersion or "
+                    "DeleteStateMachineAlias",
                     TT_STR_ARG(call->arn));
         return;
     }
     const struct states_subrequest request = {.method = TT_HTTP_DELETE,
-                                             .plural = "statemachines",
-                                             .name = call->machine,
-                                             .next = states_respond_deleted};
+                                              .plural = "statemachines",
+                                              .name = call->machine,
+                                              .next = states_respond_deleted};
     states_send(call, &request);
 }
 
@@ -350,16 +353,16 @@ static void on_snapshot(struct states_call *call)
     }
     struct tt_str title = tt_workflow_title(machine);
     yyjson_mut_val *logs = states_logging(call, machine);
-    states_respond(call,
-                TT_JSON_BUILD(
-                    call->doc,
-                    "{stateMachineArn: %, name: %, definition: %, roleArn: %, updateDate: %, "
-                    "loggingConfiguration: %, tracingConfiguration: {enabled: %}, revisionId: %?}",
-                    TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)), TT_IN(title),
-                    TT_IN(tt_json_get_str(machine, "spec.definition")),
-                    TT_IN(tt_json_get_str(machine, "spec.roleArn")),
-                    TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
-                    TT_IN((bool)false), TT_IN(states_revision(call, machine))));
+    states_respond(
+        call, TT_JSON_BUILD(
+                  call->doc,
+                  "{stateMachineArn: %, name: %, definition: %, roleArn: %, updateDate: %, "
+                  "loggingConfiguration: %, tracingConfiguration: {enabled: %}, revisionId: %?}",
+                  TT_IN(tt_workflow_arn(call->arena, "stateMachine", title)), TT_IN(title),
+                  TT_IN(tt_json_get_str(machine, "spec.definition")),
+                  TT_IN(tt_json_get_str(machine, "spec.roleArn")),
+                  TT_IN(states_time(call, machine, "metadata.creationTimestamp")), TT_IN(logs),
+                  TT_IN((bool)false), TT_IN(states_revision(call, machine))));
 }
 
 static void execution_found(struct states_call *call)

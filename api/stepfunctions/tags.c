@@ -2,21 +2,21 @@
 #include "api/stepfunctions/call.h"
 
 /* Sends a subrequest for the object named by the request's resourceArn. */
-static void request_resource(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
-                         void (*next)(struct states_call *call))
+static void request_resource(struct states_call *call, enum tt_http_method method,
+                             yyjson_mut_val *body, void (*next)(struct states_call *call))
 {
     struct tt_str arn = states_text(call, "resourceArn");
     bool is_activity = tt_str_starts(arn, TT_STR(TT_ARN_PREFIX "activity:"));
     if (!states_parse_arn(call, "resourceArn", is_activity ? "activity" : "stateMachine",
-                      "ResourceNotFound")) {
+                          "ResourceNotFound")) {
         return;
     }
-    const struct states_subrequest request = {.method = method,
-                                             .plural = is_activity ? "activities" : "statemachines",
-                                             .name =
-                                                 states_object_name(call, call->title, TT_STR("")),
-                                             .body = body,
-                                             .next = next};
+    const struct states_subrequest request = {
+        .method = method,
+        .plural = is_activity ? "activities" : "statemachines",
+        .name = states_object_name(call, call->title, TT_STR("")),
+        .body = body,
+        .next = next};
     states_send(call, &request);
 }
 
@@ -29,7 +29,7 @@ yyjson_mut_val *states_tags(struct states_call *call)
     yyjson_arr_foreach(yyjson_obj_get(call->in, "tags"), i, count, tag)
     {
         ok = ok && tt_json_put_str(call->doc, tags, tt_json_get_str(tag, "key"),
-                                             tt_json_get_str(tag, "value"));
+                                   tt_json_get_str(tag, "value"));
     }
     return ok ? tags : NULL;
 }
@@ -65,8 +65,8 @@ static void untag(struct states_call *call)
     bool ok = tags != NULL;
     yyjson_arr_foreach(yyjson_obj_get(call->in, "tagKeys"), i, count, key)
     {
-        ok = ok && tt_json_put(call->doc, tags, tt_json_str_of(key),
-                                         yyjson_mut_null(call->doc)); /* null removes the tag in a merge patch */
+        /* Null removes the tag in a merge patch. */
+        ok = ok && tt_json_put(call->doc, tags, tt_json_str_of(key), yyjson_mut_null(call->doc));
     }
     patch_tags(call, ok ? tags : NULL);
 }
@@ -83,10 +83,9 @@ static void on_list(struct states_call *call)
     }
     yyjson_obj_foreach(tt_json_get(call->out, "spec.tags"), i, count, key, value)
     {
-        ok =
-            ok && yyjson_mut_arr_append(list, TT_JSON_BUILD(call->doc, "{key: %, value: %}",
-                                                                 TT_IN(tt_json_str_of(key)),
-                                                                 TT_IN(tt_json_str_of(value))));
+        ok = ok && yyjson_mut_arr_append(list, TT_JSON_BUILD(call->doc, "{key: %, value: %}",
+                                                             TT_IN(tt_json_str_of(key)),
+                                                             TT_IN(tt_json_str_of(value))));
     }
     yyjson_mut_val *response = NULL;
     if (ok) {

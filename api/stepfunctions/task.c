@@ -22,8 +22,8 @@ static void on_claim(struct states_call *call)
     if (call->http_status == 200) {
         yyjson_val *input = tt_json_get(call->out, "spec.input");
         states_respond(call, TT_JSON_BUILD(call->doc, "{taskToken: %, input: %}",
-                                        TT_IN(tt_json_get_str(call->out, "spec.token")),
-                                        TT_IN(states_json_text(call, input))));
+                                           TT_IN(tt_json_get_str(call->out, "spec.token")),
+                                           TT_IN(states_json_text(call, input))));
     } else if (call->http_status == 409 || call->http_status == 404) {
         api_barrier(call->rq, search);
     } else {
@@ -38,11 +38,11 @@ static void put_status(struct states_call *call, yyjson_mut_val *status,
     yyjson_mut_val *task = yyjson_val_mut_copy(call->doc, call->out);
     bool ok = status != NULL && tt_json_put(call->doc, task, TT_STR("status"), status);
     const struct states_subrequest request = {.method = TT_HTTP_PUT,
-                                             .plural = "tasks",
-                                             .name = call->name,
-                                             .suffix = "/status",
-                                             .body = ok ? task : NULL,
-                                             .next = next};
+                                              .plural = "tasks",
+                                              .name = call->name,
+                                              .suffix = "/status",
+                                              .body = ok ? task : NULL,
+                                              .next = next};
     states_send(call, &request);
 }
 
@@ -94,8 +94,8 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     } else if (now_ms < call->deadline_ms) {
         api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, search);
     } else {
-        states_respond(call,
-                    TT_JSON_BUILD(call->doc, "{taskToken: %}", TT_IN(yyjson_mut_null(call->doc))));
+        states_respond(
+            call, TT_JSON_BUILD(call->doc, "{taskToken: %}", TT_IN(yyjson_mut_null(call->doc))));
     }
     return TT_OK;
 }
@@ -150,7 +150,8 @@ static void on_token_task(struct states_call *call)
         states_fail(call, "TaskTimedOut", "Task Timed Out: 'Provided task does not exist anymore'");
     } else if (call->http_status != 200) {
         states_forward_error(call);
-    } else if (expected.len != token.len || CRYPTO_memcmp(expected.ptr, token.ptr, token.len) != 0) {
+    } else if (expected.len != token.len ||
+               CRYPTO_memcmp(expected.ptr, token.ptr, token.len) != 0) {
         states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
     } else {
         call->found(call);

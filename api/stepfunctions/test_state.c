@@ -22,7 +22,7 @@ static bool add_targets(yyjson_mut_doc *doc, yyjson_mut_val *states, yyjson_mut_
     size_t i, count;
     yyjson_mut_val *item;
     bool ok = add_target(doc, states, tt_json_member(state, TT_STR("Next"))) &&
-                   add_target(doc, states, tt_json_member(state, TT_STR("Default")));
+              add_target(doc, states, tt_json_member(state, TT_STR("Default")));
     for (size_t l = 0; l < 2; l++) {
         yyjson_mut_arr_foreach(tt_json_member(state, tt_str_c(lists[l])), i, count, item)
         {
@@ -44,7 +44,8 @@ struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *va
 /* Builds the state machine that wraps a state. Returns NULL if the state is invalid or memory runs
  * out. */
 static struct tt_asl_machine *machine_of(const struct states_call *call, struct tt_str name,
-                                         yyjson_mut_val *state, struct tt_asl_diagnostics *diagnostics)
+                                         yyjson_mut_val *state,
+                                         struct tt_asl_diagnostics *diagnostics)
 {
     yyjson_mut_doc *doc = call->doc;
     struct tt_asl_machine *machine = NULL;
@@ -55,8 +56,9 @@ static struct tt_asl_machine *machine_of(const struct states_call *call, struct 
         root = TT_JSON_BUILD(doc, "{StartAt: %, States: %}", TT_IN(name), TT_IN(states));
     }
     *diagnostics = (struct tt_asl_diagnostics){.arena = call->arena};
-    int r = root != NULL ? tt_asl_machine_new(test_state_json(call, root), diagnostics, &machine, NULL)
-                         : TT_ETOOLARGE;
+    int r = root != NULL
+                ? tt_asl_machine_new(test_state_json(call, root), diagnostics, &machine, NULL)
+                : TT_ETOOLARGE;
     return r == TT_OK ? machine : NULL;
 }
 
@@ -67,11 +69,11 @@ static struct tt_asl_run run_with(const struct states_call *call,
     struct tt_asl_run run = {
         .machine = machine,
         .info = {.id = tt_execution_arn(call->arena, title, title),
-                  .name = title,
-                  .role = states_text(call, "roleArn"),
-                  .machine_id = tt_workflow_arn(call->arena, "stateMachine", title),
-                  .machine_name = title,
-                  .input = input},
+                 .name = title,
+                 .role = states_text(call, "roleArn"),
+                 .machine_id = tt_workflow_arn(call->arena, "stateMachine", title),
+                 .machine_name = title,
+                 .input = input},
         .limits = &tt_asl_limits_default,
         .arena = call->arena,
         .env = {.now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock)}};
@@ -118,8 +120,7 @@ static int wait(struct test_state *test, struct tt_asl_run *run, struct tt_err *
 
 static int complete_task(struct test_state *test, struct tt_asl_run *run, struct tt_err *err)
 {
-    bool has_failed =
-        yyjson_obj_get(test->mock, "errorOutput") != NULL || test->error.ptr != NULL;
+    bool has_failed = yyjson_obj_get(test->mock, "errorOutput") != NULL || test->error.ptr != NULL;
     struct tt_asl_signal signal = {.kind = has_failed ? TT_ASL_TASK_FAILED : TT_ASL_TASK_SUCCEEDED,
                                    .task = test->outcome.tasks[0].number,
                                    .output = test->result,
@@ -149,13 +150,14 @@ static int run_to_exit(struct test_state *test, struct tt_asl_run *run, struct t
 /* ---- inspection data ---- */
 
 /* Returns the output of a Pass state with these fields, or NULL if there is none. */
-static yyjson_mut_val *run_pass(const struct test_state *test, yyjson_mut_val *fields, struct tt_str input)
+static yyjson_mut_val *run_pass(const struct test_state *test, yyjson_mut_val *fields,
+                                struct tt_str input)
 {
     const struct states_call *call = test->call;
     struct tt_asl_diagnostics diagnostics;
     struct tt_asl_outcome outcome = {.status = TT_ASL_FAILED};
     bool ok = tt_json_put_str(call->doc, fields, TT_STR("Type"), TT_STR("Pass")) &&
-                   tt_json_put(call->doc, fields, TT_STR("End"), yyjson_mut_true(call->doc));
+              tt_json_put(call->doc, fields, TT_STR("End"), yyjson_mut_true(call->doc));
     TT_AUTO(tt_asl_machine)
     machine = ok ? machine_of(call, TT_STR("P"), fields, &diagnostics) : NULL;
     if (machine == NULL) {
@@ -169,7 +171,7 @@ static yyjson_mut_val *run_pass(const struct test_state *test, yyjson_mut_val *f
 /* Returns the fields for a Pass state: the state's field `field`, renamed to `as`, and its field
  * `other`. */
 static yyjson_mut_val *pass_fields(const struct test_state *test, const char *field, const char *as,
-                            const char *other)
+                                   const char *other)
 {
     yyjson_mut_doc *doc = test->call->doc;
     yyjson_mut_val *fields = yyjson_mut_obj(doc);
@@ -182,19 +184,19 @@ static yyjson_mut_val *pass_fields(const struct test_state *test, const char *fi
 }
 
 static bool add_stage(const struct test_state *test, yyjson_mut_val *data, const char *name,
-                       yyjson_mut_val *value)
+                      yyjson_mut_val *value)
 {
     struct tt_str text = value != NULL ? test_state_json(test->call, value) : TT_STR("");
     return value == NULL || tt_json_put_str(test->call->doc, data, tt_str_c(name), text);
 }
 
 /* Adds the data after ResultSelector and after ResultPath. */
-static bool add_result_stages(const struct test_state *test, yyjson_mut_val *data, struct tt_str input,
-                        yyjson_mut_val *result)
+static bool add_result_stages(const struct test_state *test, yyjson_mut_val *data,
+                              struct tt_str input, yyjson_mut_val *result)
 {
     yyjson_mut_doc *doc = test->call->doc;
     yyjson_mut_val *selected = run_pass(test, pass_fields(test, "ResultSelector", "Parameters", ""),
-                                    test_state_json(test->call, result));
+                                        test_state_json(test->call, result));
     yyjson_mut_val *placed = pass_fields(test, "ResultPath", "ResultPath", "");
     return selected == NULL ||
            (add_stage(test, data, "afterResultSelector", selected) &&
@@ -210,7 +212,8 @@ static bool find_items(struct test_state *test, struct tt_str input)
     if (!test_state_is_map(test)) {
         return true;
     }
-    yyjson_mut_val *selected = run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input);
+    yyjson_mut_val *selected =
+        run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input);
     test->map_input = selected != NULL ? test_state_json(test->call, selected) : TT_STR("null");
     test->items = run_pass(test, pass_fields(test, "ItemsPath", "InputPath", ""), test->map_input);
     if (yyjson_mut_is_arr(test->items)) {
@@ -269,27 +272,27 @@ static bool add_map_stages(const struct test_state *test, yyjson_mut_val *data, 
         {"ToleratedFailurePercentage", "toleratedFailurePercentage"}};
     yyjson_mut_doc *doc = test->call->doc;
     bool ok = add_stage(test, data, "afterInputPath",
-                              run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input)) &&
-                   add_stage(test, data, "afterItemsPath", test->items);
+                        run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input)) &&
+              add_stage(test, data, "afterItemsPath", test->items);
     for (size_t i = 0; test->items != NULL && i < sizeof limits / sizeof limits[0]; i++) {
         yyjson_mut_val *limit = map_limit(test, limits[i][0]);
         limit = limit != NULL ? tt_json_copy(doc, limit) : i == 0 ? yyjson_mut_int(doc, 0) : NULL;
-        ok =
-            ok && (limit == NULL || tt_json_put(doc, data, tt_str_c(limits[i][1]), limit));
+        ok = ok && (limit == NULL || tt_json_put(doc, data, tt_str_c(limits[i][1]), limit));
     }
     return ok;
 }
 
 /* Adds the input stages. They are omitted for a Parallel state and for a Pass state with a
  * Result. */
-static bool add_input_stages(const struct test_state *test, yyjson_mut_val *data, struct tt_str input,
-                       yyjson_mut_val *parameters)
+static bool add_input_stages(const struct test_state *test, yyjson_mut_val *data,
+                             struct tt_str input, yyjson_mut_val *parameters)
 {
     if (test_state_is_map(test)) {
         return add_map_stages(test, data, input);
     }
     bool has_parameters = tt_str_eq_c(test->type, "Pass") || tt_str_eq_c(test->type, "Task");
-    yyjson_mut_val *selected = run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input);
+    yyjson_mut_val *selected =
+        run_pass(test, pass_fields(test, "InputPath", "InputPath", ""), input);
     if (tt_json_member(test->state, TT_STR("Result")) != NULL || test_state_is_fanout(test)) {
         return true;
     }
@@ -321,15 +324,15 @@ static bool add_error_details(const struct test_state *test, yyjson_mut_val *dat
         if (test->exit == NULL && test->outcome.status == TT_ASL_RUNNING) {
             uint64_t backoff_s = (test->outcome.wake_ms - test->attempt_ms) / 1000;
             ok = ok &&
-                      yyjson_mut_obj_add_uint(doc, details, "retryBackoffIntervalSeconds", backoff_s);
+                 yyjson_mut_obj_add_uint(doc, details, "retryBackoffIntervalSeconds", backoff_s);
         }
     }
     if (test->exit != NULL && tt_asl_handler(tt_json_member(test->defined, TT_STR("Catch")),
-                                              test->error, &index) != NULL) {
+                                             test->error, &index) != NULL) {
         ok = ok && yyjson_mut_obj_add_uint(doc, details, "catchIndex", index);
     }
-    return ok &&
-           (yyjson_mut_obj_size(details) == 0 || tt_json_put(doc, data, TT_STR("errorDetails"), details));
+    return ok && (yyjson_mut_obj_size(details) == 0 ||
+                  tt_json_put(doc, data, TT_STR("errorDetails"), details));
 }
 
 static yyjson_mut_val *inspect(const struct test_state *test, struct tt_str input)
@@ -340,7 +343,7 @@ static yyjson_mut_val *inspect(const struct test_state *test, struct tt_str inpu
     bool is_stopped = test_state_is_map(test) && (test->items == NULL || test->error.ptr != NULL);
     yyjson_mut_val *result = is_stopped ? NULL : raw_result(test);
     bool ok = data != NULL && add_input_stages(test, data, input, parameters) &&
-                   add_error_details(test, data) && test_state_add_http(test, data, parameters);
+              add_error_details(test, data) && test_state_add_http(test, data, parameters);
     if (result != NULL && !test_state_is_fanout(test)) {
         ok = ok && add_stage(test, data, "result", result);
     }
@@ -359,10 +362,10 @@ static void respond(struct test_state *test)
     struct tt_str level = states_text(call, "inspectionLevel");
     bool is_caught = test->exit != NULL && test->error.ptr != NULL;
     bool has_ended = test->outcome.status == TT_ASL_FAILED;
-    const char *status = is_caught             ? "CAUGHT_ERROR"
+    const char *status = is_caught            ? "CAUGHT_ERROR"
                          : test->exit != NULL ? "SUCCEEDED"
-                         : has_ended           ? "FAILED"
-                                               : "RETRIABLE";
+                         : has_ended          ? "FAILED"
+                                              : "RETRIABLE";
     struct tt_str error = has_ended && !is_caught ? test->outcome.error : test->error;
     struct tt_str cause = has_ended && !is_caught ? test->outcome.cause : test->cause;
     struct tt_str output =
@@ -374,9 +377,8 @@ static void respond(struct test_state *test)
     yyjson_mut_val *result =
         TT_JSON_BUILD(call->doc, "{status: %, output: %?, error: %?, cause: %?, nextState: %?}",
                       TT_IN(status), TT_IN(output), TT_IN(error), TT_IN(cause), TT_IN(next));
-    bool ok =
-        level.len == 0 || tt_str_eq_c(level, "INFO") ||
-        tt_json_put(call->doc, result, TT_STR("inspectionData"), inspect(test, test->input));
+    bool ok = level.len == 0 || tt_str_eq_c(level, "INFO") ||
+              tt_json_put(call->doc, result, TT_STR("inspectionData"), inspect(test, test->input));
     states_respond(call, ok ? result : NULL);
 }
 
@@ -392,8 +394,8 @@ static bool convert_to_task(struct test_state *test)
     bool ok = task != NULL;
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         yyjson_mut_val *value = tt_json_member(test->state, tt_str_c(kept[i]));
-        ok = ok && (value == NULL ||
-                              tt_json_put(doc, task, tt_str_c(kept[i]), tt_json_copy(doc, value)));
+        ok = ok &&
+             (value == NULL || tt_json_put(doc, task, tt_str_c(kept[i]), tt_json_copy(doc, value)));
     }
     test->state = task;
     return ok;
@@ -419,8 +421,8 @@ static void task_done(struct test_state *test)
     TT_AUTO(tt_asl_machine)
     machine = machine_of(test->call, test->name, test->state, &diagnostics);
     struct tt_asl_run run = run_with(test->call, machine, test->input);
-    finish(test, &run, machine != NULL ? TT_OK : TT_FAIL(&err, TT_ETOOLARGE, "the state is too large"),
-           &err);
+    finish(test, &run,
+           machine != NULL ? TT_OK : TT_FAIL(&err, TT_ETOOLARGE, "the state is too large"), &err);
 }
 
 static void run_state(struct test_state *test, const struct tt_asl_machine *machine)
@@ -450,20 +452,22 @@ static void run_test(struct states_call *call)
         return;
     }
     *test = (struct test_state){.call = call,
-                            .mock = mock,
-                            .configuration = yyjson_obj_get(call->in, "stateConfiguration"),
-                            .input = input.len > 0 ? input : TT_STR("{}"),
-                            .result = tt_json_get_str(mock, "result")};
+                                .mock = mock,
+                                .configuration = yyjson_obj_get(call->in, "stateConfiguration"),
+                                .input = input.len > 0 ? input : TT_STR("{}"),
+                                .result = tt_json_get_str(mock, "result")};
     if (!test_state_validate(test)) {
         return;
     }
     TT_AUTO(tt_asl_machine) machine = machine_of(call, test->name, test->state, &diagnostics);
     if (machine != NULL && mock != NULL && !tt_str_eq_c(test->type, "Task")) {
         tt_asl_machine_free(machine);
-        machine = convert_to_task(test) ? machine_of(call, test->name, test->state, &diagnostics) : NULL;
+        machine =
+            convert_to_task(test) ? machine_of(call, test->name, test->state, &diagnostics) : NULL;
     }
     if (machine == NULL) {
-        struct tt_str why = diagnostics.count > 0 ? diagnostics.items[0].message : TT_STR("the state is too large");
+        struct tt_str why =
+            diagnostics.count > 0 ? diagnostics.items[0].message : TT_STR("the state is too large");
         states_fail(call, "InvalidDefinition",
                     "Invalid State Machine Definition: 'SCHEMA_VALIDATION_FAILED: %.*s'",
                     TT_STR_ARG(why));
@@ -493,4 +497,5 @@ static void start_test(struct states_call *call)
     states_send(call, &request);
 }
 
-const struct states_operation states_test_state_operations[] = {{"TestState", start_test}, {NULL, NULL}};
+const struct states_operation states_test_state_operations[] = {{"TestState", start_test},
+                                                                {NULL, NULL}};

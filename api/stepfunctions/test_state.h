@@ -11,36 +11,38 @@
 #include "lib/asl/asl.h"
 
 struct test_state {
-    struct states_call *call;               /* borrowed */
-    struct tt_str name;                     /* name of the state */
-    yyjson_mut_val *state;                  /* as run; a Map or Parallel becomes a Task */
-    yyjson_mut_val *defined;                  /* the state as defined */
-    struct tt_str type;                     /* the state's Type */
-    struct tt_str input;                    /* the state's input, as JSON */
-    yyjson_val *mock;                       /* NULL: none */
-    yyjson_val *configuration;              /* NULL: none */
-    struct tt_asl_outcome outcome;              /* outcome of the last step */
-    uint64_t attempt_ms;                      /* simulated start time of the last attempt */
-    struct tt_str map_input;                    /* a Map's input after InputPath */
-    yyjson_mut_val *items;                  /* a Map's items; NULL: none or unknown */
-    const struct tt_asl_event *exit, *next; /* exit and next entry events; NULL: none yet */
-    struct tt_str result;                   /* the task's result as JSON; "": none */
-    struct tt_str error, cause;             /* the task's failure; ptr NULL: none */
-    void (*done)(struct test_state *test_state);     /* called when the task completes */
+    struct states_call *call;                    /* borrowed */
+    struct tt_str name;                          /* name of the state */
+    yyjson_mut_val *state;                       /* as run; a Map or Parallel becomes a Task */
+    yyjson_mut_val *defined;                     /* the state as defined */
+    struct tt_str type;                          /* the state's Type */
+    struct tt_str input;                         /* the state's input, as JSON */
+    yyjson_val *mock;                            /* NULL: none */
+    yyjson_val *configuration;                   /* NULL: none */
+    struct tt_asl_outcome outcome;               /* outcome of the last step */
+    uint64_t attempt_ms;                         /* simulated start time of the last attempt */
+    struct tt_str map_input;                     /* a Map's input after InputPath */
+    yyjson_mut_val *items;                       /* a Map's items; NULL: none or unknown */
+    const struct tt_asl_event *exit, *next;      /* exit and next entry events; NULL: none yet */
+    struct tt_str result;                        /* the task's result as JSON; "": none */
+    struct tt_str error, cause;                  /* the task's failure; ptr NULL: none */
+    void (*done)(struct test_state *test_state); /* called when the task completes */
 };
 
 /* Finds the state and validates the request. Returns false after responding with an error. */
 bool test_state_validate(struct test_state *test);
 
 bool test_state_is_map(const struct test_state *test);
-bool test_state_is_fanout(const struct test_state *test);            /* Map or Parallel */
+bool test_state_is_fanout(const struct test_state *test);         /* Map or Parallel */
 yyjson_mut_val *test_state_result(const struct test_state *test); /* NULL: no valid JSON result */
 /* Executes the task for up to 5 minutes, then calls done with its result or error set. */
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test_state));
 /* Adds the request and response of an executed HTTP task to data at inspection level TRACE, without
  * anything that credentials add. Returns false if out of memory. */
-bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data, yyjson_mut_val *parameters);
-struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *value); /* "": out of memory */
+bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
+                         yyjson_mut_val *parameters);
+/* "": out of memory. */
+struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *value);
 /* Parses a request member that holds a JSON object as a string. Returns NULL if it is absent or not
  * an object. */
 yyjson_mut_val *test_state_object_arg(const struct states_call *call, const char *member);

@@ -18,8 +18,8 @@ yyjson_mut_val *test_state_result(const struct test_state *test)
 {
     yyjson_mut_doc *doc = NULL;
     int r = test->result.len > 0 ? tt_json_parse(test->call->arena, test->result,
-                                                  TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL)
-                                  : TT_ENOTFOUND;
+                                                 TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL)
+                                 : TT_ENOTFOUND;
     return r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
 }
 
@@ -191,7 +191,7 @@ static bool check_fanout_result(const struct test_state *test)
     } else if (tt_str_eq_c(test->type, "Parallel") &&
                yyjson_mut_arr_size(result) != branch_count(test)) {
         error = "Mocked result must contain the same number of items as number of Parallel "
-                  "branches.";
+                "branches.";
     }
     if (error != NULL) {
         states_fail(test->call, "ValidationException", "%s", error);
@@ -212,7 +212,8 @@ static bool check_mock(const struct test_state *test)
                     "errorOutput].");
         return false;
     }
-    return test_state_is_fanout(test) && result.len > 0 ? check_fanout_result(test) : check_mock_result(test);
+    return test_state_is_fanout(test) && result.len > 0 ? check_fanout_result(test)
+                                                        : check_mock_result(test);
 }
 
 /* Finds the state, given alone or by name within a definition. Returns false after responding with
@@ -272,7 +273,7 @@ static const struct context_field *context_field(struct tt_str part, struct tt_s
 
 /* Validates one part of the context object. Returns an error message, or NULL. */
 static const char *context_part_error(struct tt_arena *arena, struct tt_str part,
-                                        yyjson_mut_val *fields)
+                                      yyjson_mut_val *fields)
 {
     size_t i, count;
     yyjson_mut_val *key, *value;
@@ -320,7 +321,8 @@ static bool check_context(const struct test_state *test)
     const char *error = context_error(call->arena, test_state_object_arg(call, "context"));
     if (error != NULL) {
         states_fail(call, "ValidationException", "Invalid Context object provided: %s", error);
-    } else if (states_text(call, "context").len > 0 && test_state_object_arg(call, "context") == NULL) {
+    } else if (states_text(call, "context").len > 0 &&
+               test_state_object_arg(call, "context") == NULL) {
         states_fail(call, "ValidationException",
                     "Invalid Context object provided: not a JSON object");
     } else if (tt_json_member(test_state_object_arg(call, "context"), TT_STR("Task")) != NULL &&
@@ -329,7 +331,8 @@ static bool check_context(const struct test_state *test)
                     "Invalid Context object provided: Context object contains 'Task' when state is "
                     "not a Task state with a '.sync' or '.waitForTaskToken' service integration "
                     "pattern");
-    } else if (states_text(call, "variables").len > 0 && test_state_object_arg(call, "variables") == NULL) {
+    } else if (states_text(call, "variables").len > 0 &&
+               test_state_object_arg(call, "variables") == NULL) {
         states_fail(call, "ValidationException", "variables must be a JSON object");
     } else {
         return true;

@@ -13,8 +13,8 @@ enum {
     TTL_S = 60,
     WIRE_SIZE_MAX = 64 << 10, /* for a URL, or for all headers */
 };
-#define NESTED  "arn:aws:states:::states:startExecution"
-#define HTTP    "arn:aws:states:::http:invoke"
+#define NESTED     "arn:aws:states:::states:startExecution"
+#define HTTP       "arn:aws:states:::http:invoke"
 #define HTTP_ERROR "States.Http.StatusCode." /* followed by the HTTP status */
 
 /* Returns a definition that only runs the task. Result processing happens later, in
@@ -32,7 +32,7 @@ static struct tt_str definition_of(const struct test_state *test)
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         yyjson_mut_val *value = tt_json_member(test->state, tt_str_c(kept[i]));
         ok = ok && (value == NULL ||
-                              tt_json_put(doc, state, tt_str_c(kept[i]), tt_json_copy(doc, value)));
+                    tt_json_put(doc, state, tt_str_c(kept[i]), tt_json_copy(doc, value)));
     }
     if (!ok || !tt_json_put(doc, states, test->name, state)) {
         return TT_STR("");
@@ -52,7 +52,8 @@ static void on_end(struct states_call *call)
             tt_json_mut_str_of(states_json_text(call, tt_json_get(execution, "status.output")));
     } else {
         struct tt_str error = tt_json_get_str(execution, "status.error");
-        test->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* the execution was stopped */
+        /* The execution was stopped. */
+        test->error = error.len > 0 ? error : TT_STR("States.TaskFailed");
         test->cause = tt_json_get_str(execution, "status.cause");
     }
     test->done(test);
@@ -85,12 +86,11 @@ void test_state_run_task(struct test_state *test, void (*done)(struct test_state
         TT_IN(definition_of(test)), TT_IN(states_text(call, "roleArn")),
         TT_IN(r == TT_OK ? yyjson_doc_get_root(input) : NULL));
     bool ok = r == TT_OK && spec != NULL &&
-                   (variables == NULL || tt_json_put(call->doc, spec, TT_STR("variables"),
-                                                     tt_json_copy(call->doc, variables)));
+              (variables == NULL || tt_json_put(call->doc, spec, TT_STR("variables"),
+                                                tt_json_copy(call->doc, variables)));
     /* A nested execution ends with its parent, so a parent keeps the normal retention. */
-    ok =
-        ok && (tt_str_starts(resource, TT_STR(NESTED)) ||
-                    tt_json_put_i64(call->doc, spec, TT_STR("ttlSecondsAfterFinished"), TTL_S));
+    ok = ok && (tt_str_starts(resource, TT_STR(NESTED)) ||
+                tt_json_put_i64(call->doc, spec, TT_STR("ttlSecondsAfterFinished"), TTL_S));
     const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "executions",
@@ -109,7 +109,8 @@ void test_state_run_task(struct test_state *test, void (*done)(struct test_state
 /* Returns a string as it is, and any other value as JSON. */
 static struct tt_str plain(const struct test_state *test, yyjson_mut_val *value)
 {
-    return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value) : test_state_json(test->call, value);
+    return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value)
+                                    : test_state_json(test->call, value);
 }
 
 static yyjson_mut_val *url_of(const struct test_state *test, yyjson_mut_val *parameters)
@@ -174,7 +175,8 @@ static yyjson_mut_val *response_of(const struct test_state *test, const char *pr
                          TT_IN(protocol), TT_IN(status), TT_IN(headers), TT_IN(body));
 }
 
-bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data, yyjson_mut_val *parameters)
+bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
+                         yyjson_mut_val *parameters)
 {
     yyjson_mut_doc *doc = test->call->doc;
     struct tt_str url = tt_json_mut_get_str(parameters, "ApiEndpoint");

@@ -10,7 +10,7 @@
 enum {
     TRIES_MAX = 10,
     REMOVAL_WAIT_MS = 10 * 1000, /* garbage collection normally takes under a second */
-    DESCRIPTION_MAX = 256,   /* characters */
+    DESCRIPTION_MAX = 256,       /* characters */
 };
 #define MISSING "StateMachineDoesNotExist"
 
@@ -59,8 +59,9 @@ bool states_await_removal(struct states_call *call, void (*retry)(struct states_
 {
     uint64_t revision = 0, now_ms = api_now_ms(call->rq->worker);
     call->deadline_ms = call->deadline_ms > 0 ? call->deadline_ms : now_ms + REMOVAL_WAIT_MS;
+    /* It was orphaned on purpose. */
     if (call->http_status != 200 || states_is_owned(call, call->out) ||
-        now_ms >= call->deadline_ms) { /* it was orphaned on purpose */
+        now_ms >= call->deadline_ms) {
         return false;
     }
     (void)tt_str_to_u64(tt_json_get_str(call->out, "metadata.resourceVersion"), &revision);
@@ -73,7 +74,8 @@ bool states_await_removal(struct states_call *call, void (*retry)(struct states_
 static void on_existing(struct states_call *call)
 {
     if (++call->tries >= TRIES_MAX) {
-        states_fail(call, "ConflictException", "the name of the next version of '%.*s' is already in use",
+        states_fail(call, "ConflictException",
+                    "the name of the next version of '%.*s' is already in use",
                     TT_STR_ARG(call->arn));
     } else if (!states_await_removal(call, get_machine)) {
         get_machine(call);
@@ -103,12 +105,12 @@ static void create_version(struct states_call *call)
     yyjson_mut_val *spec = TT_JSON_BUILD(
         call->doc, "{stateMachine: %, description: %?, generation: %}", TT_IN(call->machine),
         TT_IN(call->description), TT_IN(tt_json_get_i64(call->object, "metadata.generation", 1)));
-    const struct states_subrequest request = {.method = TT_HTTP_POST,
-                                             .plural = "statemachineversions",
-                                             .body = TT_JSON_BUILD(call->doc,
-                                                                   "{metadata: {name: %}, spec: %}",
-                                                                   TT_IN(call->name), TT_IN(spec)),
-                                             .next = on_create};
+    const struct states_subrequest request = {
+        .method = TT_HTTP_POST,
+        .plural = "statemachineversions",
+        .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
+                              TT_IN(spec)),
+        .next = on_create};
     states_send(call, &request);
 }
 
@@ -151,7 +153,8 @@ static void on_machine(struct states_call *call)
                     TT_STR_ARG(expected), revision);
     } else if (call->generation > 0 && call->generation != generation) {
         states_fail(call, "ConflictException",
-                    "Failed to publish the State Machine version: the State Machine was modified concurrently. The current State Machine revision is %s.",
+                    "Failed to publish the State Machine version: the State Machine was modified "
+                    "concurrently. The current State Machine revision is %s.",
                     revision);
     } else if (latest > 0) {
         const struct states_subrequest request = {
@@ -200,10 +203,10 @@ struct tt_str states_published_arn(const struct states_call *call)
 
 static void publish_done(struct states_call *call)
 {
-    states_respond(call, TT_JSON_BUILD(
-                          call->doc, "{stateMachineVersionArn: %, creationDate: %}",
-                          TT_IN(states_published_arn(call)),
-                          TT_IN(states_time(call, call->published, "metadata.creationTimestamp"))));
+    states_respond(call, TT_JSON_BUILD(call->doc, "{stateMachineVersionArn: %, creationDate: %}",
+                                       TT_IN(states_published_arn(call)),
+                                       TT_IN(states_time(call, call->published,
+                                                         "metadata.creationTimestamp"))));
 }
 
 static void publish(struct states_call *call)
@@ -249,7 +252,8 @@ struct version_entry {
 
 static int by_number(const void *a, const void *b)
 {
-    uint64_t left = ((const struct version_entry *)a)->number, right = ((const struct version_entry *)b)->number;
+    uint64_t left = ((const struct version_entry *)a)->number,
+             right = ((const struct version_entry *)b)->number;
     return left < right ? 1 : left > right ? -1 : 0; /* newest first */
 }
 
@@ -257,7 +261,8 @@ static int by_number(const void *a, const void *b)
 static struct version_entry *sort(const struct states_call *call, size_t *ret_count)
 {
     yyjson_val *items = yyjson_obj_get(call->out, "items"), *version;
-    struct version_entry *all = tt_arena_alloc(call->arena, (yyjson_arr_size(items) + 1) * sizeof *all);
+    struct version_entry *all =
+        tt_arena_alloc(call->arena, (yyjson_arr_size(items) + 1) * sizeof *all);
     size_t i, size, count = 0;
     yyjson_arr_foreach(items, i, size, version)
     {
@@ -329,7 +334,7 @@ static void list_found(struct states_call *call)
     const struct states_subrequest request = {
         .plural = "statemachineversions",
         .suffix = tt_arena_printf(call->arena, "?fieldSelector=spec.stateMachine%%3D%.*s",
-                                TT_STR_ARG(call->machine)),
+                                  TT_STR_ARG(call->machine)),
         .is_metadata_only = true,
         .next = on_list};
     states_send(call, &request);

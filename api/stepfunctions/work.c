@@ -12,9 +12,9 @@ enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
 struct states_work {
     struct tt_map *by_resource; /* values are owned maps of names */
     uint64_t revision;          /* changes are processed up to here */
-    struct tt_buf list_key;       /* next key to list; "": listing is complete */
-    bool needs_relist;                /* the index must be rebuilt */
-    bool has_overflowed;              /* a name was dropped */
+    struct tt_buf list_key;     /* next key to list; "": listing is complete */
+    bool needs_relist;          /* the index must be rebuilt */
+    bool has_overflowed;        /* a name was dropped */
 };
 
 static void free_names(void *names)
@@ -66,7 +66,7 @@ static void drop(struct states_work *work, struct tt_str term, struct tt_str nam
 
 /* Adds a Task to the index or removes it. For a deleted Task, item is its last state. */
 static void index_task(struct states_work *work, const struct tt_item *item, bool is_deleted,
-                    struct tt_arena *scratch)
+                       struct tt_arena *scratch)
 {
     struct tt_str name = tt_str_skip(item->key, sizeof TASKS - 1), ns;
     yyjson_doc *doc = NULL;
@@ -138,7 +138,7 @@ static bool follow_step(struct states_work *work, struct tt_version *version,
 }
 
 bool states_work_sync(struct states_work *work, struct tt_version *version,
-                        struct tt_arena *scratch)
+                      struct tt_arena *scratch)
 {
     struct tt_history_cursor cursor;
     bool is_behind = false;

@@ -16,7 +16,7 @@ void states_work_free(struct states_work *work); /* accepts NULL */
 /* Advances the index towards version by one bounded step. Returns false if it has not caught up;
  * call again soon. Resets scratch. */
 bool states_work_sync(struct states_work *work, struct tt_version *version,
-                        struct tt_arena *scratch);
+                      struct tt_arena *scratch);
 /* Returns the name of the choices-th unclaimed Task for a resource, or of the last one if there are
  * fewer, or "". The name is valid until the next states_work_sync. */
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,

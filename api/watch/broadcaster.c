@@ -24,7 +24,7 @@ enum {
     BOOKMARK_MS = 1000,
     BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
     BOOKMARK_RARE_MS = 60000,   /* sparse interval otherwise */
-    MANY_CHANGES = 1000,                /* fewer changes are cheap to skip on resume */
+    MANY_CHANGES = 1000,        /* fewer changes are cheap to skip on resume */
 };
 enum watch_state { STATE_NEW, STATE_LISTING, STATE_CATCHING, STATE_LIVE, STATE_DEAD };
 
@@ -38,27 +38,27 @@ struct client {
     uint32_t count; /* open watches */
 };
 struct tt_watch {
-    struct tt_list in_bucket;      /* in bucket->watches */
-    struct tt_list in_all;         /* in the `all` or `dead` list */
-    struct tt_list in_work;        /* in the `work` list; unlinked if not runnable */
-    struct tt_broadcaster *broadcaster;      /* owner */
-    struct bucket *bucket;         /* set by join */
-    enum watch_state state;        /* NEW until run; DEAD until freed */
-    struct tt_kinds *kinds;        /* a reference; keeps kind alive */
-    const struct tt_kind *kind;    /* borrowed from kinds */
-    struct watch_filter filter;    /* the caller's selectors; unused when DEAD */
-    struct watch_form form;        /* columns is set until the first line */
-    struct tt_watch_sink sink;     /* the caller's; unused when DEAD */
-    char *client;                  /* key in the `clients` map */
-    struct tt_scan *scan;          /* while listing */
-    const struct tt_item *pending; /* listed item that the sink rejected; borrowed */
-    uint64_t list_revision;        /* revision of the listed version */
-    uint64_t sent; /* changes up to here were sent or filtered out */
-    uint64_t blocked_ms;  /* when the sink became full; valid if blocked */
-    uint64_t deadline_ms; /* 0: none */
-    uint64_t bookmark_ms; /* when the next bookmark is due */
-    uint64_t resume_revision;        /* newest revision sent; the client resumes there */
-    uint64_t last_bookmark_ms;     /* when the last bookmark was sent */
+    struct tt_list in_bucket;           /* in bucket->watches */
+    struct tt_list in_all;              /* in the `all` or `dead` list */
+    struct tt_list in_work;             /* in the `work` list; unlinked if not runnable */
+    struct tt_broadcaster *broadcaster; /* owner */
+    struct bucket *bucket;              /* set by join */
+    enum watch_state state;             /* NEW until run; DEAD until freed */
+    struct tt_kinds *kinds;             /* a reference; keeps kind alive */
+    const struct tt_kind *kind;         /* borrowed from kinds */
+    struct watch_filter filter;         /* the caller's selectors; unused when DEAD */
+    struct watch_form form;             /* columns is set until the first line */
+    struct tt_watch_sink sink;          /* the caller's; unused when DEAD */
+    char *client;                       /* key in the `clients` map */
+    struct tt_scan *scan;               /* while listing */
+    const struct tt_item *pending;      /* listed item that the sink rejected; borrowed */
+    uint64_t list_revision;             /* revision of the listed version */
+    uint64_t sent;                      /* changes up to here were sent or filtered out */
+    uint64_t blocked_ms;                /* when the sink became full; valid if blocked */
+    uint64_t deadline_ms;               /* 0: none */
+    uint64_t bookmark_ms;               /* when the next bookmark is due */
+    uint64_t resume_revision;           /* newest revision sent; the client resumes there */
+    uint64_t last_bookmark_ms;          /* when the last bookmark was sent */
     /* initial_end: the initial-events-end bookmark is still due. */
     bool blocked, bookmarks, sparse_bookmarks, initial_end;
 };
@@ -87,7 +87,8 @@ static void free_client(void *value)
 }
 
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
-                                      const struct tt_clock *clock, uint32_t watches_per_client_max)
+                                          const struct tt_clock *clock,
+                                          uint32_t watches_per_client_max)
 {
     struct tt_broadcaster *broadcaster = TT_NEW(struct tt_broadcaster);
     broadcaster->store = store;
@@ -100,7 +101,8 @@ struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct t
     tt_buf_init(&broadcaster->scope, 2 * TT_OBJECT_KEY_SIZE_MAX);
     watch_context_init(&broadcaster->shared, sealer, clock);
     watch_context_init(&broadcaster->private, sealer, clock);
-    broadcaster->per_client_max = watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT;
+    broadcaster->per_client_max =
+        watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT;
     struct tt_version *version = tt_store_version(store);
     broadcaster->revision = tt_version_revision(version);
     tt_version_unref(version);
@@ -339,7 +341,8 @@ static void feed(struct tt_broadcaster *broadcaster, const struct tt_change *cha
  * (a snapshot was installed). */
 static void all_catch_up(struct tt_broadcaster *broadcaster)
 {
-    for (struct tt_list *node = broadcaster->all.next; node != &broadcaster->all; node = node->next) {
+    for (struct tt_list *node = broadcaster->all.next; node != &broadcaster->all;
+         node = node->next) {
         struct tt_watch *watch = TT_CONTAINER_OF(node, struct tt_watch, in_all);
         if (watch->state == STATE_LIVE) {
             watch->state = STATE_CATCHING;
@@ -379,7 +382,8 @@ void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_versio
 static void expire(struct tt_watch *watch, uint64_t compacted)
 {
     struct tt_bytes *line = watch_line_expired(watch->sent, compacted);
-    (void)send_line(watch, line, true); /* best effort; the client also relists when the stream ends */
+    /* Best effort; the client also relists when the stream ends. */
+    (void)send_line(watch, line, true);
     watch_end(watch);
 }
 
@@ -516,7 +520,7 @@ static struct watch_filter filter_of(const struct tt_watch_config *config)
 /* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
  * scope is dropped, so large objects are not parsed just for their name. */
 static int build_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
-                      struct tt_err *err)
+                       struct tt_err *err)
 {
     const struct tt_kind *kind = tt_kind_stored(watch->kind);
     struct tt_object_ref ref = {kind->group, kind->plural, ns, TT_STR("")};
@@ -571,7 +575,8 @@ static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err
     struct tt_broadcaster *broadcaster = watch->broadcaster;
     struct client *client = tt_map_get(broadcaster->clients, name);
     if (client && client->count >= broadcaster->per_client_max) {
-        return TT_FAIL(err, TT_EBUSY, "too many watches: this client already has %u open", client->count);
+        return TT_FAIL(err, TT_EBUSY, "too many watches: this client already has %u open",
+                       client->count);
     }
     if (!client) {
         client = TT_NEW(struct client);
@@ -587,7 +592,7 @@ static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err
 }
 
 static int seek_start(struct tt_watch *watch, const struct tt_watch_config *config,
-                    struct tt_err *err)
+                      struct tt_err *err)
 {
     if (config->start == TT_WATCH_RESUME) {
         struct tt_version *version = tt_store_version(watch->broadcaster->store);
@@ -709,7 +714,8 @@ static uint64_t delivered_revision(const struct tt_watch *watch)
 
 static void send_bookmark(struct tt_watch *watch, bool last)
 {
-    struct tt_bytes *line = watch_line_bookmark(watch->kind, watch->form.form, delivered_revision(watch), false);
+    struct tt_bytes *line =
+        watch_line_bookmark(watch->kind, watch->form.form, delivered_revision(watch), false);
     if (send_line(watch, line, last) == TT_OK) { /* on failure, the next bookmark supersedes it */
         watch->resume_revision = delivered_revision(watch);
     }
@@ -721,10 +727,13 @@ static void send_bookmark(struct tt_watch *watch, bool last)
 static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
 {
     const struct tt_broadcaster *broadcaster = watch->broadcaster;
-    uint64_t interval_ms = broadcaster->revision > watch->resume_revision + MANY_CHANGES ? BOOKMARK_SELDOM_MS : BOOKMARK_RARE_MS;
+    uint64_t interval_ms = broadcaster->revision > watch->resume_revision + MANY_CHANGES
+                               ? BOOKMARK_SELDOM_MS
+                               : BOOKMARK_RARE_MS;
     return !watch->sparse_bookmarks || now_ms - watch->last_bookmark_ms >= interval_ms ||
            watch->resume_revision <= broadcaster->compacted ||
-           broadcaster->revision - watch->resume_revision > watch->resume_revision - broadcaster->compacted;
+           broadcaster->revision - watch->resume_revision >
+               watch->resume_revision - broadcaster->compacted;
 }
 
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)

@@ -55,7 +55,7 @@ struct tt_watch_config {
     struct tt_version *version;             /* for TT_WATCH_LIST_FIRST; referenced */
     bool bookmarks;                         /* send a bookmark every second */
     bool omits_status;                      /* skip status-only changes */
-    bool sparse_bookmarks;           /* send fewer bookmarks, unless compaction nears */
+    bool sparse_bookmarks;                  /* send fewer bookmarks, unless compaction nears */
     bool initial_end_bookmark; /* end the list with a k8s.io/initial-events-end bookmark */
     uint64_t deadline_ms;      /* monotonic; the watch then ends cleanly */
     struct tt_str client;      /* identity, for the per-client limit */
@@ -65,8 +65,8 @@ struct tt_watch_config {
 /* Creates a broadcaster. The pointer arguments must outlive it, and sealer may be NULL. A
  * watches_per_client_max of 0 means 1,000. */
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
-                                      const struct tt_clock *clock,
-                                      uint32_t watches_per_client_max);
+                                          const struct tt_clock *clock,
+                                          uint32_t watches_per_client_max);
 void tt_broadcaster_free(struct tt_broadcaster *broadcaster); /* call after close */
 /* Creates a watch. Events flow after tt_watch_run, which the caller invokes once the stream has
  * begun. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
@@ -75,7 +75,7 @@ int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_con
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
 void tt_watch_drained(struct tt_watch *watch); /* the sink accepts events again */
-void tt_watch_cancel(struct tt_watch *watch); /* frees the watch without calling `ended` */
+void tt_watch_cancel(struct tt_watch *watch);  /* frees the watch without calling `ended` */
 
 /* Advances the watches that are listing or catching up by one bounded step each. Returns true if
  * work remains; call again soon, from the loop's idle phase. */

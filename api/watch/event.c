@@ -161,7 +161,8 @@ static bool is_status_change(struct watch_context *context)
         struct tt_str now = side_text(context, &context->now);
         struct tt_str before = side_text(context, &context->before);
         context->is_compared = true;
-        context->is_status_only = now.len > 0 && tt_json_find_equal_except(now, before, TT_STR("status"));
+        context->is_status_only =
+            now.len > 0 && tt_json_find_equal_except(now, before, TT_STR("status"));
     }
     return context->is_status_only;
 }
@@ -245,7 +246,7 @@ static struct tt_bytes *rendered_line(struct watch_context *context, const char 
 }
 
 static struct tt_bytes *build_line(struct watch_context *context, enum watch_event event,
-                                  const struct watch_form *form)
+                                   const struct watch_form *form)
 {
     struct watch_side *side = event == WATCH_DELETED ? &context->before : &context->now;
     TT_ASSERT(side->item != NULL);

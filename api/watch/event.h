@@ -22,14 +22,14 @@ struct watch_side {
     yyjson_val *root;           /* NULL if unreadable */
 };
 struct watch_context {
-    struct tt_arena *arena;         /* reset for each change */
-    const struct tt_sealer *sealer; /* borrowed; NULL: encrypted objects are skipped */
-    const struct tt_clock *clock;   /* borrowed; for ages in tables */
-    uint64_t revision;              /* revision of the change and its events */
-    struct watch_side now, before;  /* text and root are computed on demand */
-    bool is_compared, is_status_only;      /* cached result: only the status differs */
-    struct tt_arena *other;         /* owned; holds a side converted for matching */
-    const struct tt_kind *kind; /* kind of the cached lines; others encode their own */
+    struct tt_arena *arena;           /* reset for each change */
+    const struct tt_sealer *sealer;   /* borrowed; NULL: encrypted objects are skipped */
+    const struct tt_clock *clock;     /* borrowed; for ages in tables */
+    uint64_t revision;                /* revision of the change and its events */
+    struct watch_side now, before;    /* text and root are computed on demand */
+    bool is_compared, is_status_only; /* cached result: only the status differs */
+    struct tt_arena *other;           /* owned; holds a side converted for matching */
+    const struct tt_kind *kind;       /* kind of the cached lines; others encode their own */
     /* Cached lines by event and format, each holding a reference. NULL: not encoded yet. */
     struct tt_bytes *lines[WATCH_EVENT_COUNT][TT_WATCH_FORM_COUNT];
 };
@@ -37,8 +37,8 @@ struct watch_context {
 struct watch_filter {
     const struct tt_label_selector *labels; /* NULL: everything */
     const struct tt_field_selector *fields; /* NULL: everything */
-    const struct tt_kind *kind; /* version to match against; NULL: as stored */
-    bool omits_status;          /* skip status-only changes */
+    const struct tt_kind *kind;             /* version to match against; NULL: as stored */
+    bool omits_status;                      /* skip status-only changes */
 };
 
 void watch_context_init(struct watch_context *context, const struct tt_sealer *sealer,

@@ -14,21 +14,21 @@ enum {
 };
 
 struct caller {
-    struct tt_webhook_caller base;    /* the public interface */
+    struct tt_webhook_caller base; /* the public interface */
     struct tt_webhooks_config config;
-    struct tt_loop *loop;             /* owned */
-    struct tt_list running;           /* struct running, linked by link */
+    struct tt_loop *loop;   /* owned */
+    struct tt_list running; /* struct running, linked by link */
     size_t count;
-    size_t bodies_size;               /* total bytes of request bodies */
-    size_t responses_size;              /* total bytes of responses being read */
-    uint64_t next_log_ms;          /* on the loop's clock */
-    bool is_stopping;                 /* reject new calls */
+    size_t bodies_size;    /* total bytes of request bodies */
+    size_t responses_size; /* total bytes of responses being read */
+    uint64_t next_log_ms;  /* on the loop's clock */
+    bool is_stopping;      /* reject new calls */
 };
 struct running {
     struct tt_list link;               /* in caller->running */
     struct caller *caller;             /* borrowed */
     struct webhook_exchange *exchange; /* frees itself */
-    uint64_t webhook_id;                    /* identifies the webhook */
+    uint64_t webhook_id;               /* identifies the webhook */
     size_t size;                       /* bytes of the request body */
 };
 
@@ -51,8 +51,7 @@ static void log_failure(struct caller *caller, const struct tt_webhook_call *cal
     uint64_t now = tt_loop_now_ms(caller->loop);
     if (call->code != TT_OK && call->code != TT_EBUSY && now >= caller->next_log_ms) {
         caller->next_log_ms = now + LOG_INTERVAL_MS;
-        TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook",
-               TT_F_C("why", call->message));
+        TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook", TT_F_C("why", call->message));
     }
 }
 

@@ -31,21 +31,21 @@ enum {
 
 struct webhook_exchange {
     struct webhook_exchange_config config;
-    struct tt_webhook_call *call;          /* same as config.call */
-    struct tt_timer timer;                 /* the call's timeout */
-    uv_getaddrinfo_t resolve;              /* lookup of a URL's host */
-    struct tt_http_tunnel *tunnel;         /* frees itself; NULL if not open */
-    struct tt_tls_pipe *tls;               /* owned */
-    struct tt_http_response *response;     /* owned */
-    struct tt_buf request;                 /* plaintext HTTP; may contain secrets */
-    struct tt_buf out;                     /* encrypted, not yet written to the tunnel */
-    struct tt_buf body;                    /* response body */
-    size_t response_size;                    /* its share of config.responses_size */
-    char host[HOST_SIZE];                  /* for certificate verification and messages */
+    struct tt_webhook_call *call;      /* same as config.call */
+    struct tt_timer timer;             /* the call's timeout */
+    uv_getaddrinfo_t resolve;          /* lookup of a URL's host */
+    struct tt_http_tunnel *tunnel;     /* frees itself; NULL if not open */
+    struct tt_tls_pipe *tls;           /* owned */
+    struct tt_http_response *response; /* owned */
+    struct tt_buf request;             /* plaintext HTTP; may contain secrets */
+    struct tt_buf out;                 /* encrypted, not yet written to the tunnel */
+    struct tt_buf body;                /* response body */
+    size_t response_size;              /* its share of config.responses_size */
+    char host[HOST_SIZE];              /* for certificate verification and messages */
     uint16_t port;
-    unsigned open;                         /* handles that have not closed yet */
-    bool is_resolving;                     /* the lookup is in flight */
-    bool is_ending;                        /* the call's result is set */
+    unsigned open;     /* handles that have not closed yet */
+    bool is_resolving; /* the lookup is in flight */
+    bool is_ending;    /* the call's result is set */
 };
 
 /* ---- completion ---- */
@@ -112,7 +112,8 @@ static void timed_out(struct tt_timer *timer)
 
 void webhook_exchange_cancel(struct webhook_exchange *exchange)
 {
-    end(exchange, TT_EBUSY, "the server is shutting down"); /* the client may retry on another server */
+    /* The client may retry on another server. */
+    end(exchange, TT_EBUSY, "the server is shutting down");
 }
 
 /* ---- HTTP ---- */
@@ -198,7 +199,8 @@ static void advance(struct webhook_exchange *exchange, struct tt_str received)
     int r = tt_tls_pipe_step(exchange->tls, received, &exchange->out, &plaintext, &err);
     send_more(exchange);
     if (r != TT_OK || !tt_buf_ok(&exchange->out) || !tt_buf_ok(&plaintext)) {
-        end(exchange, TT_ETLS, r != TT_OK ? tt_err_cause(&err) : "the TLS buffer limit was exceeded");
+        end(exchange, TT_ETLS,
+            r != TT_OK ? tt_err_cause(&err) : "the TLS buffer limit was exceeded");
     } else {
         read_response(exchange, tt_buf_view(&plaintext));
     }

@@ -13,11 +13,12 @@
 
 struct webhook_exchange;
 struct webhook_exchange_config {
-    struct tt_loop *loop;                   /* borrowed */
+    struct tt_loop *loop;                      /* borrowed */
     const struct tt_webhooks_config *webhooks; /* borrowed */
-    struct tt_webhook_call *call;           /* borrowed until `ended`; receives the response */
-    size_t *responses_size;                   /* borrowed; response bytes of all exchanges */
-    void (*ended)(void *ctx, struct tt_webhook_call *call); /* called once, in a later loop iteration */
+    struct tt_webhook_call *call;              /* borrowed until `ended`; receives the response */
+    size_t *responses_size;                    /* borrowed; response bytes of all exchanges */
+    /* Called once, in a later loop iteration. */
+    void (*ended)(void *ctx, struct tt_webhook_call *call);
     void *ctx;
 };
 struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_config *config);

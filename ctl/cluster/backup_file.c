@@ -20,10 +20,10 @@ enum {
 };
 
 struct ctl_stream_check {
-    struct tt_buf pending;         /* the incomplete frame */
+    struct tt_buf pending;       /* the incomplete frame */
     struct ctl_stream_info info; /* size counts complete frames only */
-    bool has_head;                 /* the first record has been read */
-    bool has_foot;                 /* the last record has been read; nothing may follow */
+    bool has_head;               /* the first record has been read */
+    bool has_foot;               /* the last record has been read; nothing may follow */
 };
 
 struct ctl_stream_check *ctl_stream_check_new(void)
@@ -117,8 +117,9 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
 
 int ctl_stream_check_end(const struct ctl_stream_check *check, struct tt_err *err)
 {
-    return check->has_foot && check->pending.len == 0 ? TT_OK
-                                                      : fail_corrupt(check, "unexpected end of data", err);
+    return check->has_foot && check->pending.len == 0
+               ? TT_OK
+               : fail_corrupt(check, "unexpected end of data", err);
 }
 
 void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stream_info *ret)
@@ -129,9 +130,9 @@ void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stre
 /* ---- files ---- */
 
 struct reader {
-    FILE *file;       /* owned */
-    EVP_MD_CTX *hash; /* owned; SHA-256 of the bytes before the trailer */
-    uint64_t remaining;    /* unread bytes before the trailer */
+    FILE *file;         /* owned */
+    EVP_MD_CTX *hash;   /* owned; SHA-256 of the bytes before the trailer */
+    uint64_t remaining; /* unread bytes before the trailer */
 };
 
 static int read_hashed(struct reader *reader, char *out, size_t size, size_t *ret_size,

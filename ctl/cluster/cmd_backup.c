@@ -26,7 +26,7 @@ struct backup {
     int fd;                         /* owned; the .part file, or -1 */
     EVP_MD_CTX *hash;               /* owned; SHA-256 of everything but the trailer */
     struct ctl_stream_check *check; /* owned; verifies the server's stream */
-    uint64_t progress_ms;               /* time of the last progress report */
+    uint64_t progress_ms;           /* time of the last progress report */
     struct tt_err err;              /* write or verification error, set on the client's thread */
     struct tt_buf header;           /* owned; the JSON header line */
 };
@@ -171,11 +171,12 @@ static int write_backup(struct backup *backup, struct ctl_session *session, stru
 
 /* Prints a one-line summary of a backup. The revision is that of the objects in the file. */
 static void print_summary(const char *path, const char *outcome, const struct ctl_stream_info *info,
-                        struct tt_str header)
+                          struct tt_str header)
 {
     yyjson_doc *doc = yyjson_read(header.ptr, header.len, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    ctl_print("%s: %s; revision %llu of cluster %.*s, created %.*s: %llu objects and records, %llu bytes\n",
+    ctl_print("%s: %s; revision %llu of cluster %.*s, created %.*s: %llu objects and records, %llu "
+              "bytes\n",
               path, outcome, (unsigned long long)info->revision,
               TT_STR_ARG(tt_json_get_str(root, "clusterId")),
               TT_STR_ARG(tt_json_get_str(root, "created")), (unsigned long long)info->row_count,

@@ -24,17 +24,17 @@ enum {
 
 struct check {
     struct ctl_common common;
-    const char *without;      /* the server to be stopped, or NULL */
-    uint64_t wait_s;          /* how long to retry */
+    const char *without; /* the server to be stopped, or NULL */
+    uint64_t wait_s;     /* how long to retry */
 };
 /* The state of one check attempt. */
 struct look {
     const struct check *check;
-    yyjson_val *status;        /* cluster status from the leader */
+    yyjson_val *status; /* cluster status from the leader */
     uint64_t voters;
-    uint64_t healthy;             /* healthy voters, excluding check->without */
-    bool is_member;             /* check->without is a member */
-    struct tt_buf problems;      /* messages separated by "; " */
+    uint64_t healthy;       /* healthy voters, excluding check->without */
+    bool is_member;         /* check->without is a member */
+    struct tt_buf problems; /* messages separated by "; " */
 };
 
 static void TT_PRINTF(2, 3)
@@ -62,15 +62,15 @@ static void check_voter(struct look *attempt, yyjson_val *member)
 {
     struct tt_str name = tt_json_get_str(member, "name");
     struct tt_str address = tt_json_get_str(member, "apiAddress");
-    int64_t lag =
-        tt_json_get_i64(attempt->status, "commitIndex", 0) - tt_json_get_i64(member, "lastIndex", 0);
+    int64_t lag = tt_json_get_i64(attempt->status, "commitIndex", 0) -
+                  tt_json_get_i64(member, "lastIndex", 0);
     if (!yyjson_get_bool(yyjson_obj_get(member, "reachable"))) {
         add_problem(attempt, "%.*s is not reachable from the leader", TT_STR_ARG(name));
     } else if (lag > LAG_MAX) {
         add_problem(attempt, "%.*s is %" PRId64 " entries behind", TT_STR_ARG(name), lag);
     } else if (!is_api_ready(attempt->check, address)) {
         add_problem(attempt, "the API of %.*s (%.*s) is not ready, or not reachable from this host",
-                  TT_STR_ARG(name), TT_STR_ARG(address));
+                    TT_STR_ARG(name), TT_STR_ARG(address));
     } else {
         attempt->healthy++;
     }
@@ -98,17 +98,18 @@ static int report_result(struct look *attempt, struct tt_err *err)
     if (without != NULL && !attempt->is_member) {
         return TT_FAIL(err, TT_ENOTFOUND, "member %s not found", without);
     }
-    if (without != NULL && attempt->problems.len == 0 && attempt->healthy < attempt->voters / 2 + 1) {
-        add_problem(attempt, "stopping %s would lose quorum: the cluster has %" PRIu64 " voters", without,
-                  attempt->voters);
+    if (without != NULL && attempt->problems.len == 0 &&
+        attempt->healthy < attempt->voters / 2 + 1) {
+        add_problem(attempt, "stopping %s would lose quorum: the cluster has %" PRIu64 " voters",
+                    without, attempt->voters);
     }
     if (attempt->problems.len > 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s", TT_STR_ARG(tt_buf_view(&attempt->problems)));
     }
     struct tt_str leader = tt_json_get_str(attempt->status, "leader");
     if (without != NULL) {
-        ctl_print("%s can be stopped: all other voters are healthy; %.*s leads the cluster\n", without,
-                  TT_STR_ARG(leader));
+        ctl_print("%s can be stopped: all other voters are healthy; %.*s leads the cluster\n",
+                  without, TT_STR_ARG(leader));
     } else {
         ctl_print("all %" PRIu64 " voters are healthy; %.*s leads the cluster\n", attempt->voters,
                   TT_STR_ARG(leader));
@@ -127,8 +128,9 @@ static int check_once(const struct check *check, struct tt_err *err)
     struct look attempt = {.check = check, .status = yyjson_doc_get_root(response.doc)};
     struct tt_str leader = tt_json_get_str(attempt.status, "leader");
     if (leader.len == 0) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "no leader: a quorum of voters must be running and able to reach each other");
+        return TT_FAIL(
+            err, TT_EUNAVAILABLE,
+            "no leader: a quorum of voters must be running and able to reach each other");
     }
     if (!tt_str_eq(leader, tt_json_get_str(attempt.status, "self"))) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "the leader %.*s does not respond to this client",

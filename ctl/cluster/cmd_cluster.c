@@ -55,11 +55,13 @@ static void print_summary(yyjson_val *root)
     struct tt_str removed = text_at(root, "removedIndex");
     if (removed.len > 0) {
         tt_buf_printf(&text,
-                      "%.*s was removed from the cluster at index %.*s: stop it, or add it again (docs/ops/joining.md); its last known state follows\n",
+                      "%.*s was removed from the cluster at index %.*s: stop it, or add it again "
+                      "(docs/ops/joining.md); its last known state follows\n",
                       TT_STR_ARG(text_at(root, "self")), TT_STR_ARG(removed));
     } else if (leader.len == 0) {
         tt_buf_printf(&text,
-                      "%.*s has no leader: a quorum of voters must be running and able to reach each other (docs/ops/recovery.md)\n",
+                      "%.*s has no leader: a quorum of voters must be running and able to reach "
+                      "each other (docs/ops/recovery.md)\n",
                       TT_STR_ARG(text_at(root, "self")));
     }
     ctl_print_buf(&text);

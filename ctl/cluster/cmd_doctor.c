@@ -17,8 +17,8 @@ enum { SCRAPE_TIMEOUT_S = 3, TEXT_MAX = 1 << 20 };
 /* The /metrics responses, in member order. */
 struct scrape {
     struct ctl_response *responses; /* owned; backing storage of `metrics` */
-    struct tt_str *metrics;     /* owned */
-    size_t count;               /* length of both arrays */
+    struct tt_str *metrics;         /* owned */
+    size_t count;                   /* length of both arrays */
 };
 
 static void scrape_free(struct scrape *scrape)
@@ -30,7 +30,8 @@ static void scrape_free(struct scrape *scrape)
     tt_free(scrape->metrics);
 }
 
-static void scrape_members(const struct ctl_common *common, yyjson_val *members, struct scrape *scrape)
+static void scrape_members(const struct ctl_common *common, yyjson_val *members,
+                           struct scrape *scrape)
 {
     struct ctl_common quick = *common;
     yyjson_val *member;
@@ -53,7 +54,8 @@ static void scrape_members(const struct ctl_common *common, yyjson_val *members,
 }
 
 /* Prints the findings. Returns CTL_CHANGES if there are any. */
-static int print_findings(struct ctl_session *session, struct ctl_doctor_input *input, struct tt_err *err)
+static int print_findings(struct ctl_session *session, struct ctl_doctor_input *input,
+                          struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response nodes = {0};
     TT_AUTO_BUF struct tt_buf text;
@@ -82,7 +84,8 @@ static int diagnose(const struct ctl_common *common, struct tt_err *err)
     int r = ctl_leader_open(common, &session, &status, err);
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
         return TT_WRAP(err, r,
-                       "no server in the kubeconfig responds; on a server host, run \"journalctl -u tuttid-server -n 50\"");
+                       "no server in the kubeconfig responds; on a server host, run \"journalctl "
+                       "-u tuttid-server -n 50\"");
     }
     if (r != TT_OK) {
         return r; /* missing kubeconfig or invalid credentials; the error has a hint */
@@ -118,8 +121,10 @@ static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
     }
     int64_t before = tt_json_get_i64(yyjson_doc_get_root(response.doc), "before", 0);
     int64_t level = tt_json_get_i64(yyjson_doc_get_root(response.doc), "featureLevel", 0);
-    ctl_print(level > before ? "the cluster now uses feature level %" PRId64 "; versions that do not support it cannot join or rejoin\n"
-                             : "the cluster already uses feature level %" PRId64 ", the highest that all servers support\n",
+    ctl_print(level > before ? "the cluster now uses feature level %" PRId64
+                               "; versions that do not support it cannot join or rejoin\n"
+                             : "the cluster already uses feature level %" PRId64
+                               ", the highest that all servers support\n",
               level);
     return TT_OK;
 }

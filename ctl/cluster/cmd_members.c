@@ -66,7 +66,8 @@ static int send_change(struct ctl_session *session, const struct change *change,
                                         .timeout_ms = (change->wait_s + 5) * 1000};
     int r = ctl_send_json(session, &request, &response, err);
     if (r == TT_ETIMEOUT || r == TT_ECLOSED) {
-        return TT_WRAP(err, r, "the change may still be applied; check with \"tuttictl cluster status\"");
+        return TT_WRAP(err, r,
+                       "the change may still be applied; check with \"tuttictl cluster status\"");
     }
     return r;
 }
@@ -76,12 +77,12 @@ static int send_change(struct ctl_session *session, const struct change *change,
 struct membership {
     struct ctl_response response; /* backing storage of the fields below */
     size_t voters;
-    struct tt_str leader;     /* leader's name; empty if unknown */
-    yyjson_val *member;       /* the changed member; NULL if absent */
+    struct tt_str leader; /* leader's name; empty if unknown */
+    yyjson_val *member;   /* the changed member; NULL if absent */
 };
 
 static int read_membership(struct ctl_session *session, const char *name, struct membership *ret,
-                       struct tt_err *err)
+                           struct tt_err *err)
 {
     ret->voters = 0;
     ret->member = NULL;
@@ -140,7 +141,7 @@ static void sleep_poll_interval(void)
 /* Reports whether the change removes the member named by `field` ("leader" or "self") or `id_field`
  * of the status. */
 static bool removes_member(const struct change *change, yyjson_val *status, const char *field,
-                 const char *id_field)
+                           const char *id_field)
 {
     uint64_t id = 0;
     if (strcmp(change->verb, "remove") != 0) {
@@ -154,8 +155,8 @@ static bool removes_member(const struct change *change, yyjson_val *status, cons
 /* Sends the change to the leader and stores the resulting membership in *ret. Sets *ret_was_leader
  * if the change removes the leader. With `need_successor`, fails with TT_ENOTLEADER instead of
  * sending the request to the member being removed. */
-static int try_change(struct change *change, bool need_successor, struct membership *ret, bool *ret_was_leader,
-                   struct tt_err *err)
+static int try_change(struct change *change, bool need_successor, struct membership *ret,
+                      bool *ret_was_leader, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
     int r = ctl_leader_open(&change->common, &session, &ret->response, err);
@@ -165,7 +166,8 @@ static int try_change(struct change *change, bool need_successor, struct members
         struct tt_str leader = tt_json_get_str(status, "leader");
         (void)snprintf(change->leader, sizeof change->leader, "%.*s", TT_STR_ARG(leader));
         *ret_was_leader = removes_member(change, status, "leader", "leaderId");
-        if (need_successor && (*ret_was_leader || removes_member(change, status, "self", "selfId"))) {
+        if (need_successor &&
+            (*ret_was_leader || removes_member(change, status, "self", "selfId"))) {
             return TT_FAIL(err, TT_ENOTLEADER, "no other server has become the leader");
         }
         r = send_change(session, change, err);
@@ -234,9 +236,10 @@ static int prepare_add(const struct ctl_args *args, struct tt_err *err)
 static void report_add(const struct change *change, const struct membership *membership)
 {
     ctl_print("%s added as a non-voting member with id %lld\n"
-"next: on its host, with an empty data directory, run\n"
-"  tuttid server --name %s --data-dir DIR --peer-listen %s \\\n    --join https://HOST:PORT --cert … --key … --ca …\n"
-"then: tuttictl cluster promote %s\n",
+              "next: on its host, with an empty data directory, run\n"
+              "  tuttid server --name %s --data-dir DIR --peer-listen %s \\\n    --join "
+              "https://HOST:PORT --cert … --key … --ca …\n"
+              "then: tuttictl cluster promote %s\n",
               change->name, (long long)tt_json_get_i64(membership->member, "id", 0), change->name,
               change->peer_address, change->name);
 }
@@ -259,9 +262,9 @@ static int run_promote(const struct ctl_args *args, struct tt_err *err)
 
 static void report_remove(const struct change *change, const struct membership *membership)
 {
-    ctl_print(
-        "%s removed from the cluster and its certificate revoked; stop it and delete its data directory\n",
-        change->name);
+    ctl_print("%s removed from the cluster and its certificate revoked; stop it and delete its "
+              "data directory\n",
+              change->name);
     print_fault_tolerance(membership);
 }
 

@@ -48,7 +48,7 @@ static int write_site(struct tt_buf *body, const char *name, const char *labels,
 /* Creates the Site if it does not exist. Labels are rejected for an existing Site, whose current
  * labels already determine placement. */
 static int create_site(struct ctl_session *session, const char *name, const char *labels,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     TT_AUTO_BUF struct tt_buf body;
@@ -73,7 +73,7 @@ static int create_site(struct ctl_session *session, const char *name, const char
 }
 
 static int create_token(struct ctl_session *session, const char *name, uint64_t ttl_s,
-                      struct tt_err *err)
+                        struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     TT_AUTO_BUF struct tt_buf body;
@@ -91,8 +91,10 @@ static int create_token(struct ctl_session *session, const char *name, uint64_t 
     if (r == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(response.doc);
         ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
-        (void)fprintf(stderr, "single-use token, expires at %.*s; use it with \"tuttictl site join --name %s\"\n",
-                      TT_STR_ARG(tt_json_get_str(root, "expires")), name);
+        (void)fprintf(
+            stderr,
+            "single-use token, expires at %.*s; use it with \"tuttictl site join --name %s\"\n",
+            TT_STR_ARG(tt_json_get_str(root, "expires")), name);
     }
     return r;
 }

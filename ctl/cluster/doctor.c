@@ -79,14 +79,16 @@ static void check_disk(struct findings *findings, struct tt_str name, struct tt_
 {
     uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
     if (sample(metrics, "tutti_disk_pressure") == 1) {
-        add_finding(findings, "%.*s rejects new objects: its disk is nearly full", TT_STR_ARG(name));
+        add_finding(findings, "%.*s rejects new objects: its disk is nearly full",
+                    TT_STR_ARG(name));
     } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
         add_finding(findings, "%.*s has %" PRIu64 " MiB of free disk space", TT_STR_ARG(name),
-              free_bytes >> 20);
+                    free_bytes >> 20);
     } else {
         return;
     }
-    add_hint(findings, "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
+    add_hint(findings,
+             "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
 }
 
 static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)
@@ -97,7 +99,7 @@ static void check_ca(struct findings *findings, struct tt_str name, struct tt_st
         return;
     }
     add_finding(findings, "the CA that issued the certificate of %.*s expires in %" PRIu64 " days",
-          TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / (24 * 3600) : 0);
+                TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / (24 * 3600) : 0);
     add_hint(findings, "docs/ops/joining.md, \"Rotating the CA\"");
 }
 
@@ -108,8 +110,9 @@ static void check_certificate(struct findings *findings, struct tt_str name, str
     if (expiry_s == 0 || expiry_s > now_s + CERTIFICATE_WARN_S) {
         return;
     }
-    add_finding(findings, "the certificate of %.*s expires in %" PRIu64 " minutes and has not been renewed",
-          TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / 60 : 0);
+    add_finding(findings,
+                "the certificate of %.*s expires in %" PRIu64 " minutes and has not been renewed",
+                TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / 60 : 0);
     add_hint(findings, "docs/ops/joining.md, \"Replacing an expired certificate\"");
 }
 
@@ -119,24 +122,29 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
     if (metrics.len == 0) {
         add_finding(findings,
-              is_reachable ? "the API of %.*s does not respond, although its peers can reach it"
-                           : "%.*s does not respond, and its peers cannot reach it",
-              TT_STR_ARG(name));
+                    is_reachable
+                        ? "the API of %.*s does not respond, although its peers can reach it"
+                        : "%.*s does not respond, and its peers cannot reach it",
+                    TT_STR_ARG(name));
         add_hint(findings,
-             is_reachable ? "check that %.*s is reachable from this host, then read the server's log"
-                          : "on the host of %.*s: journalctl -u tuttid-server -n 50",
-             TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
+                 is_reachable
+                     ? "check that %.*s is reachable from this host, then read the server's log"
+                     : "on the host of %.*s: journalctl -u tuttid-server -n 50",
+                 TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
         return;
     }
     uint64_t commit = (uint64_t)tt_json_get_i64(findings->input->status, "commitIndex", 0);
     uint64_t applied = sample(metrics, "tutti_raft_applied_index");
     if (!is_reachable) {
-        add_finding(findings, "%.*s is running, but the leader cannot reach its peer port", TT_STR_ARG(name));
+        add_finding(findings, "%.*s is running, but the leader cannot reach its peer port",
+                    TT_STR_ARG(name));
         add_hint(findings, "check that the other servers can reach %.*s",
-             TT_STR_ARG(tt_json_get_str(member, "peerAddress")));
+                 TT_STR_ARG(tt_json_get_str(member, "peerAddress")));
     } else if (commit > applied + LAG_MAX) {
-        add_finding(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name), commit - applied);
-        add_hint(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
+        add_finding(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name),
+                    commit - applied);
+        add_hint(findings,
+                 "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
     }
     check_disk(findings, name, metrics);
     check_certificate(findings, name, metrics);
@@ -146,10 +154,10 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
 /* ---- the cluster ---- */
 
 struct summary {
-    uint32_t voters, healthy;  /* healthy: responds, and the leader reaches it */
-    uint64_t level;         /* highest common feature level; 0 if unknown */
-    struct tt_str version; /* the last version seen */
-    bool has_version_skew;            /* the members run different versions */
+    uint32_t voters, healthy; /* healthy: responds, and the leader reaches it */
+    uint64_t level;           /* highest common feature level; 0 if unknown */
+    struct tt_str version;    /* the last version seen */
+    bool has_version_skew;    /* the members run different versions */
 };
 
 static void summarize(const struct ctl_doctor_input *input, struct summary *summary)
@@ -164,7 +172,7 @@ static void summarize(const struct ctl_doctor_input *input, struct summary *summ
         bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
         summary->voters += is_voter;
         summary->healthy += is_voter && input->metrics[i].len > 0 &&
-                        yyjson_get_bool(yyjson_obj_get(member, "reachable"));
+                            yyjson_get_bool(yyjson_obj_get(member, "reachable"));
         summary->level = level < summary->level ? level : summary->level;
         if (version.len > 0 && summary->version.len > 0 && !tt_str_eq(version, summary->version)) {
             summary->has_version_skew = true;
@@ -180,13 +188,14 @@ static void check_quorum(struct findings *findings, const struct summary *summar
     if (tt_json_get_str(status, "leader").len == 0) {
         add_finding(findings, "the cluster has no leader and cannot accept writes");
         add_hint(findings,
-             "start servers until %" PRIu32 " of %" PRIu32 " can reach each other; if they are permanently lost, see docs/ops/recovery.md",
-             needed, summary->voters);
+                 "start servers until %" PRIu32 " of %" PRIu32
+                 " can reach each other; if they are permanently lost, see docs/ops/recovery.md",
+                 needed, summary->voters);
     } else if (summary->voters > 1 && summary->healthy <= needed) {
         add_finding(findings, "the cluster will lose quorum if one more server fails");
         add_hint(findings, summary->healthy < summary->voters
-                           ? "restore the servers listed below, and do not restart any others"
-                           : "add a third server: docs/ops/joining.md");
+                               ? "restore the servers listed below, and do not restart any others"
+                               : "add a third server: docs/ops/joining.md");
     }
 }
 
@@ -197,10 +206,11 @@ static void check_versions(struct findings *findings, const struct summary *summ
         add_finding(findings, "the servers run different versions: an upgrade is incomplete");
         add_hint(findings, "resume the upgrade: ansible-playbook -i INVENTORY playbooks/site.yml");
     } else if (summary->level > level && summary->level != UINT64_MAX && level > 0) {
-        add_finding(findings, "all servers support feature level %" PRIu64 ", but the cluster uses %" PRIu64,
-              summary->level, level);
+        add_finding(findings,
+                    "all servers support feature level %" PRIu64 ", but the cluster uses %" PRIu64,
+                    summary->level, level);
         add_hint(findings,
-             "tuttictl cluster finalize-upgrade, once you no longer need to roll back");
+                 "tuttictl cluster finalize-upgrade, once you no longer need to roll back");
     }
 }
 
@@ -216,9 +226,10 @@ static void check_node(struct findings *findings, yyjson_val *node)
         if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready") &&
             !tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
             add_finding(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
-                  TT_STR_ARG(tt_json_get_str(condition, "message")));
-            add_hint(findings, "tuttictl why node/%.*s; on the node: journalctl -u tuttid-agent -n 50",
-                 TT_STR_ARG(name));
+                        TT_STR_ARG(tt_json_get_str(condition, "message")));
+            add_hint(findings,
+                     "tuttictl why node/%.*s; on the node: journalctl -u tuttid-agent -n 50",
+                     TT_STR_ARG(name));
         }
     }
 }

@@ -10,7 +10,7 @@ enum { PROBE_TIMEOUT_S = 2 };
 
 struct best {
     struct ctl_session *session; /* owned; connected to the best server so far */
-    struct ctl_response status;    /* owned; that server's cluster status */
+    struct ctl_response status;  /* owned; that server's cluster status */
 };
 
 static struct tt_str leader_address(yyjson_val *root)
@@ -40,8 +40,8 @@ static bool try_server(const struct ctl_common *common, struct tt_str address, s
     struct ctl_common quick = *common;
     quick.timeout_s = PROBE_TIMEOUT_S;
     bool has_leader = ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
-                 ctl_get(session, CLUSTER_PATH, &status, NULL) == TT_OK &&
-                 tt_json_get_str(yyjson_doc_get_root(status.doc), "leader").len > 0;
+                      ctl_get(session, CLUSTER_PATH, &status, NULL) == TT_OK &&
+                      tt_json_get_str(yyjson_doc_get_root(status.doc), "leader").len > 0;
     ctl_session_free(TT_TAKE(session)); /* its timeout is too short for later requests */
     if (!has_leader || ctl_session_open_at(common, address, &session, NULL) != TT_OK) {
         ctl_response_fini(&status);
@@ -93,7 +93,8 @@ int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_se
     if (!is_leader(root)) {
         TT_AUTO_FREE char *address = tt_str_xdup(leader_address(root));
         if (address[0] != '\0') {
-            (void)try_server(common, tt_str_c(address), &best); /* on failure, keep the current server */
+            /* On failure, keep the current server. */
+            (void)try_server(common, tt_str_c(address), &best);
         }
     }
     *ret_session = best.session;

@@ -22,7 +22,7 @@ struct node {
 };
 struct graph {
     const struct ctl_graph_headers *headers; /* borrowed */
-    struct node *nodes;     /* owned; dependencies first, as in a plan */
+    struct node *nodes;                      /* owned; dependencies first, as in a plan */
     size_t count;
     unsigned columns, rows; /* size of the layout */
 };
@@ -151,7 +151,8 @@ static void write_quoted(struct tt_buf *text, struct tt_str name)
 
 static void write_id(struct tt_buf *text, const struct node *node, struct tt_str resource)
 {
-    tt_buf_printf(text, "\"%.*s/", TT_STR_ARG(text_of(node, "stack"))); /* a DNS label; needs no escaping */
+    /* A DNS label; needs no escaping. */
+    tt_buf_printf(text, "\"%.*s/", TT_STR_ARG(text_of(node, "stack")));
     write_quoted(text, resource);
     tt_buf_char(text, '"');
 }
@@ -262,7 +263,8 @@ int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_headers *headers, 
         at++;
     }
     if (at == count) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be text, dot or svg", format);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid output format \"%s\": must be text, dot or svg", format);
     }
     int r = read_graph(nodes, &graph, err);
     if (r == TT_OK) {

@@ -17,7 +17,7 @@
 /* Column headers of the table format. */
 struct ctl_graph_headers {
     const char *node, *kind, *needs;
-    const char *mark;                /* optional fourth column; NULL omits it */
+    const char *mark; /* optional fourth column; NULL omits it */
 };
 /* ctl_graph_write appends the graph to `text` in the given format. ctl_graph_print writes it to
  * standard output. */

@@ -61,7 +61,8 @@ int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool 
         inside = tt_str_skip(tt_str_head(path, path.len - 1), 1);
     }
     if (inside.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "empty JSONPath: specify a path such as {.status.phase}");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "empty JSONPath: specify a path such as {.status.phase}");
     }
     int r = begin(&f, root, &from);
     r = r == TT_OK ? parse(&f, inside, &parsed) : r;
@@ -130,13 +131,14 @@ static int write_values(struct renderer *f, yyjson_mut_val *root, struct tt_str 
             size_t before = f->buf->len;
             name = tt_str_trim(name);
             bool is_quoted = name.len > 2 && name.ptr[0] == '\'' && name.ptr[name.len - 1] == '\'';
-            char *expanded = is_quoted
-                            ? tt_arena_printf(f->arena, "%.*s.%.*s%.*s", TT_STR_ARG(head),
-                                              (int)name.len - 2, name.ptr + 1, TT_STR_ARG(tail))
-                            : NULL;
-            r = expanded != NULL ? write_values(f, root, tt_str_c(expanded), is_first)
-                            : TT_FAIL(f->err, TT_EBADREQUEST, "JSONPath \"%.*s\": expected a quoted name",
-                                      TT_STR_ARG(path));
+            char *expanded =
+                is_quoted ? tt_arena_printf(f->arena, "%.*s.%.*s%.*s", TT_STR_ARG(head),
+                                            (int)name.len - 2, name.ptr + 1, TT_STR_ARG(tail))
+                          : NULL;
+            r = expanded != NULL
+                    ? write_values(f, root, tt_str_c(expanded), is_first)
+                    : TT_FAIL(f->err, TT_EBADREQUEST, "JSONPath \"%.*s\": expected a quoted name",
+                              TT_STR_ARG(path));
             is_first = is_first && f->buf->len == before;
         }
         return r;
@@ -216,7 +218,7 @@ static int cut_body(struct tt_str *rest, struct tt_str *ret_body, struct tt_err 
 static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, int depth);
 
 static int render_range(struct renderer *f, yyjson_mut_val *root, struct tt_str path,
-                      struct tt_str body, int depth)
+                        struct tt_str body, int depth)
 {
     struct tt_json_found values = {.count = 0};
     int r = depth < RANGES_MAX ? find_values(f, root, path, &values)
@@ -247,7 +249,8 @@ static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, 
             write_quoted(tt_str(tag.ptr + 1, tag.len - 2), f->buf);
         } else if (tt_str_starts(tag, TT_STR("range "))) {
             r = cut_body(&rest, &body, f->err);
-            r = r == TT_OK ? render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth) : r;
+            r = r == TT_OK ? render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth)
+                           : r;
         } else if (tt_str_eq_c(tag, "end") || tag.len == 0) {
             return TT_FAIL(f->err, TT_EBADREQUEST, "{%.*s} at a place where nothing begins",
                            TT_STR_ARG(tag));

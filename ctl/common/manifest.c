@@ -60,8 +60,7 @@ static int check_object(const struct ctl_object *object, struct tt_err *err)
 {
     static const char *const needed[] = {"apiVersion", "kind"};
     if (!yyjson_mut_is_obj(object->root)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s:%u: expected an object with apiVersion and kind",
+        return TT_FAIL(err, TT_EBADREQUEST, "%s:%u: expected an object with apiVersion and kind",
                        object->source, object->line);
     }
     for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
@@ -331,7 +330,8 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
     }
     if (strncmp(path, "http://", 7) == 0 || strncmp(path, "https://", 8) == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s: URLs are not supported; use \"curl -fsSL URL | tuttictl apply -f -\"", path);
+                       "%s: URLs are not supported; use \"curl -fsSL URL | tuttictl apply -f -\"",
+                       path);
     }
     bool is_dir = strcmp(path, "-") != 0 && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
     return is_dir ? read_directory(manifest, path, depth, recursive, err)
@@ -378,9 +378,10 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
         }
     }
     if (manifest->count == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s: no objects found (recognized file extensions are .yaml, .yml and .json)",
-                       sources->count > 0 ? sources->items[0] : "-f");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "%s: no objects found (recognized file extensions are .yaml, .yml and .json)",
+            sources->count > 0 ? sources->items[0] : "-f");
     }
     sort_by_rank(manifest);
     return TT_OK;

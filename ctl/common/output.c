@@ -11,7 +11,7 @@ enum { VALUE_SIZE_MAX = 1 << 30 };
 int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
 {
     static const struct {
-        const char *name;       /* the value of -o */
+        const char *name; /* the value of -o */
         enum ctl_format format;
     } formats[] = {{"wide", CTL_FORMAT_WIDE},
                    {"json", CTL_FORMAT_JSON},
@@ -27,7 +27,8 @@ int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
             return TT_OK;
         }
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be json, yaml, name or wide", text);
+    return TT_FAIL(err, TT_EBADREQUEST,
+                   "invalid output format \"%s\": must be json, yaml, name or wide", text);
 }
 
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val)

@@ -12,9 +12,9 @@ struct ctl_printer {
     struct ctl_table *table;            /* NULL until the header is known */
     size_t columns[SOURCE_COLUMNS_MAX]; /* indexes of the Table columns shown */
     size_t column_count;
-    size_t name_column;                 /* index in the Table */
-    const char *site;                   /* borrowed; applies to subsequent rows */
-    size_t row_count;                   /* total, excluding the header */
+    size_t name_column; /* index in the Table */
+    const char *site;   /* borrowed; applies to subsequent rows */
+    size_t row_count;   /* total, excluding the header */
 };
 
 struct ctl_printer *ctl_printer_new(const struct ctl_printer_config *config)

@@ -14,10 +14,10 @@
 #define CTL_ACCEPT_TABLE "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
 struct ctl_printer_config {
-    bool wide;                         /* include lower-priority columns */
-    bool with_site;                    /* SITE column; see ctl_printer_set_site */
-    bool with_namespace;               /* leading NAMESPACE column */
-    bool with_labels;                  /* trailing LABELS column */
+    bool wide;           /* include lower-priority columns */
+    bool with_site;      /* SITE column; see ctl_printer_set_site */
+    bool with_namespace; /* leading NAMESPACE column */
+    bool with_labels;    /* trailing LABELS column */
     bool no_headers;
     const struct ctl_resource *prefix; /* print names as TYPE/NAME; NULL: plain */
 };

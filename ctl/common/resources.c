@@ -9,8 +9,8 @@ enum { RESOURCES_MAX = 4096, NAME_SIZE_MAX = 128, DISTANCE_MAX = 2 };
 
 struct ctl_resources {
     struct ctl_response responses[2]; /* backing storage of the strings */
-    struct ctl_resource *items;   /* owned; capacity RESOURCES_MAX */
-    size_t count;                 /* excess resources are dropped */
+    struct ctl_resource *items;       /* owned; capacity RESOURCES_MAX */
+    size_t count;                     /* excess resources are dropped */
 };
 
 static void read_resource(struct ctl_resources *resources, struct tt_str group,
@@ -156,7 +156,8 @@ static size_t edit_distance(struct tt_str a, struct tt_str b)
     return row[b.len];
 }
 
-static int fail_unknown(const struct ctl_resources *resources, struct tt_str name, struct tt_err *err)
+static int fail_unknown(const struct ctl_resources *resources, struct tt_str name,
+                        struct tt_err *err)
 {
     const struct ctl_resource *nearest = NULL;
     size_t best = DISTANCE_MAX + 1;
@@ -168,12 +169,14 @@ static int fail_unknown(const struct ctl_resources *resources, struct tt_str nam
         }
     }
     if (nearest != NULL) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the server doesn't have a resource type \"%.*s\"; did you mean \"%.*s\"?", TT_STR_ARG(name),
-                       TT_STR_ARG(nearest->plural));
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "the server doesn't have a resource type \"%.*s\"; did you mean \"%.*s\"?",
+                       TT_STR_ARG(name), TT_STR_ARG(nearest->plural));
     }
-    return TT_FAIL(err, TT_ENOTFOUND,
-                   "the server doesn't have a resource type \"%.*s\"; run \"tuttictl api-resources\"",
-                   TT_STR_ARG(name));
+    return TT_FAIL(
+        err, TT_ENOTFOUND,
+        "the server doesn't have a resource type \"%.*s\"; run \"tuttictl api-resources\"",
+        TT_STR_ARG(name));
 }
 
 int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name,
@@ -207,9 +210,10 @@ int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_
             return TT_OK;
         }
     }
-    return TT_FAIL(err, TT_ENOTFOUND,
-                   "no matches for kind \"%.*s\" in version \"%.*s\"; run \"tuttictl api-resources\"",
-                   TT_STR_ARG(kind), TT_STR_ARG(api_version));
+    return TT_FAIL(
+        err, TT_ENOTFOUND,
+        "no matches for kind \"%.*s\" in version \"%.*s\"; run \"tuttictl api-resources\"",
+        TT_STR_ARG(kind), TT_STR_ARG(api_version));
 }
 
 void ctl_resource_path(const struct ctl_resource *resource, struct tt_str ns, struct tt_str name,

@@ -15,10 +15,10 @@ struct ctl_resource {
     struct tt_str plural, singular, kind;           /* "pods", "pod" (may be empty), "Pod" */
     struct tt_str short_names[CTL_SHORT_NAMES_MAX]; /* "po"; excess names are dropped */
     size_t short_name_count;
-    bool namespaced;                                /* false: cluster-scoped */
-    bool in_all;                                    /* category "all" */
-    bool has_drift;                                 /* category "infrastructure" or "terraform" */
-    bool has_list;                                  /* false for create-only kinds such as reviews */
+    bool namespaced; /* false: cluster-scoped */
+    bool in_all;     /* category "all" */
+    bool has_drift;  /* category "infrastructure" or "terraform" */
+    bool has_list;   /* false for create-only kinds such as reviews */
 };
 
 struct ctl_resources;

@@ -49,7 +49,8 @@ static int load(const struct ctl_common *common, struct ctl_session *session, st
     int r = tt_kubeconfig_load(common->kubeconfig, common->context, &session->kubeconfig, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r,
-                       "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with \"tuttictl kubeconfig\")");
+                       "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with "
+                       "\"tuttictl kubeconfig\")");
     }
     if (common->site != NULL) {
         r = route_to_site(session->kubeconfig, common->site, err);
@@ -125,7 +126,7 @@ struct stream_call {
     struct tt_api_call call;
     bool (*data)(void *ctx, struct tt_str bytes); /* NULL: collect the body */
     void *ctx;
-    bool is_stopped;                               /* `data` returned false; cancellation is expected */
+    bool is_stopped; /* `data` returned false; cancellation is expected */
 };
 
 static void on_data(struct tt_api_call *call, struct tt_str bytes)
@@ -138,7 +139,8 @@ static void on_data(struct tt_api_call *call, struct tt_str bytes)
 }
 
 /* Overwrites `reason` if the client certificate has expired, which can be detected locally. */
-static void describe_expiry(const struct tt_kubeconfig *kubeconfig, char *reason, size_t reason_size)
+static void describe_expiry(const struct tt_kubeconfig *kubeconfig, char *reason,
+                            size_t reason_size)
 {
     struct tt_pki_info info;
     char end[TT_TIME_TEXT_SIZE];
@@ -155,12 +157,15 @@ static int add_hint(const struct ctl_session *session, int r, struct tt_err *err
     const struct tt_endpoint *first = &session->kubeconfig->endpoint[0];
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED) {
         return TT_WRAP(err, r,
-                       "no response from %s:%u or the other servers (check that tuttid is running, and read its log)",
+                       "no response from %s:%u or the other servers (check that tuttid is running, "
+                       "and read its log)",
                        first->host, first->port);
     }
     if (r == TT_ETIMEOUT) {
-        return TT_WRAP(err, r, "request to %s:%u timed out; the cluster may have no leader (run \"tuttictl doctor\")",
-                       first->host, first->port);
+        return TT_WRAP(
+            err, r,
+            "request to %s:%u timed out; the cluster may have no leader (run \"tuttictl doctor\")",
+            first->host, first->port);
     }
     /* A server that rejects the client certificate sends a TLS alert. Any other TLS failure means
      * that the client could not verify the server. */
@@ -169,12 +174,14 @@ static int add_hint(const struct ctl_session *session, int r, struct tt_err *err
         char reason[96] = "revoked, or issued by another cluster";
         describe_expiry(session->kubeconfig, reason, sizeof reason);
         return TT_WRAP(err, r,
-                       "%s:%u rejected the credentials (%s): get new ones with \"tuttictl pki issue\" or \"tuttictl pki join\", or use another --kubeconfig",
+                       "%s:%u rejected the credentials (%s): get new ones with \"tuttictl pki "
+                       "issue\" or \"tuttictl pki join\", or use another --kubeconfig",
                        first->host, first->port, reason);
     }
     if (r == TT_ETLS || r == TT_EUNAUTHORIZED) {
         return TT_WRAP(err, r,
-                       "cannot verify the certificate of %s:%u: check certificate-authority and the server addresses in the kubeconfig",
+                       "cannot verify the certificate of %s:%u: check certificate-authority and "
+                       "the server addresses in the kubeconfig",
                        first->host, first->port);
     }
     return r;
@@ -186,8 +193,8 @@ static void on_warning(struct tt_api_call *call, struct tt_str text)
     (void)fprintf(stderr, "Warning: %.*s\n", TT_STR_ARG(text));
 }
 
-int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
-             struct tt_err *err)
+int ctl_send(struct ctl_session *session, const struct ctl_request *request,
+             struct ctl_response *ret, struct tt_err *err)
 {
     struct stream_call stream = {
         .call = {.method = request->method,
@@ -215,7 +222,8 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request, str
         if (err != NULL) {
             *err = cause;
         }
-        bool is_watch_end = r == TT_ETIMEOUT && request->data != NULL; /* a watch reached its timeout */
+        /* A watch reached its timeout. */
+        bool is_watch_end = r == TT_ETIMEOUT && request->data != NULL;
         bool needs_hint = (result.status == 0 && !is_watch_end) || r == TT_EUNAUTHORIZED;
         return needs_hint ? add_hint(session, r, err) : r;
     }
@@ -225,8 +233,8 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request, str
     return TT_OK;
 }
 
-int ctl_send_json(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
-            struct tt_err *err)
+int ctl_send_json(struct ctl_session *session, const struct ctl_request *request,
+                  struct ctl_response *ret, struct tt_err *err)
 {
     int r = ctl_send(session, request, ret, err);
     if (r != TT_OK) {
@@ -234,9 +242,9 @@ int ctl_send_json(struct ctl_session *session, const struct ctl_request *request
     }
     const char *text = ret->body.ptr != NULL ? ret->body.ptr : "";
     ret->doc = yyjson_read(text, ret->body.len, YYJSON_READ_NUMBER_AS_RAW);
-    return ret->doc != NULL
-               ? TT_OK
-               : TT_FAIL(err, TT_EPROTO, "%.*s: the response is not valid JSON", TT_STR_ARG(request->path));
+    return ret->doc != NULL ? TT_OK
+                            : TT_FAIL(err, TT_EPROTO, "%.*s: the response is not valid JSON",
+                                      TT_STR_ARG(request->path));
 }
 
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,

@@ -47,12 +47,12 @@ static inline void ctl_response_auto_(struct ctl_response *response)
 }
 #define CTL_AUTO_RESPONSE __attribute__((cleanup(ctl_response_auto_)))
 /* Sends the request and stores the unparsed response body in `ret`. */
-int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
-             struct tt_err *err) TT_MUST_USE;
+int ctl_send(struct ctl_session *session, const struct ctl_request *request,
+             struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 /* ctl_send_json sends the request and parses the 2xx response body; ret->doc is never NULL on
  * success. ctl_get does this for a GET of `path`. */
-int ctl_send_json(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
-            struct tt_err *err) TT_MUST_USE;
+int ctl_send_json(struct ctl_session *session, const struct ctl_request *request,
+                  struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
             struct tt_err *err) TT_MUST_USE;
 #endif

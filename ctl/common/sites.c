@@ -37,21 +37,21 @@ struct site {
     struct ctl_events events; /* decodes the watch that follows the list */
     struct tt_buf version;    /* last resourceVersion seen; empty: must list */
     bool is_waiting;          /* resumes at the next tick */
-    bool is_unavailable;          /* already reported on standard error */
+    bool is_unavailable;      /* already reported on standard error */
     struct tt_err failure;    /* error of the last list; code 0 if none */
 };
 struct fanout {
-    const struct ctl_sites_query *query; /* borrowed */
-    const struct tt_kubeconfig *kubeconfig;    /* borrowed */
-    struct tt_loop *loop;                      /* owned; runs on the calling thread */
-    struct tt_api_client *client;              /* owned; NULL until opened */
-    struct site *sites;                        /* owned */
-    size_t count, next;                        /* next: index of the next site to request */
-    size_t running;                            /* lists in progress */
-    size_t unavailable;                            /* number of unavailable sites */
-    struct tt_timer tick;                      /* resumes waiting sites while `is_watching` */
-    bool is_watching;                         /* the initial lists are complete */
-    struct tt_err failure;                     /* error from creating the client */
+    const struct ctl_sites_query *query;    /* borrowed */
+    const struct tt_kubeconfig *kubeconfig; /* borrowed */
+    struct tt_loop *loop;                   /* owned; runs on the calling thread */
+    struct tt_api_client *client;           /* owned; NULL until opened */
+    struct site *sites;                     /* owned */
+    size_t count, next;                     /* next: index of the next site to request */
+    size_t running;                         /* lists in progress */
+    size_t unavailable;                     /* number of unavailable sites */
+    struct tt_timer tick;                   /* resumes waiting sites while `is_watching` */
+    bool is_watching;                       /* the initial lists are complete */
+    struct tt_err failure;                  /* error from creating the client */
 };
 
 /* ---- listing ---- */
@@ -378,8 +378,8 @@ static int run_fanout(struct fanout *fanout, struct tt_err *err)
 static int add_site(struct fanout *fanout, struct tt_str name, struct tt_err *err)
 {
     if (name.len == 0 || fanout->count == SITES_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--sites must be \"all\" or up to %d comma-separated names",
-                       SITES_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--sites must be \"all\" or up to %d comma-separated names", SITES_MAX);
     }
     struct site *site = &fanout->sites[fanout->count++];
     site->fanout = fanout;
@@ -429,7 +429,7 @@ static void free_sites(struct fanout *fanout)
 }
 
 int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *query,
-                  struct tt_err *err)
+                   struct tt_err *err)
 {
     struct fanout fanout = {.query = query, .kubeconfig = ctl_session_kubeconfig(session)};
     fanout.sites = tt_xcalloc(SITES_MAX, sizeof *fanout.sites);

@@ -15,7 +15,8 @@ struct ctl_sites_query {
     const char *accept; /* NULL: JSON */
     /* Receives each page of the results, one site after another. */
     void (*page)(void *ctx, const char *site, yyjson_val *root);
-    void (*listed)(void *ctx); /* Called after the last page of the initial list and of each relist. Required with `event`. */
+    /* Called after the last page of the initial list and of each relist. Required with `event`. */
+    void (*listed)(void *ctx);
     /* Receives each change after the lists, including from sites that become available again. A
      * site that cannot resume its watch is relisted first. Returns false to stop. NULL disables the
      * watch. */
@@ -23,6 +24,6 @@ struct ctl_sites_query {
     void *ctx;
 };
 int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *query,
-                  struct tt_err *err) TT_MUST_USE;
+                   struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -68,9 +68,11 @@ static const char *hint_for(int code, bool has_fields)
     }
     switch (code) {
     case TT_EFORBIDDEN:
-        return "correct the problem above, contact an administrator, or use other credentials (--kubeconfig)";
+        return "correct the problem above, contact an administrator, or use other credentials "
+               "(--kubeconfig)";
     case TT_ECONFLICT:
-        return "the object was modified concurrently: inspect it (tuttictl get … -o yaml) and apply again";
+        return "the object was modified concurrently: inspect it (tuttictl get … -o yaml) and "
+               "apply again";
     case TT_ENOTFOUND:
         return "check that the namespace exists: tuttictl get namespaces";
     case TT_EINVALID:
@@ -87,7 +89,7 @@ static const char *hint_for(int code, bool has_fields)
 }
 
 void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
-                         struct tt_str status, const struct tt_err *err)
+                           struct tt_str status, const struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_MAX);
     yyjson_doc *doc = NULL;

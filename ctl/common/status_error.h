@@ -12,6 +12,6 @@
  * causes, followed by a hint. `status` is the response body and may be empty; `err` is the error
  * derived from it. */
 void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
-                         struct tt_str status, const struct tt_err *err);
+                           struct tt_str status, const struct tt_err *err);
 
 #endif

@@ -14,14 +14,16 @@ static int add(struct ctl_targets *targets, const struct ctl_resource *resource,
 }
 
 static int add_type_and_name(const struct ctl_resources *resources, const char *word,
-                       struct ctl_targets *targets, struct tt_err *err)
+                             struct ctl_targets *targets, struct tt_err *err)
 {
     struct tt_str name = tt_str_c(word);
     struct tt_str type;
     const struct ctl_resource *resource = NULL;
     bool has_slash = tt_str_find(name, '/') >= 0;
     if (!has_slash || !tt_str_cut(&name, '/', &type) || type.len == 0 || name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": expected TYPE/NAME; this form cannot be mixed with other arguments", word);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "\"%s\": expected TYPE/NAME; this form cannot be mixed with other arguments",
+                       word);
     }
     int r = ctl_resources_find(resources, type, &resource, err);
     return r != TT_OK ? r : add(targets, resource, name, err);
@@ -66,9 +68,9 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
 {
     ret->count = 0;
     if (word_count == 0) {
-        return TT_FAIL(
-            err, TT_EBADREQUEST,
-            "you must specify TYPE, TYPE NAME or TYPE/NAME; run \"tuttictl api-resources\" to list the types");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "you must specify TYPE, TYPE NAME or TYPE/NAME; run \"tuttictl "
+                       "api-resources\" to list the types");
     }
     int r = TT_OK;
     if (strchr(words[0], '/') != NULL) {

@@ -66,7 +66,7 @@ bool ctl_events_feed(struct ctl_events *events, struct tt_str bytes)
         }
         bytes = tt_str_skip(bytes, (size_t)end + 1);
         bool should_continue = tt_str_trim(tt_buf_view(&events->pending)).len == 0 ||
-                     decode_line(events, tt_buf_view(&events->pending));
+                               decode_line(events, tt_buf_view(&events->pending));
         tt_buf_reset(&events->pending);
         if (!should_continue) {
             return false;
@@ -111,7 +111,8 @@ int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadl
 {
     int64_t ns = 0;
     if (text != NULL && (!tt_duration_parse(tt_str_c(text), &ns) || ns < 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h", text);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h", text);
     }
     uint64_t ms = text != NULL ? (uint64_t)ns / NS_PER_MS : default_s * 1000;
     *ret_deadline_ms = tt_clock_ms(tt_clock_real()) + ms;

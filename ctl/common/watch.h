@@ -18,8 +18,8 @@ struct ctl_event {
 struct ctl_events {
     bool (*each)(void *ctx, const struct ctl_event *event); /* returns false to stop */
     void *ctx;
-    struct tt_buf pending;                                  /* the incomplete line */
-    struct tt_err err; /* from an ERROR event or a bad line; else code 0 */
+    struct tt_buf pending; /* the incomplete line */
+    struct tt_err err;     /* from an ERROR event or a bad line; else code 0 */
 };
 void ctl_events_init(struct ctl_events *events,
                      bool (*each)(void *ctx, const struct ctl_event *event), void *ctx);

@@ -45,7 +45,7 @@ int ctl_workload_each(struct ctl_workload *workload, void *ctx,
 }
 
 int ctl_workload_check_rollout(const struct ctl_workload *workload, const struct ctl_target *target,
-                             struct tt_err *err)
+                               struct tt_err *err)
 {
     static const char *const kinds[] = {"Deployment", "StatefulSet", "DaemonSet"};
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {

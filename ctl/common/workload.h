@@ -26,7 +26,7 @@ int ctl_workload_each(struct ctl_workload *workload, void *ctx,
 /* Returns TT_EBADREQUEST unless the target is a Deployment, StatefulSet or DaemonSet, the kinds
  * whose pods are replaced when the template changes. */
 int ctl_workload_check_rollout(const struct ctl_workload *workload, const struct ctl_target *target,
-                             struct tt_err *err) TT_MUST_USE;
+                               struct tt_err *err) TT_MUST_USE;
 /* Initialises `path` with the API path of the target. */
 void ctl_workload_path(const struct ctl_workload *workload, const struct ctl_target *target,
                        struct tt_buf *path);

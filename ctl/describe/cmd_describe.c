@@ -36,7 +36,8 @@ static int inspect_open(struct inspect *inspect, const struct ctl_args *args, st
     if (r != TT_OK) {
         return r;
     }
-    return ctl_targets_parse(inspect->resources, args->words, args->word_count, &inspect->targets, err);
+    return ctl_targets_parse(inspect->resources, args->words, args->word_count, &inspect->targets,
+                             err);
 }
 
 /* ---- describe ---- */
@@ -100,14 +101,13 @@ static int describe(struct inspect *inspect, yyjson_val *object, struct tt_err *
     ctl_page_write(page, &text);
     ctl_print_buf(&text);
     if (r == TT_OK && !tt_buf_ok(&text)) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "the description exceeds %d MiB",
-                    TEXT_SIZE_MAX >> 20);
+        r = TT_FAIL(err, TT_ETOOLARGE, "the description exceeds %d MiB", TEXT_SIZE_MAX >> 20);
     }
     return r;
 }
 
-static int describe_named(struct inspect *inspect, const struct ctl_resource *resource, struct tt_str ns,
-                          struct tt_str name, struct tt_err *err)
+static int describe_named(struct inspect *inspect, const struct ctl_resource *resource,
+                          struct tt_str ns, struct tt_str name, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
@@ -117,7 +117,8 @@ static int describe_named(struct inspect *inspect, const struct ctl_resource *re
     return r == TT_OK ? describe(inspect, yyjson_doc_get_root(response.doc), err) : r;
 }
 
-static int describe_listed(struct inspect *inspect, const struct ctl_target *target, struct tt_err *err)
+static int describe_listed(struct inspect *inspect, const struct ctl_target *target,
+                           struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
@@ -142,7 +143,8 @@ static int run_describe(const struct ctl_args *args, struct tt_err *err)
     int r = inspect_open(inspect, args, err);
     for (size_t i = 0; r == TT_OK && i < inspect->targets.count; i++) {
         const struct ctl_target *target = &inspect->targets.items[i];
-        struct tt_str ns = ctl_target_namespace(inspect->session, &inspect->selection, target->resource);
+        struct tt_str ns =
+            ctl_target_namespace(inspect->session, &inspect->selection, target->resource);
         ctl_print("%s", i > 0 ? "\n" : "");
         r = target->name.len > 0 ? describe_named(inspect, target->resource, ns, target->name, err)
                                  : describe_listed(inspect, target, err);
@@ -199,9 +201,9 @@ static int print_events(struct inspect *inspect, const struct ctl_event_query *q
     ctl_events_path(query, &path);
     struct ctl_event_query copy = *query;
     const struct ctl_watch watch_request = {.path = tt_buf_view(&path),
-                                        .resource_version = tt_buf_view(&version),
-                                        .each = show_event,
-                                        .ctx = &copy};
+                                            .resource_version = tt_buf_view(&version),
+                                            .each = show_event,
+                                            .ctx = &copy};
     return ctl_watch(inspect->session, &watch_request, err);
 }
 

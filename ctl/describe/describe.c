@@ -13,7 +13,7 @@ struct page_kind {
     const char *api_version;
     const char *kind;
     void (*describe)(const struct ctl_description *);
-    enum related_kind related;                               /* related objects to list */
+    enum related_kind related; /* related objects to list */
 };
 static void describe_with_pods(const struct ctl_description *d);
 static const struct page_kind page_kinds[] = {
@@ -48,7 +48,8 @@ void ctl_describe_related(yyjson_val *object, struct tt_buf *path)
         tt_buf_printf(&selector, "spec.nodeName=%.*s,status.phase!=Succeeded,status.phase!=Failed",
                       TT_STR_ARG(tt_json_get_str(object, "metadata.name")));
     } else if (related != RELATED_NONE) {
-        tt_buf_c(path, related == RELATED_SETS ? "/apis/apps/v1/namespaces/" : "/api/v1/namespaces/");
+        tt_buf_c(path,
+                 related == RELATED_SETS ? "/apis/apps/v1/namespaces/" : "/api/v1/namespaces/");
         tt_uri_encode(path, tt_json_get_str(object, "metadata.namespace"));
         tt_buf_c(path,
                  related == RELATED_SETS ? "/replicasets?labelSelector=" : "/pods?labelSelector=");

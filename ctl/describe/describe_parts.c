@@ -151,7 +151,8 @@ void describe_annotations(const struct ctl_description *d, const char *label, yy
     ctl_page_field(d->page, label, tt_buf_view(&text));
 }
 
-void describe_annotations_if_any(const struct ctl_description *d, const char *label, yyjson_val *val)
+void describe_annotations_if_any(const struct ctl_description *d, const char *label,
+                                 yyjson_val *val)
 {
     if (yyjson_obj_size(val) > 0) {
         describe_annotations(d, label, val);

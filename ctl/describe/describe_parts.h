@@ -27,7 +27,8 @@ void describe_if_any(const struct ctl_description *d, const char *label, yyjson_
 void describe_time(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_pairs(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_annotations(const struct ctl_description *d, const char *label, yyjson_val *val);
-void describe_annotations_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
+void describe_annotations_if_any(const struct ctl_description *d, const char *label,
+                                 yyjson_val *val);
 void describe_strings(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_selector(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_owner(const struct ctl_description *d, const char *label, yyjson_val *val);

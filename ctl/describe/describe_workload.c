@@ -63,7 +63,8 @@ static void show_min_ready(const struct ctl_description *d, const char *label, y
 static bool is_revision_of(yyjson_val *set, yyjson_val *deployment)
 {
     static const char path[] = "metadata.annotations";
-    struct tt_str revision = tt_json_str_of(yyjson_obj_get(tt_json_get(deployment, path), REVISION));
+    struct tt_str revision =
+        tt_json_str_of(yyjson_obj_get(tt_json_get(deployment, path), REVISION));
     return revision.len > 0 &&
            tt_str_eq(revision, tt_json_str_of(yyjson_obj_get(tt_json_get(set, path), REVISION)));
 }

@@ -155,14 +155,15 @@ static bool is_item_ready(bool is_pod, yyjson_val *item)
 
 /* Sets cause->next to the newest dependent that is not ready. */
 static void pick_dependent(yyjson_val *owner, yyjson_val *related, const char *kind,
-                    struct ctl_cause *cause)
+                           struct ctl_cause *cause)
 {
     bool is_pod = strcmp(kind, "Pod") == 0;
     yyjson_val *item, *best = NULL;
     size_t i, n, count = 0;
     yyjson_arr_foreach(related, i, n, item)
     {
-        if (is_owned_by(item, tt_json_get_str(owner, "metadata.uid")) && !is_item_ready(is_pod, item)) {
+        if (is_owned_by(item, tt_json_get_str(owner, "metadata.uid")) &&
+            !is_item_ready(is_pod, item)) {
             best = best == NULL || revision_of(item) > revision_of(best) ? item : best;
             count++;
         }
@@ -226,8 +227,8 @@ static void find_in_claim(yyjson_val *claim, yyjson_val *related, struct ctl_cau
     if (tt_str_eq_c(phase, "Lost")) {
         tt_buf_c(&cause->text, "has lost its volume");
     } else if (!tt_str_eq_c(phase, "Bound")) {
-        tt_buf_c(&cause->text,
-                 "is not bound: it is waiting for a pod that uses it to be scheduled, or for a matching volume");
+        tt_buf_c(&cause->text, "is not bound: it is waiting for a pod that uses it to be "
+                               "scheduled, or for a matching volume");
     }
 }
 
@@ -290,7 +291,8 @@ static yyjson_val *entry_named(yyjson_val *stack, struct tt_str name)
     return NULL;
 }
 
-bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id, struct ctl_cause *cause)
+bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
+                          struct ctl_cause *cause)
 {
     yyjson_val *entry;
     size_t i, n;
@@ -409,8 +411,7 @@ static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
                   TT_STR_ARG(tt_json_get_str(object, "metadata.deletionTimestamp")));
     yyjson_arr_foreach(tt_json_get(object, "metadata.finalizers"), i, n, finalizer)
     {
-        tt_buf_printf(&cause->text, "%s%.*s",
-                      i == 0 ? ", waiting for finalizers: " : ", ",
+        tt_buf_printf(&cause->text, "%s%.*s", i == 0 ? ", waiting for finalizers: " : ", ",
                       TT_STR_ARG(tt_json_str_of(finalizer)));
     }
 }

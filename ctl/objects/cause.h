@@ -30,6 +30,6 @@ void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *c
 /* Fills `cause` from the Stack's status entry for the object `id`, which need not exist. Returns
  * false if the Stack does not list the object. */
 bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
-                         struct ctl_cause *cause);
+                          struct ctl_cause *cause);
 
 #endif

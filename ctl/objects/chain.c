@@ -22,7 +22,7 @@ struct chain {
     const struct ctl_chain_reader *reader; /* borrowed */
     struct tt_buf *text;                   /* borrowed; receives the output */
     size_t depth;                          /* number of links written */
-    struct ctl_object_id last; /* object of the last link; kind "" if none */
+    struct ctl_object_id last;             /* object of the last link; kind "" if none */
 };
 
 static void write_object(struct tt_buf *text, const struct ctl_object_id *id)
@@ -60,8 +60,9 @@ static void write_link(struct chain *chain, const struct ctl_object_id *id, size
 
 /* ---- Stack status ---- */
 
-static int check_owning_stack(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
-                         struct ctl_cause *cause, struct tt_err *err)
+static int check_owning_stack(struct chain *chain, yyjson_val *object,
+                              const struct ctl_object_id *id, struct ctl_cause *cause,
+                              struct tt_err *err)
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations"), *stack = NULL;
     struct ctl_object_id owner = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
@@ -70,13 +71,14 @@ static int check_owning_stack(struct chain *chain, yyjson_val *object, const str
         return TT_OK;
     }
     int r = chain->reader->get(chain->reader->ctx, &owner, &stack, err);
-    (void)(r == TT_OK && ctl_cause_from_stack(stack, id, cause)); /* nothing to add if it is not listed */
+    /* Nothing to add if it is not listed. */
+    (void)(r == TT_OK && ctl_cause_from_stack(stack, id, cause));
     return r;
 }
 
 /* Searches the Stacks in the namespace of a missing object for one that is about to create it. */
-static int search_stacks(struct chain *chain, const struct ctl_object_id *id, struct ctl_cause *cause,
-                      struct tt_err *err)
+static int search_stacks(struct chain *chain, const struct ctl_object_id *id,
+                         struct ctl_cause *cause, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     yyjson_val *stacks = NULL, *stack;
@@ -127,7 +129,8 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_
     }
     int r = read_related(chain, object, &related, err);
     ctl_cause_find(object, related, cause);
-    return r == TT_OK && cause->text.len == 0 ? check_owning_stack(chain, object, id, cause, err) : r;
+    return r == TT_OK && cause->text.len == 0 ? check_owning_stack(chain, object, id, cause, err)
+                                              : r;
 }
 
 /* Appends the newest warning Event of the chain's last object, unless its message is already
@@ -188,8 +191,8 @@ static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
 {
     yyjson_val *owner;
     size_t i, n;
-    struct tt_str stack_ref =
-        tt_json_str_of(yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
+    struct tt_str stack_ref = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
     yyjson_arr_foreach(tt_json_get(object, "metadata.ownerReferences"), i, n, owner)
     {
         if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
@@ -199,8 +202,8 @@ static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
             return true;
         }
     }
-    *ret_owner =
-        (struct ctl_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""), stack_ref};
+    *ret_owner = (struct ctl_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
+                                        stack_ref};
     return stack_ref.len > 0 && tt_str_cut(&ret_owner->name, '/', &ret_owner->ns);
 }
 

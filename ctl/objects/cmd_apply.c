@@ -57,7 +57,7 @@ struct apply {
     struct ctl_prune *prune;             /* NULL without --prune */
     struct tt_kinds *kinds;              /* referenced; defines how lists are merged */
     struct tt_arena *arena;              /* reset for each object */
-    struct ctl_response response;            /* the most recent response */
+    struct ctl_response response;        /* the most recent response */
     yyjson_mut_doc *results;             /* a List, for -o json and -o yaml */
     yyjson_mut_val *items;               /* the items array of `results` */
 };
@@ -164,7 +164,8 @@ static int put(struct apply *apply, struct subject *subject, yyjson_mut_doc *doc
     }
     int r = is_same ? TT_OK : put_once(apply, subject, merged, err);
     bool is_unchanged = r == TT_OK && strcmp(subject->outcome, "unchanged") == 0;
-    return is_unchanged && bump_stack_attempt(doc, merged) ? put_once(apply, subject, merged, err) : r;
+    return is_unchanged && bump_stack_attempt(doc, merged) ? put_once(apply, subject, merged, err)
+                                                           : r;
 }
 
 /* Merges the manifest into `live_doc`, the server's object in the arena, and writes the result. */
@@ -220,9 +221,10 @@ static int find_namespace(const struct apply *apply, struct subject *subject, st
         return TT_OK;
     }
     if (own.len > 0 && given.len > 0 && !tt_str_eq(own, given)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "metadata.namespace \"%.*s\" does not match --namespace \"%.*s\"; remove one of them",
-                       TT_STR_ARG(own), TT_STR_ARG(given));
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "metadata.namespace \"%.*s\" does not match --namespace \"%.*s\"; remove one of them",
+            TT_STR_ARG(own), TT_STR_ARG(given));
     }
     subject->ns = own.len > 0 ? own : ctl_session_namespace(apply->session);
     return TT_OK;
@@ -358,7 +360,7 @@ static int apply_one(struct apply *apply, const struct ctl_object *object)
         tt_buf_init(&text, REPORT_SIZE_MAX);
         bool is_rejected = apply->response.status >= 400;
         ctl_explain_rejection(&text, object, tt_buf_view(&subject.label),
-                            is_rejected ? tt_buf_view(&apply->response.body) : TT_STR_NONE, &err);
+                              is_rejected ? tt_buf_view(&apply->response.body) : TT_STR_NONE, &err);
         (void)fprintf(stderr, "%s", text.ptr);
     }
     tt_buf_fini(&subject.label);
@@ -419,8 +421,7 @@ static int parse_wait(struct apply *apply, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "--timeout requires --wait");
     }
     if (apply->wants_wait && apply->dry != DRY_NONE) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--wait cannot be used with --dry-run");
+        return TT_FAIL(err, TT_EBADREQUEST, "--wait cannot be used with --dry-run");
     }
     apply->progress.began_ms = tt_clock_ms(tt_clock_real());
     return ctl_deadline_parse(apply->timeout_text, TIMEOUT_S_DEFAULT, &apply->progress.deadline_ms,
@@ -450,7 +451,8 @@ static int parse_choices(struct apply *apply, struct tt_err *err)
     const char *dry = apply->dry_text != NULL ? apply->dry_text : "none";
     const char *validate = apply->validate_text != NULL ? apply->validate_text : "strict";
     if (strcmp(dry, "none") != 0 && strcmp(dry, "client") != 0 && strcmp(dry, "server") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be none, client or server", dry);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --dry-run value \"%s\": must be none, client or server", dry);
     }
     apply->dry = dry[0] == 'n' ? DRY_NONE : dry[0] == 'c' ? DRY_CLIENT : DRY_SERVER;
     if (strcmp(validate, "strict") == 0 || strcmp(validate, "true") == 0) {
@@ -460,7 +462,8 @@ static int parse_choices(struct apply *apply, struct tt_err *err)
     } else if (strcmp(validate, "ignore") == 0 || strcmp(validate, "false") == 0) {
         apply->validation = "Ignore";
     } else {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --validate value \"%s\": must be strict, warn or ignore", validate);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --validate value \"%s\": must be strict, warn or ignore", validate);
     }
     int r = parse_wait(apply, err);
     return r == TT_OK ? ctl_format_parse(apply->output_text, &apply->format, err) : r;
@@ -470,8 +473,7 @@ static int prepare_apply(const struct ctl_args *args, struct tt_err *err)
 {
     struct apply *apply = args->state;
     if ((apply->files.count > 0) + args->word_count != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "must specify exactly one of -f PATH and a saved plan");
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of -f PATH and a saved plan");
     }
 
     if (apply->wants_prune != (apply->labels != NULL)) {

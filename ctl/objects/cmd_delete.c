@@ -27,16 +27,16 @@ struct victim {
     char *uid;                           /* from the delete response; NULL until then */
 };
 struct removal {
-    struct ctl_selection selection;    /* -l, --field-selector and -A */
-    struct tt_option_values files;     /* -f: paths and "-"; empty with arguments */
-    const char *cascade;               /* --cascade: background, foreground or orphan */
-    const char *dry_text;              /* --dry-run: "server", or NULL */
-    const char *output_text;           /* -o; NULL: one line per object */
-    uint64_t grace_s;                  /* UINT64_MAX: the object's own grace period */
-    uint64_t timeout_s;                /* total wait for one batch */
-    bool recursive;                    /* -R */
-    bool all;                          /* --all */
-    bool wait;                         /* --wait; ignored in a dry run */
+    struct ctl_selection selection; /* -l, --field-selector and -A */
+    struct tt_option_values files;  /* -f: paths and "-"; empty with arguments */
+    const char *cascade;            /* --cascade: background, foreground or orphan */
+    const char *dry_text;           /* --dry-run: "server", or NULL */
+    const char *output_text;        /* -o; NULL: one line per object */
+    uint64_t grace_s;               /* UINT64_MAX: the object's own grace period */
+    uint64_t timeout_s;             /* total wait for one batch */
+    bool recursive;                 /* -R */
+    bool all;                       /* --all */
+    bool wait;                      /* --wait; ignored in a dry run */
     bool ignore_not_found;
     bool dry;                          /* server-side dry run */
     bool by_name;                      /* -o name */
@@ -45,18 +45,17 @@ struct removal {
     struct ctl_resources *resources;   /* owned; NULL until loaded */
     struct ctl_targets targets;        /* parsed from the arguments; empty with -f */
     const struct ctl_resource *listed; /* borrowed; the type being listed */
-    struct victim *batch;             /* owned; the batch, in deletion order */
+    struct victim *batch;              /* owned; the batch, in deletion order */
     size_t count;
-    size_t total;                      /* objects in all batches so far */
-    int result;                        /* code of the first failure */
-    struct tt_err failure;             /* the first failure */
+    size_t total;          /* objects in all batches so far */
+    int result;            /* code of the first failure */
+    struct tt_err failure; /* the first failure */
 };
 
 static void add_victim(struct removal *removal, const struct ctl_resource *resource,
                        struct tt_str ns, struct tt_str name)
 {
-    removal->batch =
-        tt_xrealloc(removal->batch, (removal->count + 1) * sizeof removal->batch[0]);
+    removal->batch = tt_xrealloc(removal->batch, (removal->count + 1) * sizeof removal->batch[0]);
     removal->total++;
     removal->batch[removal->count++] =
         (struct victim){.resource = resource, .ns = tt_str_xdup(ns), .name = tt_str_xdup(name)};
@@ -110,7 +109,8 @@ static void report(const struct removal *removal, const struct victim *victim)
         return;
     }
     ctl_print("%s deleted%s%s%s\n", label.ptr, victim->resource->namespaced ? " from " : "",
-              victim->resource->namespaced ? victim->ns : "", removal->dry ? " (server dry run)" : "");
+              victim->resource->namespaced ? victim->ns : "",
+              removal->dry ? " (server dry run)" : "");
 }
 
 static int delete_one(struct removal *removal, struct victim *victim, struct tt_err *err)
@@ -144,7 +144,7 @@ static bool is_deleted(void *ctx, yyjson_val *object)
 }
 
 static int wait_deleted(struct removal *removal, struct victim *victim, uint64_t deadline_ms,
-                     struct tt_err *err)
+                        struct tt_err *err)
 {
     const struct ctl_target target = {victim->resource, tt_str_c(victim->name)};
     const struct ctl_follow follow = {
@@ -154,7 +154,8 @@ static int wait_deleted(struct removal *removal, struct victim *victim, uint64_t
         TT_AUTO_BUF struct tt_buf label;
         label_of(victim, &label);
         return TT_WRAP(err, r,
-                       "%s still exists (check its finalizers with \"tuttictl get %s -o yaml\", or use --wait=false)",
+                       "%s still exists (check its finalizers with \"tuttictl get %s -o yaml\", or "
+                       "use --wait=false)",
                        label.ptr, label.ptr);
     }
     return r;
@@ -218,7 +219,8 @@ static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
     return TT_OK;
 }
 
-static int list_victims(struct removal *removal, const struct ctl_target *target, struct tt_err *err)
+static int list_victims(struct removal *removal, const struct ctl_target *target,
+                        struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
@@ -267,7 +269,8 @@ static int from_arguments(struct removal *removal, const struct ctl_args *args, 
         } else if (selects) {
             r = list_victims(removal, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "no name was specified: specify names, -l SELECTOR or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST,
+                        "no name was specified: specify names, -l SELECTOR or --all");
         }
     }
     return r;
@@ -286,15 +289,18 @@ static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
         }
     }
     if (removal->policy == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --cascade value \"%s\": must be background, foreground or orphan",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --cascade value \"%s\": must be background, foreground or orphan",
                        removal->cascade);
     }
     if (removal->dry_text != NULL && strcmp(removal->dry_text, "server") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be server", removal->dry_text);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be server",
+                       removal->dry_text);
     }
     removal->by_name = removal->output_text != NULL;
     if (removal->by_name && strcmp(removal->output_text, "name") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be name", removal->output_text);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be name",
+                       removal->output_text);
     }
     removal->dry = removal->dry_text != NULL;
     if ((removal->files.count > 0) == (args->word_count > 0)) {

@@ -15,15 +15,15 @@
 #include "lib/json/json.h"
 
 enum { TEMPLATE_SIZE_MAX = 256 << 20 };
-#define JSONPATH  "jsonpath="
+#define JSONPATH        "jsonpath="
 #define SITE_ANNOTATION "site.tutti.dev/site"
 
 struct get {
-    struct ctl_selection selection;      /* -l, --field-selector and -A */
-    const char *output_text;             /* -o; NULL: a table */
-    const char *template;                /* from -o jsonpath=..., or NULL */
-    const char *sites;                   /* --sites; NULL: this cluster */
-    bool watch;                          /* -w; requires a single target */
+    struct ctl_selection selection; /* -l, --field-selector and -A */
+    const char *output_text;        /* -o; NULL: a table */
+    const char *template;           /* from -o jsonpath=..., or NULL */
+    const char *sites;              /* --sites; NULL: this cluster */
+    bool watch;                     /* -w; requires a single target */
     bool show_labels;
     bool no_headers;
     bool ignore_not_found;
@@ -127,7 +127,8 @@ static int get_named(struct get *get, const struct ctl_target *target, struct tt
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     if (get->selection.all_namespaces && target->resource->namespaced) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a resource cannot be retrieved by name across all namespaces");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a resource cannot be retrieved by name across all namespaces");
     }
     ctl_resource_path(target->resource,
                       ctl_target_namespace(get->session, &get->selection, target->resource),
@@ -214,7 +215,8 @@ static void annotate_site(struct get *get, const char *site)
     if (annotations == NULL) {
         annotations = yyjson_mut_obj_add_obj(doc, metadata, "annotations");
     }
-    (void)yyjson_mut_obj_add_strcpy(doc, annotations, SITE_ANNOTATION, site); /* rejects NULL, which means out of memory */
+    /* Rejects NULL, which means out of memory. */
+    (void)yyjson_mut_obj_add_strcpy(doc, annotations, SITE_ANNOTATION, site);
 }
 
 static void on_site_page(void *ctx, const char *site, yyjson_val *root)
@@ -259,13 +261,12 @@ static int get_from_sites(struct get *get, const struct ctl_target *target, stru
     ctl_collection_path(get->session, &get->selection, target, &path);
     get->resource = target->resource;
     const struct ctl_sites_query query = {.names = get->sites,
-                                                .path = tt_buf_view(&path),
-                                                .accept =
-                                                    is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
-                                                .page = on_site_page,
-                                                .listed = get->watch ? on_sites_listed : NULL,
-                                                .event = get->watch ? on_site_event : NULL,
-                                                .ctx = get};
+                                          .path = tt_buf_view(&path),
+                                          .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
+                                          .page = on_site_page,
+                                          .listed = get->watch ? on_sites_listed : NULL,
+                                          .event = get->watch ? on_site_event : NULL,
+                                          .ctx = get};
     return ctl_sites_list(get->session, &query, err);
 }
 
@@ -360,8 +361,7 @@ static void print_not_found(const struct get *get)
     const struct ctl_resource *resource = get->targets.items[0].resource;
     struct tt_str ns = ctl_target_namespace(get->session, &get->selection, resource);
     if (ns.len > 0) {
-        (void)fprintf(stderr, "No resources found in %.*s namespace.\n",
-                      TT_STR_ARG(ns));
+        (void)fprintf(stderr, "No resources found in %.*s namespace.\n", TT_STR_ARG(ns));
     } else {
         (void)fprintf(stderr, "No resources found\n");
     }
@@ -412,7 +412,8 @@ static int resolve_and_show(struct get *get, const struct ctl_args *args, struct
         r = ctl_targets_parse(get->resources, args->words, args->word_count, &get->targets, err);
     }
     if (r == TT_OK && get->sites != NULL && get->watch && !is_table_format(get)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--sites with --watch supports only table output (the default, or -o wide)");
+        r = TT_FAIL(err, TT_EBADREQUEST,
+                    "--sites with --watch supports only table output (the default, or -o wide)");
     }
     if (r == TT_OK && get->watch && get->targets.count > 1) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--watch requires a single resource type or object");

@@ -41,14 +41,14 @@ struct revision {
 };
 /* A workload and its revisions, oldest first. */
 struct history {
-    struct ctl_response workload;           /* owned */
-    struct ctl_response sources;            /* owned; all that match the selector */
+    struct ctl_response workload;         /* owned */
+    struct ctl_response sources;          /* owned; all that match the selector */
     struct revision items[REVISIONS_MAX]; /* those that the workload owns, sorted by number */
     size_t count;
 };
 struct revisions {
     struct ctl_workload *workload; /* owned; freed by run */
-    uint64_t to_revision;               /* --to-revision; 0: the previous revision */
+    uint64_t to_revision;          /* --to-revision; 0: the previous revision */
 };
 
 static void history_free(struct history *history)
@@ -82,10 +82,10 @@ static bool is_owned(yyjson_val *source, struct tt_str uid)
 static bool read_revision(yyjson_val *source, struct revision *ret)
 {
     yyjson_val *stored = tt_json_get(source, "data.spec.template");
-    *ret =
-        (struct revision){.number = tt_json_get_i64(source, "revision", 0),
-                          .source = source,
-                          .template = stored != NULL ? stored : tt_json_get(source, "spec.template")};
+    *ret = (struct revision){.number = tt_json_get_i64(source, "revision", 0),
+                             .source = source,
+                             .template =
+                                 stored != NULL ? stored : tt_json_get(source, "spec.template")};
     return stored != NULL ||
            tt_str_to_i64(tt_json_str_of(annotation(source, REVISION)), &ret->number);
 }
@@ -94,9 +94,9 @@ static void add_revision(struct history *history, yyjson_val *source)
 {
     yyjson_val *workload = yyjson_doc_get_root(history->workload.doc);
     struct revision revision;
+    /* The controllers keep fewer revisions. */
     if (!is_owned(source, tt_json_get_str(workload, "metadata.uid")) ||
-        !read_revision(source, &revision) ||
-        history->count == REVISIONS_MAX) { /* the controllers keep fewer revisions */
+        !read_revision(source, &revision) || history->count == REVISIONS_MAX) {
         return;
     }
     size_t at = history->count++;
@@ -108,7 +108,7 @@ static void add_revision(struct history *history, yyjson_val *source)
 }
 
 static int list_revisions(const struct revisions *revisions, const char *kind,
-                        struct history *history, struct tt_err *err)
+                          struct history *history, struct tt_err *err)
 {
     const struct ctl_workload *workload = revisions->workload;
     const struct ctl_resource *resource = NULL;
@@ -148,9 +148,10 @@ static int load(const struct revisions *revisions, const struct ctl_target *targ
     if (r == TT_OK) {
         r = ctl_get(revisions->workload->session, tt_buf_view(&path), &history->workload, err);
     }
-    return r == TT_OK ? list_revisions(revisions, is_deployment ? "ReplicaSet" : "ControllerRevision",
-                                     history, err)
-                      : r;
+    return r == TT_OK
+               ? list_revisions(revisions, is_deployment ? "ReplicaSet" : "ControllerRevision",
+                                history, err)
+               : r;
 }
 
 /* ---- rollout history ---- */
@@ -182,7 +183,7 @@ static int show_one(void *ctx, const struct ctl_target *target, struct tt_err *e
 /* ---- rollout undo ---- */
 
 static int choose_revision(const struct revisions *revisions, const struct history *history,
-                  const struct revision **ret, struct tt_err *err)
+                           const struct revision **ret, struct tt_err *err)
 {
     const char *label = revisions->workload->label.ptr;
     if (revisions->to_revision == 0 && history->count >= 2) {
@@ -198,8 +199,9 @@ static int choose_revision(const struct revisions *revisions, const struct histo
     if (revisions->to_revision == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s has no previous revision", label);
     }
-    return TT_FAIL(err, TT_ENOTFOUND, "%s has no revision %llu; run \"tuttictl rollout history %s\"",
-                   label, (unsigned long long)revisions->to_revision, label);
+    return TT_FAIL(err, TT_ENOTFOUND,
+                   "%s has no revision %llu; run \"tuttictl rollout history %s\"", label,
+                   (unsigned long long)revisions->to_revision, label);
 }
 
 static bool is_preserved(struct tt_str name)
@@ -214,7 +216,8 @@ static bool is_preserved(struct tt_str name)
 
 /* Copies the annotations of `from` that are in preserved_annotations or, if `preserved` is false,
  * those that are not. */
-static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from, bool preserved)
+static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from,
+                             bool preserved)
 {
     yyjson_val *key;
     yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(from, "metadata.annotations"));
@@ -229,13 +232,14 @@ static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val
 }
 
 static bool add_operation(yyjson_mut_doc *doc, yyjson_mut_val *operations, const char *path,
-                     yyjson_mut_val *value)
+                          yyjson_mut_val *value)
 {
     yyjson_mut_val *operation = yyjson_mut_obj(doc);
     return value != NULL && operation != NULL &&
            tt_json_put_str(doc, operation, TT_STR("op"), TT_STR("add")) &&
            tt_json_put_str(doc, operation, TT_STR("path"), tt_str_c(path)) &&
-           tt_json_put(doc, operation, TT_STR("value"), value) && yyjson_mut_arr_append(operations, operation);
+           tt_json_put(doc, operation, TT_STR("value"), value) &&
+           yyjson_mut_arr_append(operations, operation);
 }
 
 /* Adds an operation that sets the revision's annotations plus the workload's preserved ones. */
@@ -270,7 +274,7 @@ static bool write_patch(struct tt_arena *arena, yyjson_val *workload,
     bool is_deployment = tt_str_eq_c(tt_json_get_str(workload, "kind"), "Deployment");
     bool ok = (!is_deployment || add_annotations(doc, operations, workload, revision->source)) &&
               add_operation(doc, operations, "/metadata/resourceVersion",
-                       yyjson_mut_strncpy(doc, version.ptr, version.len)) &&
+                            yyjson_mut_strncpy(doc, version.ptr, version.len)) &&
               add_operation(doc, operations, "/spec/template", template);
     if (ok) {
         tt_json_mut_write(body, operations);
@@ -279,7 +283,7 @@ static bool write_patch(struct tt_arena *arena, yyjson_val *workload,
 }
 
 static int roll_back(const struct revisions *revisions, const struct ctl_target *target,
-                   struct history *history, struct tt_err *err)
+                     struct history *history, struct tt_err *err)
 {
     const char *label = revisions->workload->label.ptr;
     const struct revision *revision = NULL;
@@ -302,7 +306,8 @@ static int roll_back(const struct revisions *revisions, const struct ctl_target 
         return TT_FAIL(err, TT_ETOOLARGE, "%s is too large", label);
     }
     if (same) {
-        ctl_print("%s skipped rollback (current template already matches revision %lld)\n", label, (long long)revision->number);
+        ctl_print("%s skipped rollback (current template already matches revision %lld)\n", label,
+                  (long long)revision->number);
         return TT_OK;
     }
     r = ctl_workload_patch(revisions->workload, tt_buf_view(&path), "application/json-patch+json",

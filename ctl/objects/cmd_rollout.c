@@ -24,8 +24,8 @@ struct scaling {
 
 /* Replaces a 404 from the scale subresource with a clearer error if the object exists, which means
  * that its type cannot be scaled. Returns other codes unchanged. */
-static int explain_not_found(const struct scaling *scaling, const struct ctl_target *target, int code,
-                   struct tt_err *err)
+static int explain_not_found(const struct scaling *scaling, const struct ctl_target *target,
+                             int code, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
@@ -121,7 +121,7 @@ struct rollout {
     uint64_t deadline_ms;            /* monotonic; shared by all workloads */
     bool watch;                      /* false: check only once */
     bool is_failed;                  /* its condition is ProgressDeadlineExceeded */
-    bool is_absent;                    /* the last check found no object */
+    bool is_absent;                  /* the last check found no object */
     char step[TT_MISSING_SIZE];      /* the progress printed last */
 };
 

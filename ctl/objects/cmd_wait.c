@@ -29,14 +29,15 @@ struct waiting {
     struct ctl_resources *resources; /* owned; NULL until loaded */
     struct ctl_targets targets;      /* parsed from the arguments */
     uint64_t deadline_ms;            /* monotonic; shared by all objects */
-    bool has_existed;                  /* the current object existed at some point */
+    bool has_existed;                /* the current object existed at some point */
     bool is_absent;                  /* the last check found no object */
-    char state[STATE_SIZE];            /* current state, for messages */
+    char state[STATE_SIZE];          /* current state, for messages */
 };
 
 static void set_state(struct waiting *waiting, struct tt_str text)
 {
-    (void)snprintf(waiting->state, sizeof waiting->state, "%.*s", TT_STR_ARG(tt_str_head(text, 100)));
+    (void)snprintf(waiting->state, sizeof waiting->state, "%.*s",
+                   TT_STR_ARG(tt_str_head(text, 100)));
 }
 
 static bool check_condition(struct waiting *waiting, yyjson_val *object)
@@ -99,12 +100,13 @@ static bool check(void *ctx, yyjson_val *object)
 static int fail_timeout(const struct waiting *waiting, const char *label, struct tt_err *err)
 {
     tt_err_init(err);
-    return TT_FAIL(err, TT_ETIMEOUT, "%s: timed out waiting for %s (current state: %s); run \"tuttictl describe %s\"", label,
-                   waiting->goal_text, waiting->state, label);
+    return TT_FAIL(err, TT_ETIMEOUT,
+                   "%s: timed out waiting for %s (current state: %s); run \"tuttictl describe %s\"",
+                   label, waiting->goal_text, waiting->state, label);
 }
 
 static int follow_with_progress(struct waiting *waiting, const struct ctl_target *target,
-                         const char *label, struct tt_err *err)
+                                const char *label, struct tt_err *err)
 {
     struct ctl_follow follow = {
         .ns = ctl_target_namespace(waiting->session, &waiting->selection, target->resource),
@@ -128,7 +130,8 @@ static int follow_with_progress(struct waiting *waiting, const struct ctl_target
         if (now_ms >= waiting->deadline_ms) {
             return fail_timeout(waiting, label, err);
         }
-        (void)fprintf(stderr, "%s: waiting for %s (current state: %s, %llu s elapsed)\n", label, waiting->goal_text, waiting->state,
+        (void)fprintf(stderr, "%s: waiting for %s (current state: %s, %llu s elapsed)\n", label,
+                      waiting->goal_text, waiting->state,
                       (unsigned long long)((now_ms - began_ms) / 1000));
     }
 }
@@ -194,7 +197,8 @@ static int parse_goal(struct waiting *waiting, struct tt_err *err)
     bool is_path = tt_str_eq_c(word, "jsonpath");
     if (!has_more || rest.len == 0 || (!is_path && !tt_str_eq_c(word, "condition"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "invalid --for value \"%s\": must be condition=TYPE[=STATUS], jsonpath={.path}[=VALUE], delete or create",
+                       "invalid --for value \"%s\": must be condition=TYPE[=STATUS], "
+                       "jsonpath={.path}[=VALUE], delete or create",
                        waiting->goal_text);
     }
     waiting->goal = is_path ? GOAL_JSONPATH : GOAL_CONDITION;
@@ -220,7 +224,8 @@ static int parse_timeout(struct waiting *waiting, struct tt_err *err)
     } else if (text.len > 0 && tt_duration_parse(text, &ns) && ns >= 0) {
         ms = (uint64_t)ns / NS_PER_MS;
     } else if (text.len > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h",
                        waiting->timeout_text);
     }
     waiting->deadline_ms = tt_clock_ms(tt_clock_real()) + ms;
@@ -252,7 +257,8 @@ static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, st
         } else if (selects) {
             r = wait_for_listed(waiting, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "no name was specified: specify names, -l SELECTOR or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST,
+                        "no name was specified: specify names, -l SELECTOR or --all");
         }
     }
     return r;

@@ -16,10 +16,10 @@ enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 128 };
 #define ACCOUNT "system:serviceaccount:"
 
 struct why {
-    bool can;                            /* --can */
-    bool all_namespaces;                     /* -A: check cluster-wide */
-    struct tt_option_values groups;      /* the user's groups */
-    const char *subresource;             /* may be NULL */
+    bool can;                       /* --can */
+    bool all_namespaces;            /* -A: check cluster-wide */
+    struct tt_option_values groups; /* the user's groups */
+    const char *subresource;        /* may be NULL */
     const char *user, *verb;
     struct tt_str what, name;            /* KIND/NAME, or a URL path without a name */
     const struct ctl_resource *resource; /* NULL if `what` is a URL path */
@@ -125,7 +125,7 @@ static void print_remedy(const struct why *why)
         ctl_print(" -n %.*s", TT_STR_ARG(why->ns));
     }
     ctl_print("\n"
-"or bind an existing role that has the permission: kubectl get clusterroles\n");
+              "or bind an existing role that has the permission: kubectl get clusterroles\n");
 }
 
 static int review_access(struct why *why, struct ctl_session *session, struct tt_err *err)
@@ -153,9 +153,10 @@ static int review_access(struct why *why, struct ctl_session *session, struct tt
 /* ---- explaining an object ---- */
 
 struct object_reader {
-    struct ctl_session *session;            /* borrowed */
-    const struct ctl_resources *resources;  /* borrowed */
-    struct ctl_response responses[RESPONSES_MAX]; /* owned; backing storage of the returned objects */
+    struct ctl_session *session;           /* borrowed */
+    const struct ctl_resources *resources; /* borrowed */
+    /* Owned; backing storage of the returned objects. */
+    struct ctl_response responses[RESPONSES_MAX];
     size_t count;
 };
 
@@ -222,7 +223,8 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                                                                     : TT_STR(""),
                                          .name = targets.items[i].name};
         r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, err)
-                            : TT_FAIL(err, TT_EBADREQUEST, "the name of a %.*s is required: tuttictl why %.*s NAME",
+                            : TT_FAIL(err, TT_EBADREQUEST,
+                                      "the name of a %.*s is required: tuttictl why %.*s NAME",
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
     }
     ctl_print_buf(&text);
@@ -271,8 +273,9 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
         return explain(args, err);
     }
     if (args->word_count != 3) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--can requires USER VERB KIND, as in \"why --can alice delete deployments -n shop\"");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "--can requires USER VERB KIND, as in \"why --can alice delete deployments -n shop\"");
     }
     why->user = args->words[0];
     why->verb = args->words[1];

@@ -15,10 +15,10 @@ struct tracker {
     const struct ctl_progress *progress; /* borrowed */
     const struct ctl_target *target;     /* borrowed */
     struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
-    yyjson_doc *printed;                    /* owned; the state printed last, or NULL */
+    yyjson_doc *printed;                 /* owned; the state printed last, or NULL */
     char missing[TT_MISSING_SIZE];       /* why the object is not ready */
     bool is_deleted;
-    bool is_rolled_back;                        /* failed and was rolled back */
+    bool is_rolled_back; /* failed and was rolled back */
 };
 
 /* Prints one progress line. `depth` is the length of the chain of resources that it waits for. */
@@ -93,7 +93,7 @@ static void print_changes(struct tracker *tracker, yyjson_val *object)
     yyjson_val *before = yyjson_doc_get_root(tracker->printed);
     struct tt_str progress = tt_json_get_str(object, "status.progress");
     bool is_observed = tt_json_get_i64(object, "status.observedGeneration", 0) >=
-                   tt_json_get_i64(object, "metadata.generation", 0);
+                       tt_json_get_i64(object, "metadata.generation", 0);
     if (!is_observed) {
         return;
     }
@@ -145,7 +145,8 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
     if (r == TT_OK && tracker.is_deleted) {
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
     } else if (r == TT_OK && tracker.is_rolled_back) {
-        struct tt_str failure = tt_json_get_str(yyjson_doc_get_root(tracker.printed), "status.failure");
+        struct tt_str failure =
+            tt_json_get_str(yyjson_doc_get_root(tracker.printed), "status.failure");
         r = TT_FAIL(err, TT_EINVALID, "%s failed and was rolled back: %.*s", label.ptr,
                     TT_STR_ARG(failure));
     } else if (r == TT_OK) {

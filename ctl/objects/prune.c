@@ -26,15 +26,15 @@ struct victim {
     const struct ctl_resource *resource; /* borrowed */
     const char *ns;                      /* in the arena, as are name and uid */
     const char *name;
-    const char *uid;                     /* precondition of the delete */
+    const char *uid; /* precondition of the delete */
 };
 struct ctl_prune {
-    struct tt_arena *arena; /* owned; holds the selector and victims' strings */
-    const char *labels;     /* borrowed; the selector as text */
+    struct tt_arena *arena;                   /* owned; holds the selector and victims' strings */
+    const char *labels;                       /* borrowed; the selector as text */
     const struct tt_label_selector *selector; /* parsed from `labels`; never empty */
     struct tt_map *kept;                      /* keys are "group/plural/ns/name" */
     struct tt_map *namespaces;                /* namespaces of the manifests */
-    struct victim *victims;                    /* owned; complete before the first delete */
+    struct victim *victims;                   /* owned; complete before the first delete */
     size_t count;                             /* at most VICTIMS_MAX */
 };
 
@@ -47,7 +47,8 @@ int ctl_prune_new(const char *labels, struct ctl_prune **ret, struct tt_err *err
     prune->namespaces = tt_map_new(CTL_MANIFEST_OBJECTS_MAX, NULL);
     int r = tt_label_selector_parse(prune->arena, tt_str_c(labels), &prune->selector, err);
     if (r == TT_OK && tt_label_selector_empty(prune->selector)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--prune requires a non-empty selector, such as -l app=web");
+        r = TT_FAIL(err, TT_EBADREQUEST,
+                    "--prune requires a non-empty selector, such as -l app=web");
     }
     if (r != TT_OK) {
         ctl_prune_free(prune);
@@ -76,7 +77,8 @@ int ctl_prune_check(const struct ctl_prune *prune, const struct ctl_manifest *ma
         if (!tt_label_selector_match(prune->selector,
                                      tt_json_mut_get(object->root, "metadata.labels"))) {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "%s:%u: the labels do not match -l %s, so a later --prune would not find the object (add the labels, or apply it separately)",
+                           "%s:%u: the labels do not match -l %s, so a later --prune would not "
+                           "find the object (add the labels, or apply it separately)",
                            object->source, object->line, prune->labels);
         }
     }
@@ -106,7 +108,7 @@ int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource,
 /* ---- collecting ---- */
 
 static int collect(struct ctl_prune *prune, const struct ctl_resource *resource, yyjson_val *item,
-                    struct tt_err *err)
+                   struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     struct tt_str ns = tt_json_get_str(item, "metadata.namespace");

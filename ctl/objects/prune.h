@@ -30,8 +30,8 @@ int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource,
 struct ctl_prune_run {
     struct ctl_session *session;           /* borrowed */
     const struct ctl_resources *resources; /* borrowed; namespaced types are searched */
-    bool is_client_dry_run;                             /* client dry run: send no delete requests */
-    bool is_server_dry_run;                      /* server dry run */
+    bool is_client_dry_run;                /* client dry run: send no delete requests */
+    bool is_server_dry_run;                /* server dry run */
     /* Called for each pruned object. */
     void (*pruned)(void *ctx, struct tt_str label);
     void *ctx;

@@ -47,7 +47,8 @@ static int create(struct ctl_session *session, const char *account, const char *
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
     int r = ctl_send_json(session, &request, &response, err);
     if (r == TT_OK) {
-        struct tt_str secret_name = tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
+        struct tt_str secret_name =
+            tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
         ctl_print("export AWS_ACCESS_KEY_ID=%.*s.%.*s\nexport AWS_SECRET_ACCESS_KEY=%s\n",
                   TT_STR_ARG(ns), TT_STR_ARG(secret_name), secret);
     }

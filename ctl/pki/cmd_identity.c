@@ -85,7 +85,7 @@ struct renewal {
 };
 
 static int request_certificate(struct renewal *renewal, const struct tt_pki_info *info,
-                           struct ctl_response *ret, struct tt_err *err)
+                               struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -168,8 +168,8 @@ static int run_renew(const struct ctl_args *args, struct tt_err *err)
 struct target {
     const char *field; /* request field: "serial" or "identity" */
     const char *value;
-    char serial[64];   /* read from a certificate file */
-    char uri[256];     /* read from a certificate file; "" if unknown */
+    char serial[64]; /* read from a certificate file */
+    char uri[256];   /* read from a certificate file; "" if unknown */
 };
 
 static bool is_identity(const char *word)
@@ -205,7 +205,8 @@ static void print_readmit_hint(struct ctl_session *session)
 {
 
     struct ctl_issue_revision as_of;
-    ctl_print("next: to restore access, run \"tuttictl pki token\" (servers, agents) or \"pki issue\" (users)");
+    ctl_print("next: to restore access, run \"tuttictl pki token\" (servers, agents) or \"pki "
+              "issue\" (users)");
     if (ctl_issue_revision_get(session, &as_of, NULL) == TT_OK) {
         ctl_print("; on a host that cannot reach the cluster, use pki issue --as-of %s/%llu",
                   as_of.store_id, (unsigned long long)as_of.revision);
@@ -216,15 +217,16 @@ static void print_readmit_hint(struct ctl_session *session)
 static void print_revoked(struct ctl_session *session, const struct target *target)
 {
     if (strcmp(target->field, "identity") == 0) {
-        ctl_print("revoked all certificates issued to %s so far; their connections are being closed\n",
-                  target->value);
+        ctl_print(
+            "revoked all certificates issued to %s so far; their connections are being closed\n",
+            target->value);
         print_readmit_hint(session);
         return;
     }
-    ctl_print("revoked certificate %s; its connections are being closed\n",
-              target->value);
+    ctl_print("revoked certificate %s; its connections are being closed\n", target->value);
     if (target->uri[0] != '\0') {
-        ctl_print("other certificates of %s are still valid; to revoke them all, run \"tuttictl pki revoke %s\"\n",
+        ctl_print("other certificates of %s are still valid; to revoke them all, run \"tuttictl "
+                  "pki revoke %s\"\n",
                   target->uri, target->uri);
     }
 }

@@ -121,7 +121,8 @@ static int write_cluster_key(const struct joining *joining, const char *name, st
     return r;
 }
 
-static int save_credentials(const struct joining *joining, struct tt_str response, struct tt_err *err)
+static int save_credentials(const struct joining *joining, struct tt_str response,
+                            struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
     yyjson_doc *doc = NULL;
@@ -185,8 +186,8 @@ static int join(struct joining *joining, struct tt_err *err)
     }
     tt_pki_buf_wipe(&result.body); /* may contain keys */
     if (r == TT_OK) {
-        ctl_print("wrote %s/%s.crt, %s.key and ca.crt for %s %s\n", joining->out,
-                  joining->name, joining->name, tt_role_name(joining->token.role), joining->name);
+        ctl_print("wrote %s/%s.crt, %s.key and ca.crt for %s %s\n", joining->out, joining->name,
+                  joining->name, tt_role_name(joining->token.role), joining->name);
     }
     return r;
 }

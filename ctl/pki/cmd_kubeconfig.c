@@ -20,11 +20,11 @@ struct kubeconfig {
     struct tt_option_values servers; /* https URLs once normalised; at least one */
     const char *ca, *cert, *key;     /* paths; PEM contents if `source` is set */
     const char *site;                /* NULL: the cluster itself */
-    const char *from, *context;    /* source kubeconfig and context; may be NULL */
-    struct tt_kubeconfig *source; /* owned; the loaded kubeconfig with --site, or NULL */
-    const char *namespace;         /* namespace of the context */
-    const char *out;               /* NULL: standard output */
-    bool embed;                    /* embed file contents instead of paths */
+    const char *from, *context;      /* source kubeconfig and context; may be NULL */
+    struct tt_kubeconfig *source;    /* owned; the loaded kubeconfig with --site, or NULL */
+    const char *namespace;           /* namespace of the context */
+    const char *out;                 /* NULL: standard output */
+    bool embed;                      /* embed file contents instead of paths */
 };
 
 static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
@@ -40,7 +40,7 @@ static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
 
 /* Writes a credential as `field: path`, or as `field-data: base64` if it is embedded. */
 static int write_credential(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
-                          const char *path, struct tt_err *err)
+                            const char *path, struct tt_err *err)
 {
     if (config->source != NULL) {
         write_data(buf, field, tt_str_c(path));
@@ -83,8 +83,8 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
 {
     struct tt_buf pem = {.ptr = NULL};
     struct tt_pki_info info;
-    int r = config->source != NULL ? TT_OK
-                                    : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    int r =
+        config->source != NULL ? TT_OK : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
     if (r == TT_OK) {
         struct tt_str cert = config->source != NULL ? tt_str_c(config->cert) : tt_buf_view(&pem);
         r = tt_pki_cert_info(cert, &info, err);
@@ -129,7 +129,8 @@ static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, 
             char *url = tt_arena_printf(arena, "%s%.*s", scheme, TT_STR_ARG(part));
             struct tt_endpoint endpoint;
             if (url == NULL || config->servers.count == TT_ENDPOINTS_MAX) {
-                return TT_FAIL(err, TT_EBADREQUEST, "--server: at most %d servers are allowed", TT_ENDPOINTS_MAX);
+                return TT_FAIL(err, TT_EBADREQUEST, "--server: at most %d servers are allowed",
+                               TT_ENDPOINTS_MAX);
             }
             int r = tt_endpoint_parse(tt_str_c(url), &endpoint, err);
             if (r != TT_OK) {
@@ -166,7 +167,8 @@ static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, stru
     if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||
         config->key != NULL || config->embed) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--site uses the servers and credentials of the current kubeconfig: it can only be combined with --kubeconfig, --context, --namespace and --output");
+                       "--site uses the servers and credentials of the current kubeconfig: it can "
+                       "only be combined with --kubeconfig, --context, --namespace and --output");
     }
     if (strspn(config->site, "abcdefghijklmnopqrstuvwxyz0123456789-") != strlen(config->site)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--site: invalid site name");
@@ -179,7 +181,8 @@ static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, stru
     if (source->path != NULL || source->ca_pem == NULL || source->cert_pem == NULL ||
         source->key_pem == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the current kubeconfig must point to the site's hub and contain a certificate and a key");
+                       "the current kubeconfig must point to the site's hub and contain a "
+                       "certificate and a key");
     }
     config->ca = source->ca_pem;
     config->cert = source->cert_pem;
@@ -220,7 +223,7 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
 /* ---- version ---- */
 
 static int get_server_version(const struct ctl_common *common, struct ctl_response *response,
-                       struct tt_err *err)
+                              struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
     int r = ctl_session_open(common, &session, err);

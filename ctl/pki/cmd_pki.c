@@ -50,11 +50,12 @@ static uint64_t now_ms(void)
 }
 
 static int create_ca(const struct paths *paths, const char *cluster, uint64_t days,
-                          struct tt_err *err)
+                     struct tt_err *err)
 {
     if (tt_path_exists(paths->ca_cert) || tt_path_exists(paths->ca_key)) {
         return TT_FAIL(err, TT_EEXISTS,
-                       "%s already exists: a new CA would invalidate every certificate that it issued; to replace it, delete it manually",
+                       "%s already exists: a new CA would invalidate every certificate that it "
+                       "issued; to replace it, delete it manually",
                        paths->ca_cert);
     }
     TT_AUTO(tt_pki_ca) ca = NULL;
@@ -90,7 +91,7 @@ static int run_init(const struct ctl_args *args, struct tt_err *err)
     }
     if (r == TT_OK) {
         ctl_print("created the CA of cluster %s in %s (keep ca.key and seal.key safe)\n"
-"next: tuttictl pki issue --dir %s server NAME\n",
+                  "next: tuttictl pki issue --dir %s server NAME\n",
                   options->cluster, paths.ca_cert, options->dir);
     }
     return r;
@@ -124,7 +125,7 @@ struct issue {
 /* Determines the revision to record in the certificate. An unreachable cluster causes only a
  * warning, because the revision matters only for an identity that was revoked. */
 static int find_revision(const struct issue *issue, const struct tt_pki_ca *ca,
-                       struct ctl_issue_revision *ret, struct tt_err *err)
+                         struct ctl_issue_revision *ret, struct tt_err *err)
 {
     struct tt_err cause;
     char text[512];
@@ -134,9 +135,11 @@ static int find_revision(const struct issue *issue, const struct tt_pki_ca *ca,
     }
     if (ctl_issue_revision_query(issue->kubeconfig, ca, ret, &cause) != TT_OK) {
         (void)tt_err_format(&cause, text, sizeof text);
-        (void)fprintf(stderr,
-                      "Warning: cannot query the cluster (%s). If %s/%s was ever revoked, this certificate is not valid: issue it again when the cluster is reachable, or use --as-of\n",
-                      text, tt_role_name(issue->role), issue->name);
+        (void)fprintf(
+            stderr,
+            "Warning: cannot query the cluster (%s). If %s/%s was ever revoked, this certificate "
+            "is not valid: issue it again when the cluster is reachable, or use --as-of\n",
+            text, tt_role_name(issue->role), issue->name);
     }
     return TT_OK;
 }
@@ -195,8 +198,7 @@ static int run_issue(const struct ctl_args *args, struct tt_err *err)
 {
     struct issue *options = args->state;
     if (!parse_role(args->words[0], &options->role)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "the role must be server, agent or user");
+        return TT_FAIL(err, TT_EBADREQUEST, "the role must be server, agent or user");
     }
     options->name = args->words[1];
     if (options->hours == UINT64_MAX) {

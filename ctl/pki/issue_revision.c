@@ -27,7 +27,8 @@ static bool trusts(const struct tt_kubeconfig *config, const struct tt_pki_ca *c
            tt_str_eq(tt_buf_view(&theirs), tt_buf_view(&both));
 }
 
-int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret, struct tt_err *err)
+int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret,
+                           struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     int r = ctl_get(session, TT_STR("/tutti/v1/certificates/revoked"), &response, err);
@@ -40,15 +41,17 @@ int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revisio
     int64_t wall_ms = tt_json_get_i64(root, "timeMs", 0);
     if (store_id.len == 0 || store_id.len >= sizeof ret->store_id || revision <= 0 ||
         wall_ms <= 0) {
-        return TT_FAIL(err, TT_EPROTO, "the server's response lacks the store ID, revision or time");
+        return TT_FAIL(err, TT_EPROTO,
+                       "the server's response lacks the store ID, revision or time");
     }
-    *ret = (struct ctl_issue_revision){.revision = (uint64_t)revision, .wall_ms = (uint64_t)wall_ms};
+    *ret =
+        (struct ctl_issue_revision){.revision = (uint64_t)revision, .wall_ms = (uint64_t)wall_ms};
     memcpy(ret->store_id, store_id.ptr, store_id.len);
     return TT_OK;
 }
 
-int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_issue_revision *ret,
-                   struct tt_err *err)
+int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca,
+                             struct ctl_issue_revision *ret, struct tt_err *err)
 {
     const struct ctl_common common = {.kubeconfig = kubeconfig, .timeout_s = QUERY_TIMEOUT_S};
     TT_AUTO(tt_kubeconfig) config = NULL;
@@ -68,9 +71,11 @@ int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret,
     uint64_t revision = 0;
     if (!tt_str_cut(&text, '/', &store_id) || store_id.len == 0 ||
         store_id.len >= sizeof ret->store_id || !tt_str_to_u64(text, &revision) || revision == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --as-of: use the value that \"tuttictl pki revoke\" printed");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --as-of: use the value that \"tuttictl pki revoke\" printed");
     }
-    *ret = (struct ctl_issue_revision){.revision = revision, .wall_ms = tt_clock_wall_ms(tt_clock_real())};
+    *ret = (struct ctl_issue_revision){.revision = revision,
+                                       .wall_ms = tt_clock_wall_ms(tt_clock_real())};
     memcpy(ret->store_id, store_id.ptr, store_id.len);
     return TT_OK;
 }

@@ -21,12 +21,13 @@ struct ctl_issue_revision {
 };
 /* Reads the revision from the cluster of `kubeconfig`. If that is NULL, uses the default kubeconfig
  * provided that it exists and trusts `ca`; otherwise succeeds with an unknown revision. */
-int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_issue_revision *ret,
-                   struct tt_err *err) TT_MUST_USE;
+int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca,
+                             struct ctl_issue_revision *ret, struct tt_err *err) TT_MUST_USE;
 /* ctl_issue_revision_get reads the revision through an open session. ctl_issue_revision_parse
  * parses "STORE-ID/REVISION". */
 int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret,
-                   struct tt_err *err) TT_MUST_USE;
-int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret, struct tt_err *err) TT_MUST_USE;
+                           struct tt_err *err) TT_MUST_USE;
+int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret,
+                             struct tt_err *err) TT_MUST_USE;
 
 #endif

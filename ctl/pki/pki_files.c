@@ -27,10 +27,10 @@ int ctl_pki_may_write(const char *dir, enum tt_role role, const char *name, stru
     if ((!has_cert && !tt_path_exists(key)) || (has_cert && belongs_to(cert, role, name))) {
         return TT_OK;
     }
-    return TT_FAIL(
-        err, TT_EEXISTS,
-        "%s already exists and does not belong to %s/%s: overwriting it would lose a key; use another --out directory, or move it away",
-        has_cert ? cert : key, tt_role_name(role), name);
+    return TT_FAIL(err, TT_EEXISTS,
+                   "%s already exists and does not belong to %s/%s: overwriting it would lose a "
+                   "key; use another --out directory, or move it away",
+                   has_cert ? cert : key, tt_role_name(role), name);
 }
 
 int ctl_pki_may_trust(const char *dir, const char *fingerprint, struct tt_err *err)
@@ -49,8 +49,7 @@ int ctl_pki_may_trust(const char *dir, const char *fingerprint, struct tt_err *e
     }
     if (r == TT_OK && strcmp(have, fingerprint) != 0) {
         r = TT_FAIL(err, TT_EEXISTS,
-                    "%s is a different CA than the token's; use another --out directory",
-                    path);
+                    "%s is a different CA than the token's; use another --out directory", path);
     }
     return r;
 }

@@ -15,18 +15,18 @@
 enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* timeout for the container to start */ };
 
 struct options {
-    struct ctl_session *session; /* borrowed */
-    uint64_t timeout_s;          /* --request-timeout; 0: the default */
-    struct ctl_log_request request;    /* selects the container */
-    bool has_input;              /* -i */
-    bool has_terminal;           /* -t */
-    const char *address;         /* --address of port-forward */
-    const char *image, *target;  /* --image and --target of debug */
+    struct ctl_session *session;    /* borrowed */
+    uint64_t timeout_s;             /* --request-timeout; 0: the default */
+    struct ctl_log_request request; /* selects the container */
+    bool has_input;                 /* -i */
+    bool has_terminal;              /* -t */
+    const char *address;            /* --address of port-forward */
+    const char *image, *target;     /* --image and --target of debug */
 };
 
 /* Resolves the arguments to exactly one container. */
 static int find_container(struct options *options, struct ctl_session *session,
-                struct ctl_log_sources *sources, struct tt_err *err)
+                          struct ctl_log_sources *sources, struct tt_err *err)
 {
     int r = ctl_log_sources_find(session, &options->request, sources, err);
     TT_ASSERT(r != TT_OK || sources->count == 1); /* a named pod, or the first pod of a workload */
@@ -91,10 +91,10 @@ static int run_stream(const struct ctl_args *args, struct tt_err *err)
 static const char remote_receiver[] = RECEIVER("tar -xmf - -C \"$new\"");
 /* An archive from a container is untrusted. Links, which could redirect a later copy, and devices
  * are removed, and so are setuid and setgid bits. */
-static const char local_receiver[] =
-    RECEIVER("tar -xmof - --no-same-permissions -C \"$new\" &&\n"
-"find \"$new\" ! -type d ! -type f -printf 'skipping non-regular file: %P\\n' -delete >&2 &&\n"
-"chmod -R u-s,g-s,o-t \"$new\"");
+static const char local_receiver[] = RECEIVER(
+    "tar -xmof - --no-same-permissions -C \"$new\" &&\n"
+    "find \"$new\" ! -type d ! -type f -printf 'skipping non-regular file: %P\\n' -delete >&2 &&\n"
+    "chmod -R u-s,g-s,o-t \"$new\"");
 static const char *const receivers[] = {local_receiver, remote_receiver}; /* indexed by is_upload */
 enum { COPY_WORDS = 8 };
 
@@ -103,7 +103,7 @@ struct copy {
     char *from;                       /* owned; parent directory of the source */
     char *name;                       /* owned; base name of the source */
     const char *to;                   /* borrowed */
-    bool is_upload;                       /* copies into the container */
+    bool is_upload;                   /* copies into the container */
     const char *sender[COPY_WORDS];   /* NULL-terminated; borrowed */
     const char *receiver[COPY_WORDS]; /* NULL-terminated; borrowed */
 };
@@ -126,7 +126,8 @@ static int parse_copy(const char *source, const char *target, struct copy *copy,
 {
     copy->is_upload = is_remote(target);
     if (is_remote(source) == copy->is_upload) {
-        return TT_FAIL(err, TT_EBADREQUEST, "one argument must be a local path, and the other POD:PATH");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "one argument must be a local path, and the other POD:PATH");
     }
     struct tt_str path = tt_str_c(copy->is_upload ? target : source);
     struct tt_str pod;
@@ -146,11 +147,14 @@ static int parse_copy(const char *source, const char *target, struct copy *copy,
     copy->name = tt_str_xdup(name);
     if (name.len == 0 || tt_str_eq_c(name, ".") || tt_str_eq_c(name, "..") || copy->to[0] == '\0' ||
         pod.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the source must name a file or directory, and the destination must not be empty");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "the source must name a file or directory, and the destination must not be empty");
     }
-    const char *const send_argv[COPY_WORDS] = {"tar", "-C", copy->from, "-cf", "-", "--", copy->name};
+    const char *const send_argv[COPY_WORDS] = {"tar", "-C", copy->from, "-cf",
+                                               "-",   "--", copy->name};
     const char *const receive_argv[COPY_WORDS] = {"sh", "-c",     receivers[copy->is_upload],
-                                           "cp", copy->to, copy->name};
+                                                  "cp", copy->to, copy->name};
     memcpy(copy->sender, send_argv, sizeof send_argv);
     memcpy(copy->receiver, receive_argv, sizeof receive_argv);
     return TT_OK;
@@ -208,11 +212,11 @@ static int run_copy(const struct ctl_args *args, struct tt_err *err)
 
 struct debug {
     const char *image;
-    const char *target; /* container whose processes are shared, or NULL */
-    const char *name;   /* name of the debug container */
-    bool has_started;     /* running or terminated */
-    bool has_terminated;     /* too late to attach */
-    char wait_message[256];  /* why it cannot start, or "" */
+    const char *target;     /* container whose processes are shared, or NULL */
+    const char *name;       /* name of the debug container */
+    bool has_started;       /* running or terminated */
+    bool has_terminated;    /* too late to attach */
+    char wait_message[256]; /* why it cannot start, or "" */
 };
 
 static bool check_started(void *ctx, yyjson_val *pod)
@@ -224,9 +228,11 @@ static bool check_started(void *ctx, yyjson_val *pod)
     while ((status = yyjson_arr_iter_next(&iter)) != NULL) {
         if (tt_str_eq_c(tt_json_get_str(status, "name"), debug->name)) {
             struct tt_str message = tt_json_get_str(status, "state.waiting.message");
-            (void)snprintf(debug->wait_message, sizeof debug->wait_message, "%.*s", TT_STR_ARG(message));
+            (void)snprintf(debug->wait_message, sizeof debug->wait_message, "%.*s",
+                           TT_STR_ARG(message));
             debug->has_terminated = tt_json_get(status, "state.terminated") != NULL;
-            debug->has_started = debug->has_terminated || tt_json_get(status, "state.running") != NULL;
+            debug->has_started =
+                debug->has_terminated || tt_json_get(status, "state.running") != NULL;
             return debug->has_started || message.len > 0;
         }
     }
@@ -255,7 +261,8 @@ static void write_debug(const struct debug *debug, const struct options *options
         tt_json_array_end(&json);
     }
     tt_json_bool(&json, "stdin", options->has_input);
-    tt_json_bool(&json, "stdinOnce", options->has_input); /* otherwise closing stdin truncates the output */
+    /* Otherwise closing stdin truncates the output. */
+    tt_json_bool(&json, "stdinOnce", options->has_input);
     tt_json_bool(&json, "tty", options->has_terminal);
     tt_json_object_end(&json);
     tt_json_array_end(&json);
@@ -287,7 +294,8 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
     r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
     return r != TT_OK || debug->has_started
                ? r
-               : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s", debug->wait_message);
+               : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s",
+                         debug->wait_message);
 }
 
 /* Prints the log of a container that terminated before it could be attached. */
@@ -323,7 +331,8 @@ static int attach(struct options *options, struct tt_err *err)
         *err = cause;
         return r;
     }
-    (void)fprintf(stderr, "Warning: cannot attach (%s); falling back to logs\n", tt_err_cause(&cause));
+    (void)fprintf(stderr, "Warning: cannot attach (%s); falling back to logs\n",
+                  tt_err_cause(&cause));
     return show_log(options, err);
 }
 
@@ -378,7 +387,8 @@ static int parse_port(const char *word, struct ctl_forward_port *ret_port, struc
     ok = ok && tt_str_to_u64(remote, &to) && to > 0 && to <= UINT16_MAX &&
          (local.len == 0 || (tt_str_to_u64(local, &from) && from <= UINT16_MAX));
     if (!ok) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid port \"%s\": must be LOCAL:REMOTE, REMOTE or :REMOTE", word);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid port \"%s\": must be LOCAL:REMOTE, REMOTE or :REMOTE", word);
     }
     *ret_port = (struct ctl_forward_port){(uint16_t)from, (uint16_t)to};
     return TT_OK;
@@ -524,8 +534,9 @@ const struct ctl_command ctl_session_commands[] = {
                 "  tuttictl port-forward web-1 8080:80\n"
                 "  tuttictl port-forward deploy/db :5432",
         .options = forward_options,
-        .state = CTL_STATE(struct options, .request = {.subresource = "portforward", .container = ""},
-                           .address = "127.0.0.1"),
+        .state =
+            CTL_STATE(struct options, .request = {.subresource = "portforward", .container = ""},
+                      .address = "127.0.0.1"),
         .args_min = 2,
         .args_max = CTL_FORWARD_PORTS_MAX + 1,
         .needs_session = true,

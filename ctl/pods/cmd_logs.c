@@ -12,7 +12,7 @@ enum { FOLLOWED_MAX = 20, TAIL_SELECTED = 10, QUERY_SIZE_MAX = 4096 };
 
 struct logs {
     uint64_t timeout_s;                        /* --request-timeout; 0: the default */
-    struct ctl_log_request request;                  /* its query is built from the other options */
+    struct ctl_log_request request;            /* its query is built from the other options */
     const char *since, *since_time;            /* "5m" or RFC 3339; at most one; may be NULL */
     uint64_t tail;                             /* lines; UINT64_MAX: all */
     uint64_t followed_max;                     /* maximum number of concurrent streams */
@@ -23,11 +23,14 @@ static int write_since(const struct logs *logs, struct tt_buf *query, struct tt_
 {
     int64_t since_ns = 0;
     if (logs->since != NULL && logs->since_time != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "at most one of --since and --since-time may be specified");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "at most one of --since and --since-time may be specified");
     }
     if (logs->since != NULL) {
         if (!tt_duration_parse(tt_str_c(logs->since), &since_ns) || since_ns <= 0) {
-            return TT_FAIL(err, TT_EBADREQUEST, "invalid --since \"%s\": must be a duration such as 30s, 5m or 2h", logs->since);
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "invalid --since \"%s\": must be a duration such as 30s, 5m or 2h",
+                           logs->since);
         }
         tt_buf_printf(query, "&sinceSeconds=%lld",
                       (long long)((since_ns + NS_PER_S - 1) / NS_PER_S));
@@ -79,7 +82,8 @@ static int show(const struct logs *logs, struct ctl_session *session,
 {
     if (logs->follow && sources->count > logs->followed_max) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "cannot follow %zu log streams, the limit is %llu: select fewer, or use --max-log-requests %zu",
+                       "cannot follow %zu log streams, the limit is %llu: select fewer, or use "
+                       "--max-log-requests %zu",
                        sources->count, (unsigned long long)logs->followed_max, sources->count);
     }
     const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),

@@ -14,8 +14,8 @@
 struct ctl_companion {
     const char *name; /* borrowed; words[0] */
     pid_t pid;
-    int fd;          /* the piped descriptor: stdin or stdout */
-    int saved;        /* duplicate of the original descriptor */
+    int fd;    /* the piped descriptor: stdin or stdout */
+    int saved; /* duplicate of the original descriptor */
 };
 /* Starts the child and pipes it to `fd`, which is STDIN_FILENO or STDOUT_FILENO. `words` is its
  * NULL-terminated argv; words[0] is searched for in PATH. */

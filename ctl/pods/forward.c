@@ -18,7 +18,7 @@ struct forwarding {
     const struct ctl_forward *forward; /* borrowed */
     struct tt_loop *loop;              /* owned; runs on the caller's thread */
     struct listener {
-        uv_tcp_t tcp;                   /* valid while is_open */
+        uv_tcp_t tcp; /* valid while is_open */
         struct forwarding *forwarding;
         uint16_t remote;                /* port in the pod */
         bool is_open;                   /* the handle must be closed */
@@ -33,12 +33,12 @@ struct forwarding {
     char read[READ_SIZE];               /* read buffer shared by all connections */
 };
 struct connection {
-    struct tt_list link;           /* in forwarding->connections */
+    struct tt_list link; /* in forwarding->connections */
     struct forwarding *forwarding;
-    uv_tcp_t tcp;                  /* the local client */
-    uint32_t status_id;            /* error stream ID; the data stream is ID + 2 */
-    bool is_closing;               /* freed once the handle is closed */
-    bool is_eof;                /* the client has sent EOF */
+    uv_tcp_t tcp;       /* the local client */
+    uint32_t status_id; /* error stream ID; the data stream is ID + 2 */
+    bool is_closing;    /* freed once the handle is closed */
+    bool is_eof;        /* the client has sent EOF */
 };
 struct write {
     uv_write_t uv;
@@ -95,8 +95,8 @@ static void link_writable(struct ctl_link *link)
     for (; node != &forwarding->connections; node = node->next) {
         struct connection *connection = TT_CONTAINER_OF(node, struct connection, link);
         if (!connection->is_eof) {
-            (void)uv_read_start((uv_stream_t *)&connection->tcp, on_alloc,
-                                on_read); /* fails only if already reading */
+            /* Fails only if already reading. */
+            (void)uv_read_start((uv_stream_t *)&connection->tcp, on_alloc, on_read);
         }
     }
 }
@@ -107,7 +107,8 @@ static bool has_slow_connection(const struct forwarding *forwarding)
     const struct tt_list *node = forwarding->connections.next;
     for (; node != &forwarding->connections && !slow; node = node->next) {
         const struct connection *connection = TT_CONTAINER_OF(node, const struct connection, link);
-        slow = uv_stream_get_write_queue_size((const uv_stream_t *)&connection->tcp) > WRITE_QUEUE_MAX;
+        slow =
+            uv_stream_get_write_queue_size((const uv_stream_t *)&connection->tcp) > WRITE_QUEUE_MAX;
     }
     return slow;
 }
@@ -174,8 +175,9 @@ static void on_connection(uv_stream_t *server, int status)
     struct connection *connection = TT_NEW(struct connection);
     char port[8];
     char request[16];
-    (void)status;                                                      /* uv_accept reports the same error */
-    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &connection->tcp); /* cannot fail: no socket yet */
+    (void)status; /* uv_accept reports the same error */
+    /* Cannot fail: no socket yet. */
+    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &connection->tcp);
     connection->tcp.data = connection;
     connection->forwarding = forwarding;
     connection->status_id = forwarding->next_id;
@@ -241,9 +243,11 @@ static int listen_on(struct forwarding *forwarding, size_t index, struct tt_err 
     struct sockaddr_storage address;
     int size = sizeof address;
     if (!tt_address_parse(forward->address, port->local, &address)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--address %s is not a numeric IP address", forward->address);
+        return TT_FAIL(err, TT_EBADREQUEST, "--address %s is not a numeric IP address",
+                       forward->address);
     }
-    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &listener->tcp); /* cannot fail: no socket yet */
+    /* Cannot fail: no socket yet. */
+    (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &listener->tcp);
     listener->tcp.data = listener;
     listener->forwarding = forwarding;
     listener->remote = port->remote;
@@ -304,7 +308,8 @@ static void on_start(void *ctx)
     for (size_t i = 0; i < 2; i++) {
         (void)uv_signal_init(tt_loop_uv(forwarding->loop), &forwarding->signals[i]);
         forwarding->signals[i].data = forwarding;
-        (void)uv_signal_start(&forwarding->signals[i], on_signal, numbers[i]); /* cannot fail for these signals */
+        /* Cannot fail for these signals. */
+        (void)uv_signal_start(&forwarding->signals[i], on_signal, numbers[i]);
     }
     forwarding->link = (struct ctl_link){.loop = forwarding->loop,
                                          .kubeconfig = forwarding->forward->kubeconfig,

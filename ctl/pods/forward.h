@@ -17,9 +17,9 @@ struct ctl_forward_port {
     uint16_t remote; /* in the pod */
 };
 struct ctl_forward {
-    const struct tt_kubeconfig *kubeconfig;               /* servers and credentials */
-    struct tt_str path;                                   /* .../portforward */
-    const char *address;                                  /* numeric listen address */
+    const struct tt_kubeconfig *kubeconfig; /* servers and credentials */
+    struct tt_str path;                     /* .../portforward */
+    const char *address;                    /* numeric listen address */
     struct ctl_forward_port ports[CTL_FORWARD_PORTS_MAX];
     size_t port_count;
 };

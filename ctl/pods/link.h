@@ -24,8 +24,9 @@ struct ctl_link {
     void (*opened)(struct ctl_link *link);  /* streams may be opened now */
     /* Receives the events of all streams. `event` is valid only during the call. */
     void (*event)(struct ctl_link *link, const struct tt_spdy_event *event);
-    void (*writable)(struct ctl_link *link);                         /* no longer full */
-    void (*closed)(struct ctl_link *link, const struct tt_err *err); /* The last callback; `err` is NULL for a clean close. */
+    void (*writable)(struct ctl_link *link); /* no longer full */
+    /* The last callback; `err` is NULL for a clean close. */
+    void (*closed)(struct ctl_link *link, const struct tt_err *err);
     /* Internal state. */
     struct tt_tls_context *tls;    /* owned */
     struct tt_http_tunnel *tunnel; /* frees itself; NULL if none is open */

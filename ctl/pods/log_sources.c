@@ -16,9 +16,9 @@ enum { SELECTOR_SIZE_MAX = 8192 };
 #define DEFAULT_CONTAINER "kubectl.kubernetes.io/default-container"
 
 struct search {
-    struct ctl_session *session;     /* borrowed */
+    struct ctl_session *session;           /* borrowed */
     const struct ctl_log_request *request; /* borrowed */
-    struct ctl_log_sources *sources; /* borrowed; receives the results */
+    struct ctl_log_sources *sources;       /* borrowed; receives the results */
 };
 
 /* ---- containers of a pod ---- */
@@ -29,7 +29,8 @@ static int add_source(struct search *search, yyjson_val *pod, struct tt_str cont
     struct ctl_log_sources *sources = search->sources;
     struct tt_str name = tt_json_get_str(pod, "metadata.name");
     if (sources->count == CTL_LOG_SOURCES_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "more than %d containers match: name a pod, or narrow the selector",
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "more than %d containers match: name a pod, or narrow the selector",
                        CTL_LOG_SOURCES_MAX);
     }
     TT_AUTO_BUF struct tt_buf path;
@@ -149,9 +150,10 @@ static int add_selected(struct search *search, struct tt_str selector, const cha
     yyjson_val *pods = yyjson_obj_get(yyjson_doc_get_root(response.doc), "items");
     size_t count = yyjson_arr_size(pods);
     if (count == 0) {
-        return TT_FAIL(err, TT_ENOTFOUND,
-                       "no pods match %.*s in namespace %.*s; run \"tuttictl get pods --show-labels\"",
-                       TT_STR_ARG(selector), TT_STR_ARG(ctl_session_namespace(search->session)));
+        return TT_FAIL(
+            err, TT_ENOTFOUND,
+            "no pods match %.*s in namespace %.*s; run \"tuttictl get pods --show-labels\"",
+            TT_STR_ARG(selector), TT_STR_ARG(ctl_session_namespace(search->session)));
     }
     if (owner != NULL && !search->request->all_pods) {
         yyjson_val *pod = first_running(pods);
@@ -224,7 +226,7 @@ int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_reque
     ret->items = NULL;
     ret->count = 0;
     int r = request->word != NULL ? add_argument(&search, request->word, err)
-                               : add_selected(&search, tt_str_c(request->labels), NULL, err);
+                                  : add_selected(&search, tt_str_c(request->labels), NULL, err);
     if (r != TT_OK) {
         ctl_log_sources_fini(ret);
     }

@@ -26,7 +26,7 @@ struct log_run {
     size_t next;                     /* index of the next stream to start */
     size_t running;                  /* at most show->concurrency */
     size_t failed;                   /* number of failed streams */
-    bool is_stopped;                    /* standard output is closed, or the loop stops */
+    bool is_stopped;                 /* standard output is closed, or the loop stops */
     struct tt_err err;               /* the first failure; code TT_OK if none */
 };
 
@@ -82,7 +82,7 @@ static void on_data(struct tt_api_call *call, struct tt_str bytes)
 /* Records a failure. It is printed here only if there are several sources; otherwise the caller
  * reports it. */
 static void record_failure(struct log_run *log_run, const struct ctl_log_source *source,
-                   const struct tt_err *err)
+                           const struct tt_err *err)
 {
     log_run->failed++;
     if (log_run->show->sources->count > 1) {

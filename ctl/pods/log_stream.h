@@ -12,7 +12,7 @@
 struct ctl_log_show {
     const struct tt_kubeconfig *kubeconfig; /* borrowed; servers and credentials */
     const struct ctl_log_sources *sources;  /* borrowed; one stream each */
-    size_t concurrency;                         /* maximum concurrent streams; 1: sequential */
+    size_t concurrency;                     /* maximum concurrent streams; 1: sequential */
     uint64_t timeout_ms;                    /* per stream; UINT64_MAX: none */
     bool prefix;                            /* prefix each line with its source */
 };

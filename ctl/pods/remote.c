@@ -38,8 +38,8 @@ struct session {
     struct ctl_terminal terminal;    /* raw while the session runs */
     uv_poll_t input;                 /* standard input, unless it is a file */
     uv_signal_t resized;             /* SIGWINCH */
-    uint32_t opened_count;                  /* number of streams opened */
-    uint32_t accepted_count;                  /* number of streams that the server accepted */
+    uint32_t opened_count;           /* number of streams opened */
+    uint32_t accepted_count;         /* number of streams that the server accepted */
     struct tt_buf status;            /* contents of the error stream */
     struct tt_err err;               /* code 0: no error */
     bool is_file;                    /* input is read without polling */
@@ -99,7 +99,8 @@ static void input_begin(struct session *session)
 {
     int flags = fcntl(STDIN_FILENO, F_GETFL);
     int r = uv_poll_init(tt_loop_uv(session->loop), &session->input, STDIN_FILENO);
-    if (flags >= 0) { /* Undo libuv's O_NONBLOCK, which would also affect the shell and our own output. */
+    /* Undo libuv's O_NONBLOCK, which would also affect the shell and our own output. */
+    if (flags >= 0) {
         (void)fcntl(STDIN_FILENO, F_SETFL, flags);
     }
     session->input.data = session;
@@ -149,7 +150,8 @@ static void begin(struct session *session)
 {
     if (session->remote->has_terminal) {
         send_size(session);
-        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH); /* cannot fail for this signal */
+        /* Cannot fail for this signal. */
+        (void)uv_signal_start(&session->resized, on_resized, SIGWINCH);
     }
     if (session->remote->has_input) {
         input_begin(session);
@@ -199,7 +201,8 @@ static void link_closed(struct ctl_link *link, const struct tt_err *err)
 static void on_start(void *ctx)
 {
     struct session *session = ctx;
-    (void)uv_signal_init(tt_loop_uv(session->loop), &session->resized); /* cannot fail on a new loop */
+    /* Cannot fail on a new loop. */
+    (void)uv_signal_init(tt_loop_uv(session->loop), &session->resized);
     session->resized.data = session;
     session->link = (struct ctl_link){.loop = session->loop,
                                       .kubeconfig = session->remote->kubeconfig,

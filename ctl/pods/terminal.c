@@ -23,7 +23,8 @@ void ctl_terminal_restore(struct ctl_terminal *terminal)
 {
     if (terminal->is_raw) {
         terminal->is_raw = false;
-        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->saved); /* the terminal may have been closed */
+        /* The terminal may have been closed. */
+        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->saved);
     }
 }
 

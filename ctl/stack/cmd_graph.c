@@ -5,7 +5,7 @@
 #include "ctl/stack/plan.h"
 
 static int request_plan(struct ctl_session *session, const struct tt_option_values *files,
-               struct tt_str stack, struct ctl_response *ret, struct tt_err *err)
+                        struct tt_str stack, struct ctl_response *ret, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     const struct ctl_plan_request request = {
@@ -29,8 +29,9 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
     if (args->word_count + (options->files.count > 0) != 1) {
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
-    int r = request_plan(args->session, &options->files,
-                args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &response, err);
+    int r =
+        request_plan(args->session, &options->files,
+                     args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &response, err);
     const struct ctl_graph_headers headers = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
     yyjson_val *changes = yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes");
     return r == TT_OK ? ctl_graph_print(changes, &headers, options->output, err) : r;

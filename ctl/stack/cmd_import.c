@@ -26,20 +26,20 @@ enum {
 #define KUBERNETES  "kubernetes_"
 
 struct import {
-    const char *path;             /* state file; "-": standard input */
-    const char *name;             /* Stack name; NULL: derived from the file name */
-    const char *out;              /* NULL: standard output */
-    struct ctl_session *session;  /* borrowed */
-    struct ctl_resources *kinds;  /* owned */
+    const char *path;               /* state file; "-": standard input */
+    const char *name;               /* Stack name; NULL: derived from the file name */
+    const char *out;                /* NULL: standard output */
+    struct ctl_session *session;    /* borrowed */
+    struct ctl_resources *kinds;    /* owned */
     struct ctl_response providers;  /* owned; the cluster's Providers */
     struct ctl_response definition; /* owned; the most recently read CRD */
-    struct tt_arena *arena;       /* owned; holds the state and the Stack */
-    struct ctl_tf_state state;    /* the parsed state file */
-    yyjson_mut_doc *doc;          /* the Stack, in `arena` */
-    yyjson_mut_val **objects;     /* object for each state resource; NULL: skipped */
-    yyjson_mut_val *resources;        /* spec.resources of the Stack */
-    size_t adopted_count;         /* number of resources imported */
-    struct tt_buf report;         /* skipped resources, for standard error */
+    struct tt_arena *arena;         /* owned; holds the state and the Stack */
+    struct ctl_tf_state state;      /* the parsed state file */
+    yyjson_mut_doc *doc;            /* the Stack, in `arena` */
+    yyjson_mut_val **objects;       /* object for each state resource; NULL: skipped */
+    yyjson_mut_val *resources;      /* spec.resources of the Stack */
+    size_t adopted_count;           /* number of resources imported */
+    struct tt_buf report;           /* skipped resources, for standard error */
 };
 
 static int fail_too_large(struct tt_err *err)
@@ -48,7 +48,8 @@ static int fail_too_large(struct tt_err *err)
 }
 
 /* Adds a line to the report for a resource that is skipped. */
-static int skip_resource(struct import *import, const struct ctl_tf_resource *resource, const char *reason)
+static int skip_resource(struct import *import, const struct ctl_tf_resource *resource,
+                         const char *reason)
 {
     tt_buf_printf(&import->report, "  %.*s: %s\n", TT_STR_ARG(resource->address), reason);
     return TT_OK;
@@ -140,10 +141,10 @@ static int load_arguments_schema(struct import *import, const struct ctl_resourc
 }
 
 static bool add_resource(struct import *import, struct tt_str name, yyjson_mut_val *object,
-                     bool is_adopted, yyjson_mut_val *needs)
+                         bool is_adopted, yyjson_mut_val *needs)
 {
     yyjson_mut_val *entry = TT_JSON_BUILD(import->doc, "{name: %, adopt: %?, object: %}",
-                                         TT_IN(name), TT_IN(is_adopted), TT_IN(object));
+                                          TT_IN(name), TT_IN(is_adopted), TT_IN(object));
     return (yyjson_mut_arr_size(needs) == 0 ||
             tt_json_put(import->doc, entry, TT_STR("dependsOn"), needs)) &&
            yyjson_mut_arr_append(import->resources, entry);
@@ -159,7 +160,7 @@ static bool put_base64(yyjson_mut_doc *doc, yyjson_mut_val *data, struct tt_str 
 
 /* Stores the instance's Terraform state in `data`, which lets the provider adopt it unchanged. */
 static bool put_state(yyjson_mut_doc *doc, yyjson_mut_val *data,
-                          const struct ctl_tf_resource *resource)
+                      const struct ctl_tf_resource *resource)
 {
     static const char *const keys[] = {"attributes", "schema_version", "private"};
     TT_AUTO_BUF struct tt_buf text;
@@ -172,8 +173,8 @@ static bool put_state(yyjson_mut_doc *doc, yyjson_mut_val *data,
             tt_json_write(&text, member);
         }
         struct tt_str value = yyjson_is_str(member) ? tt_json_str_of(member) : tt_buf_view(&text);
-        ok = tt_buf_ok(&text) &&
-             (value.len == 0 || put_base64(doc, data, tt_str_c(keys[i]), value));
+        ok =
+            tt_buf_ok(&text) && (value.len == 0 || put_base64(doc, data, tt_str_c(keys[i]), value));
     }
     return ok;
 }
@@ -232,13 +233,16 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
     struct tt_str provider = find_provider(import, resource, &provider_count);
     if (provider_count != 1) {
         return skip_resource(import, resource,
-                         provider_count == 0
-                             ? "its kind exists, but no Provider lists its type: add the type to a Provider's spec.resources"
-                             : "several Providers list its type: name the right one after the provider alias, or write the resource manually");
+                             provider_count == 0
+                                 ? "its kind exists, but no Provider lists its type: add the type "
+                                   "to a Provider's spec.resources"
+                                 : "several Providers list its type: name the right one after the "
+                                   "provider alias, or write the resource manually");
     }
     if (has_nested_secrets(resource)) {
         return skip_resource(import, resource,
-                         "a nested block has a sensitive value: write the resource manually, with spec.argumentSecrets");
+                             "a nested block has a sensitive value: write the resource manually, "
+                             "with spec.argumentSecrets");
     }
     int r = load_arguments_schema(import, kind, &schema, err);
     if (r) {
@@ -276,8 +280,8 @@ static struct tt_str object_type(struct tt_str type)
  * so it stays only in the cluster. */
 static yyjson_mut_val *without_status(struct import *import, yyjson_val *live)
 {
-    static const char *const server_fields[] = {"uid",        "resourceVersion", "creationTimestamp",
-                                          "generation", "managedFields",   "selfLink"};
+    static const char *const server_fields[] = {
+        "uid", "resourceVersion", "creationTimestamp", "generation", "managedFields", "selfLink"};
     yyjson_mut_val *copy = ctl_tf_literal(import->doc, live);
     yyjson_mut_val *metadata = yyjson_mut_obj_get(copy, "metadata");
     for (size_t i = 0; i < sizeof server_fields / sizeof server_fields[0]; i++) {
@@ -301,7 +305,8 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     tt_buf_init(&path, PATH_SIZE_MAX);
     if (!kind || uid.len == 0) {
         return skip_resource(import, resource,
-                         "not a kind that this cluster serves: write the resource manually, with adopt: true if it exists here");
+                             "not a kind that this cluster serves: write the resource manually, "
+                             "with adopt: true if it exists here");
     }
     ctl_resource_path(kind, tt_json_get_str(metadata, "namespace"),
                       tt_json_get_str(metadata, "name"), &path);
@@ -310,8 +315,9 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     if (r == TT_ENOTFOUND ||
         (r == TT_OK && !tt_str_eq(tt_json_get_str(root, "metadata.uid"), uid))) {
         tt_err_init(err);
-        return skip_resource(import, resource,
-                         "it belongs to another Kubernetes cluster: keep managing it with Terraform");
+        return skip_resource(
+            import, resource,
+            "it belongs to another Kubernetes cluster: keep managing it with Terraform");
     }
     if (r) {
         return r;
@@ -323,15 +329,16 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
 /* ---- the Stack ---- */
 
 static int convert_resource(struct import *import, const struct ctl_tf_resource *resource,
-                  yyjson_mut_val **ret_object, struct tt_err *err)
+                            yyjson_mut_val **ret_object, struct tt_err *err)
 {
     if (resource->skip_reason) {
         return skip_resource(import, resource, resource->skip_reason);
     }
     if (tt_str_eq_c(resource->type, "terraform_data") ||
         tt_str_eq_c(resource->type, "null_resource")) {
-        return skip_resource(import, resource,
-                         "it exists only in Terraform: move its values to spec.parameters of the Stack");
+        return skip_resource(
+            import, resource,
+            "it exists only in Terraform: move its values to spec.parameters of the Stack");
     }
     const struct ctl_resource *kind = find_kind(import, resource->type, true);
     if (kind) {
@@ -340,14 +347,15 @@ static int convert_resource(struct import *import, const struct ctl_tf_resource 
     if (tt_str_starts(resource->type, TT_STR(KUBERNETES))) {
         return adopt_object(import, resource, ret_object, err);
     }
-    TT_AUTO_FREE char *reason = tt_xasprintf("no Provider lists %.*s: add one (docs/guides/infrastructure/clouds.md) and import again",
-                                          TT_STR_ARG(resource->type));
+    TT_AUTO_FREE char *reason = tt_xasprintf(
+        "no Provider lists %.*s: add one (docs/guides/infrastructure/clouds.md) and import again",
+        TT_STR_ARG(resource->type));
     return skip_resource(import, resource, reason);
 }
 
 /* Returns the Stack resource names of the resource's import Secret and imported dependencies. */
 static yyjson_mut_val *find_dependencies(const struct import *import,
-                                  const struct ctl_tf_resource *resource)
+                                         const struct ctl_tf_resource *resource)
 {
     yyjson_mut_val *needs = yyjson_mut_arr(import->doc), *secret;
     size_t i, n;
@@ -437,16 +445,18 @@ static void print_report(const struct import *import)
                   TT_STR_ARG(tt_buf_view(&import->report)));
     if (import->state.data_count + import->state.output_count > 0) {
         (void)fprintf(stderr,
-                      "Not imported: %zu data sources, %zu outputs (add outputs to spec.outputs as references).\n",
+                      "Not imported: %zu data sources, %zu outputs (add outputs to spec.outputs as "
+                      "references).\n",
                       import->state.data_count, import->state.output_count);
     }
     if (import->adopted_count > 0) {
-        (void)fprintf(stderr,
-                      "Nothing was changed. The file may contain secrets: store it securely. Next steps:\n"
-"  tuttictl plan -f %s           preview the changes\n"
-"  tuttictl apply -f %s --wait   adopt the resources\n"
-"  terraform state rm ADDRESS…          remove them from Terraform\n",
-                      file, file);
+        (void)fprintf(
+            stderr,
+            "Nothing was changed. The file may contain secrets: store it securely. Next steps:\n"
+            "  tuttictl plan -f %s           preview the changes\n"
+            "  tuttictl apply -f %s --wait   adopt the resources\n"
+            "  terraform state rm ADDRESS…          remove them from Terraform\n",
+            file, file);
     }
 }
 

@@ -109,7 +109,8 @@ static int show_drift(const struct planning *planning, yyjson_val *plan,
 static void warn_unchecked(const struct ctl_drift *drift)
 {
     if (drift->namespaces.len > 0) {
-        (void)fprintf(stderr, "checked only these namespaces (no permission to list in all): %.*s\n",
+        (void)fprintf(stderr,
+                      "checked only these namespaces (no permission to list in all): %.*s\n",
                       TT_STR_ARG(tt_buf_view(&drift->namespaces)));
     }
     if (drift->unread.len > 0) {
@@ -132,7 +133,8 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     struct tt_err cause;
     tt_err_init(&cause);
     int planned = ctl_plan_fetch(session, &request, &response, &cause);
-    int r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL, &drift);
+    int r =
+        show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL, &drift);
     warn_unchecked(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {

@@ -15,9 +15,9 @@ enum {
 #define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
 
 struct rollback {
-    uint64_t to_generation;             /* --to-revision; 0: the previous generation */
-    struct tt_str name;          /* Stack name */
-    struct ctl_session *session; /* borrowed */
+    uint64_t to_generation;        /* --to-revision; 0: the previous generation */
+    struct tt_str name;            /* Stack name */
+    struct ctl_session *session;   /* borrowed */
     struct ctl_response stack;     /* owned; the current Stack */
     struct ctl_response revisions; /* owned; all revisions in the namespace */
 };
@@ -27,8 +27,9 @@ static int get(struct rollback *rollback, const char *plural, struct tt_str name
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_SIZE_MAX);
-    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s", TT_STR_ARG(ctl_session_namespace(rollback->session)),
-                  plural, name.len > 0 ? "/" : "", TT_STR_ARG(name));
+    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s",
+                  TT_STR_ARG(ctl_session_namespace(rollback->session)), plural,
+                  name.len > 0 ? "/" : "", TT_STR_ARG(name));
     return ctl_get(rollback->session, tt_buf_view(&path), ret, err);
 }
 
@@ -44,9 +45,10 @@ static yyjson_val *choose_revision(const struct rollback *rollback)
     {
         int64_t generation = tt_json_get_i64(item, "generation", 0);
         bool is_same_stack = tt_str_eq(tt_json_get_str(item, "stack"), rollback->name);
-        bool is_earlier = generation < current &&
-                        !yyjson_equals(yyjson_obj_get(item, "spec"), yyjson_obj_get(stack, "spec"));
-        bool matches = rollback->to_generation > 0 ? generation == (int64_t)rollback->to_generation : is_earlier;
+        bool is_earlier = generation < current && !yyjson_equals(yyjson_obj_get(item, "spec"),
+                                                                 yyjson_obj_get(stack, "spec"));
+        bool matches = rollback->to_generation > 0 ? generation == (int64_t)rollback->to_generation
+                                                   : is_earlier;
         if (is_same_stack && matches && generation > newest) {
             best = item;
             newest = generation;

@@ -108,7 +108,8 @@ static int print_env(struct terraform *terraform, struct tt_err *err)
     }
     ctl_print("%.*s", TT_STR_ARG(tt_buf_view(&out)));
     if (isatty(STDOUT_FILENO)) {
-        (void)fprintf(stderr, "# to configure your shell, run: eval \"$(tuttictl terraform env %s)\"\n",
+        (void)fprintf(stderr,
+                      "# to configure your shell, run: eval \"$(tuttictl terraform env %s)\"\n",
                       terraform->name);
     }
     return TT_OK;
@@ -181,7 +182,8 @@ static int pull(struct terraform *terraform, struct tt_err *err)
     const struct ctl_request request = {.method = "GET", .path = tt_buf_view(&path)};
     int r = ctl_send(terraform->session, &request, &response, err);
     if (r == TT_OK) {
-        (void)fwrite(response.body.ptr, 1, response.body.len, stdout); /* main checks for write errors */
+        /* Main checks for write errors. */
+        (void)fwrite(response.body.ptr, 1, response.body.len, stdout);
     }
     return r;
 }

@@ -15,20 +15,20 @@
 enum { OBJECTS_MAX = 1 << 20, DEPTH_MAX = 16, NAMESPACES_MAX = 64, NAMES_SIZE_MAX = 64 << 10 };
 
 struct seen {
-    struct seen *next;    /* the previously added node */
-    struct tt_str owner;  /* UID of its controller; may be empty */
-    struct tt_str stack;  /* "NAMESPACE/NAME" of its Stack; may be empty */
+    struct seen *next;     /* the previously added node */
+    struct tt_str owner;   /* UID of its controller; may be empty */
+    struct tt_str stack;   /* "NAMESPACE/NAME" of its Stack; may be empty */
     yyjson_mut_val *entry; /* its entry in ctl_drift.list; NULL: no drift */
 };
 struct search {
-    struct ctl_session *session;         /* borrowed */
-    struct ctl_drift *drift;             /* borrowed */
-    struct tt_str stack;                 /* the requested Stack; empty: all */
-    struct tt_str namespaces[NAMESPACES_MAX];    /* in the arena; the Stack's own and those it names */
-    size_t namespace_count;                  /* 0 until they have been determined */
-    struct tt_map *known;                /* owned; by UID, and Stacks by "NAMESPACE/NAME" */
-    struct seen *nodes;                   /* list head; all nodes are in the arena */
-    const struct ctl_resource *resource; /* borrowed; the type being listed */
+    struct ctl_session *session;              /* borrowed */
+    struct ctl_drift *drift;                  /* borrowed */
+    struct tt_str stack;                      /* the requested Stack; empty: all */
+    struct tt_str namespaces[NAMESPACES_MAX]; /* in the arena; the Stack's own and those it names */
+    size_t namespace_count;                   /* 0 until they have been determined */
+    struct tt_map *known;                     /* owned; by UID, and Stacks by "NAMESPACE/NAME" */
+    struct seen *nodes;                       /* list head; all nodes are in the arena */
+    const struct ctl_resource *resource;      /* borrowed; the type being listed */
 };
 
 static int too_large(struct tt_err *err)
@@ -75,7 +75,7 @@ static yyjson_mut_val *entry_of(const struct search *search, yyjson_val *object)
 
 /* Also indexes a Stack by its name, which is how its objects refer to it. */
 static int index_stack(struct search *search, yyjson_val *object, struct seen *node,
-                      struct tt_err *err)
+                       struct tt_err *err)
 {
     struct ctl_drift *drift = search->drift;
     struct tt_str name = copy_text(search, tt_json_get_str(object, "metadata.name"));
@@ -99,10 +99,11 @@ static int add_object(struct search *search, yyjson_val *object, struct tt_err *
     if (node == NULL) {
         return too_large(err);
     }
-    *node =
-        (struct seen){.next = search->nodes,
-                      .owner = copy_text(search, controller_of(object)),
-                      .stack = copy_text(search, tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION)))};
+    *node = (struct seen){
+        .next = search->nodes,
+        .owner = copy_text(search, controller_of(object)),
+        .stack =
+            copy_text(search, tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION)))};
     search->nodes = node;
     if (tt_json_get(object, "status.drift") != NULL) {
         node->entry = entry_of(search, object);

@@ -14,11 +14,13 @@ enum { CTL_DRIFT_STACKS_MAX = 1000 };
 struct ctl_drift {
     struct tt_arena *arena; /* borrowed */
     yyjson_mut_doc *doc;    /* borrowed */
-    yyjson_mut_val *list;   /* array of {apiVersion, kind, namespace, name, driftPolicy, since, differences} */
+    /* Array of {apiVersion, kind, namespace, name, driftPolicy, since, differences}. */
+    yyjson_mut_val *list;
     struct tt_str *stacks; /* in the arena; the requested Stack, or all in the namespace */
     size_t stack_count;
-    struct tt_buf unread;  /* owned; kinds that the user may not list: "servers, stacks" */
-    struct tt_buf namespaces;  /* owned; namespaces searched if listing all is forbidden: "shop, db" */
+    struct tt_buf unread; /* owned; kinds that the user may not list: "servers, stacks" */
+    /* Owned; namespaces searched if listing all is forbidden: "shop, db". */
+    struct tt_buf namespaces;
 };
 void ctl_drift_fini(struct ctl_drift *drift);
 /* Finds drift in the session's namespace and among cluster-scoped objects. If `stack` is not "",

@@ -8,7 +8,7 @@ enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
 #define PATH "/tutti/v1/plan"
 
 int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
-                 struct ctl_response *ret, struct tt_err *err)
+                   struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -46,12 +46,12 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
 
 /* Listed in the order of the summary line. */
 static const struct {
-    const char *action; /* name in the server's response */
-    const char *mark;   /* symbol before each change */
-    const char *count;  /* text after the count */
-    bool is_destructive;       /* repeated in the list of destroyed objects */
+    const char *action;  /* name in the server's response */
+    const char *mark;    /* symbol before each change */
+    const char *count;   /* text after the count */
+    bool is_destructive; /* repeated in the list of destroyed objects */
 } actions[] = {
-    {"create", "+", "to add", false},    {"update", "~", "to change", false},
+    {"create", "+", "to add", false},       {"update", "~", "to change", false},
     {"replace", "-/+", "to replace", true}, {"delete", "-", "to destroy", true},
     {"release", "  ×", "to forget", false}, {"refuse", "!", "impossible", false},
     {"unchanged", " ", "unchanged", false},
@@ -159,7 +159,8 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
 {
     struct tt_str reason = tt_json_get_str(change, "why");
     struct tt_str resource = tt_json_get_str(change, "resource");
-    struct tt_str successor = tt_json_get_str(change, "successor"); /* created before the old object is destroyed */
+    /* Created before the old object is destroyed. */
+    struct tt_str successor = tt_json_get_str(change, "successor");
     int64_t more = tt_json_get_i64(change, "moreFields", 0);
     size_t action = action_of(change), i, n;
     yyjson_val *field;
@@ -175,7 +176,8 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
         (void)ctl_write_printable(text, successor);
     }
     if (reason.len > 0) {
-        tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", replacement forced by " : ": ");
+        tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", replacement forced by "
+                                                                      : ": ");
         (void)ctl_write_printable(text, reason);
     }
     tt_buf_char(text, '\n');

@@ -16,11 +16,11 @@ struct ctl_plan_request {
     const struct ctl_manifest *manifest; /* objects to apply; may be NULL */
     const struct tt_str *stacks;         /* names of stored Stacks to plan */
     size_t stack_count;
-    bool is_whole;                       /* include unchanged resources and dependencies */
+    bool is_whole; /* include unchanged resources and dependencies */
 };
 /* Requests a plan from the server. The plan is the root of ret->doc. */
 int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
-                 struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
+                   struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the plan contains any change, including an impossible one. */
 bool ctl_plan_has_changes(yyjson_val *plan);
 /* Returns the plan's exit code: 0, CTL_CHANGES or CTL_IMPOSSIBLE. */

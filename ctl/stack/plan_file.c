@@ -77,7 +77,8 @@ int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
     tt_json_array(&w, "files");
     for (size_t i = 0; r == TT_OK && i < sources->files.count; i++) {
         if (strcmp(sources->files.items[i], "-") == 0) {
-            r = TT_FAIL(err, TT_EBADREQUEST, "--out cannot be used with -f -: apply must read the files again");
+            r = TT_FAIL(err, TT_EBADREQUEST,
+                        "--out cannot be used with -f -: apply must read the files again");
         }
         tt_json_c(&w, NULL, sources->files.items[i]);
     }
@@ -104,16 +105,18 @@ int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *e
     size_t i, n;
     if (saved.doc == NULL || !tt_str_eq_c(tt_json_get_str(root, "kind"), "Plan")) {
         ctl_saved_plan_fini(&saved);
-        return TT_FAIL(
-            err, TT_EBADREQUEST,
-            "%s is not a saved plan: create one with \"tuttictl plan --out\", or use -f for manifests", path);
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s is not a saved plan: create one with \"tuttictl plan --out\", or use -f "
+                       "for manifests",
+                       path);
     }
     saved.sources.recursive = yyjson_is_true(yyjson_obj_get(root, "recursive"));
     yyjson_arr_foreach(yyjson_obj_get(root, "files"), i, n, file)
     {
         if (!yyjson_is_str(file) || saved.sources.files.count == TT_OPTION_VALUES_MAX) {
             ctl_saved_plan_fini(&saved);
-            return TT_FAIL(err, TT_EBADREQUEST, "%s: the saved plan has an invalid file list", path);
+            return TT_FAIL(err, TT_EBADREQUEST, "%s: the saved plan has an invalid file list",
+                           path);
         }
         saved.sources.files.items[saved.sources.files.count++] = yyjson_get_str(file);
     }
@@ -201,7 +204,8 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
         }
         yyjson_val *current = find(now, change, i);
         if (current == NULL || !is_same_change(change, current)) {
-            add_difference(text, change, current == NULL ? "no longer needs a change" : "has changed");
+            add_difference(text, change,
+                           current == NULL ? "no longer needs a change" : "has changed");
             count++;
         }
     }
@@ -216,8 +220,8 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
 }
 
 static int verify_changes(const struct ctl_saved_plan *saved, int64_t object,
-                     const struct ctl_plan_request *request, struct ctl_session *session,
-                     uint64_t *ret_revision, struct tt_err *err)
+                          const struct ctl_plan_request *request, struct ctl_session *session,
+                          uint64_t *ret_revision, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf text;
@@ -230,8 +234,9 @@ static int verify_changes(const struct ctl_saved_plan *saved, int64_t object,
     size_t count = compare(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "changes"), object,
                            yyjson_obj_get(now, "changes"), &text);
     if (count > 0) {
-        return TT_FAIL(err, TT_ECONFLICT, "saved plan is stale: run \"tuttictl plan\" again (%zu changed: %s)",
-                       count, text.ptr);
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "saved plan is stale: run \"tuttictl plan\" again (%zu changed: %s)", count,
+                       text.ptr);
     }
     *ret_revision = (uint64_t)tt_json_get_i64(now, "revision", 0);
     return TT_OK;
@@ -245,7 +250,9 @@ int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest
     int r = hash_of(manifest, hash, err);
     if (r == TT_OK &&
         !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(saved->doc), "sha256"), hash)) {
-        return TT_FAIL(err, TT_ECONFLICT, "saved plan is stale: the manifests have changed; run \"tuttictl plan\" again");
+        return TT_FAIL(
+            err, TT_ECONFLICT,
+            "saved plan is stale: the manifests have changed; run \"tuttictl plan\" again");
     }
     return r == TT_OK ? verify_changes(saved, -1, &request, session, ret_revision, err) : r;
 }

@@ -104,7 +104,8 @@ static const char *find_skip_reason(yyjson_val *instance)
         return "it is deposed, and Terraform will destroy it: run \"terraform apply\" first";
     }
     if (tt_str_eq_c(tt_json_get_str(instance, "status"), "tainted")) {
-        return "it is tainted, and Terraform will replace it: run \"terraform apply\" or \"terraform untaint\" first";
+        return "it is tainted, and Terraform will replace it: run \"terraform apply\" or "
+               "\"terraform untaint\" first";
     }
     return yyjson_is_obj(yyjson_obj_get(instance, "attributes"))
                ? NULL
@@ -129,7 +130,7 @@ static int read_instance(struct reader *reader, yyjson_val *resource, yyjson_val
     };
     found.base_address =
         str_or_none(tt_arena_printf(reader->arena, "%.*s%s%.*s.%.*s", TT_STR_ARG(module),
-                             module.len > 0 ? "." : "", TT_STR_ARG(type), TT_STR_ARG(name)));
+                                    module.len > 0 ? "." : "", TT_STR_ARG(type), TT_STR_ARG(name)));
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_buf_str(&text, found.base_address);
     write_key(&text, yyjson_obj_get(instance, "index_key"));
@@ -179,13 +180,15 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
     struct ctl_tf_state state = {.output_count = yyjson_obj_size(yyjson_obj_get(root, "outputs"))};
     struct reader reader = {arena, &state};
     if (yyjson_obj_get(root, "encrypted_data")) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "the state is encrypted: export it from its project with \"tofu state pull\"");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "the state is encrypted: export it from its project with \"tofu state pull\"");
     }
     if (tt_json_get_i64(root, "version", 0) != VERSION) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "not a Terraform state of version %d: export one with \"terraform state pull\"",
-                       (int)VERSION);
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "not a Terraform state of version %d: export one with \"terraform state pull\"",
+            (int)VERSION);
     }
     int r = read_resources(&reader, yyjson_obj_get(root, "resources"), err);
     if (r == TT_OK) {

@@ -15,21 +15,21 @@
 enum { CTL_LABEL_SIZE_MAX = 63 };
 
 struct ctl_tf_resource {
-    struct tt_str address;  /* such as module.shop.aws_instance.web["a"] */
-    struct tt_str base_address;    /* address without the key, as in dependencies */
-    struct tt_str label;    /* unique resource name in the Stack */
-    struct tt_str type;     /* such as aws_instance */
-    struct tt_str alias;    /* provider alias; "" for the default */
-    yyjson_val *instance;   /* the instance's entry in the state */
-    yyjson_val *attributes; /* as reported by the provider */
-    yyjson_val *sensitive;  /* paths of the sensitive attributes */
-    yyjson_val *depends_on; /* addresses without keys */
-    const char *skip_reason;      /* why it cannot be imported, or NULL */
+    struct tt_str address;      /* such as module.shop.aws_instance.web["a"] */
+    struct tt_str base_address; /* address without the key, as in dependencies */
+    struct tt_str label;        /* unique resource name in the Stack */
+    struct tt_str type;         /* such as aws_instance */
+    struct tt_str alias;        /* provider alias; "" for the default */
+    yyjson_val *instance;       /* the instance's entry in the state */
+    yyjson_val *attributes;     /* as reported by the provider */
+    yyjson_val *sensitive;      /* paths of the sensitive attributes */
+    yyjson_val *depends_on;     /* addresses without keys */
+    const char *skip_reason;    /* why it cannot be imported, or NULL */
 };
 struct ctl_tf_state {
     struct ctl_tf_resource *resources; /* managed resources, in file order */
     size_t count;
-    size_t data_count;                 /* data sources, which are not imported */
+    size_t data_count; /* data sources, which are not imported */
     size_t output_count;
 };
 int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *ret_state,

@@ -96,7 +96,8 @@ static int run_publish(const struct ctl_args *args, struct tt_err *err)
 
 /* Fails if the state machine does not exist, because the execution would fail immediately. Other
  * errors are ignored: a user may start executions without permission to read state machines. */
-static int check_state_machine(const struct ctl_call *call, struct tt_str machine, struct tt_err *err)
+static int check_state_machine(const struct ctl_call *call, struct tt_str machine,
+                               struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
@@ -142,7 +143,8 @@ static int start(struct ctl_call *call, const char *name, const char *input, str
     int r = check_state_machine(call, choice.title, err);
     r = r == TT_OK ? ctl_send_json(call->session, &request, &response, err) : r;
     if (r == TT_OK) {
-        struct tt_str execution_name = tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
+        struct tt_str execution_name =
+            tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
         ctl_print("execution.workflow.tutti.dev/%.*s created\n", TT_STR_ARG(execution_name));
     }
     return r;
@@ -162,8 +164,8 @@ static int run_start(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- updating objects ---- */
 
-int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource, struct tt_str body,
-                   struct tt_err *err)
+int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource,
+                   struct tt_str body, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
@@ -184,8 +186,9 @@ static int stop(struct ctl_call *call, struct tt_err *err)
     tt_buf_printf(&path, "/%s", call->name);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     yyjson_val *execution = yyjson_doc_get_root(found.doc);
+    /* A redrive is pending. */
     bool is_redriving = tt_json_get_i64(execution, "spec.redrive", 0) >
-                   tt_json_get_i64(execution, "status.redriveCount", 0); /* a redrive is pending */
+                        tt_json_get_i64(execution, "status.redriveCount", 0);
     bool has_ended =
         r == TT_OK && !is_redriving && tt_json_get_str(execution, "status.completionTime").len > 0;
     if (r == TT_OK && !has_ended) {
@@ -220,7 +223,8 @@ static int redrive(struct ctl_call *call, struct tt_err *err)
     struct tt_str phase = tt_json_get_str(execution, "status.phase");
     if (tt_json_get_str(execution, "status.completionTime").len == 0 ||
         tt_str_eq_c(phase, "Succeeded")) {
-        return TT_FAIL(err, TT_ECONFLICT, "%s is %.*s: only executions that ended unsuccessfully can be redriven",
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "%s is %.*s: only executions that ended unsuccessfully can be redriven",
                        call->name, TT_STR_ARG(phase));
     }
     (void)snprintf(body, sizeof body, "{\"spec\":{\"redrive\":%lld}}",
@@ -249,7 +253,8 @@ static int complete_task(struct ctl_call *call, const struct result *result, str
     TT_AUTO_BUF struct tt_buf body = {0};
     struct tt_json_writer w;
     if ((result->output == NULL) == (result->error == NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of --output JSON and --error NAME");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "must specify exactly one of --output JSON and --error NAME");
     }
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);

@@ -22,7 +22,7 @@ struct state {
 struct flow {
     struct state states[STATES_MAX]; /* in discovery order */
     size_t count;
-    bool has_ended;                  /* the execution has ended */
+    bool has_ended; /* the execution has ended */
 };
 
 /* ---- finding states ---- */
@@ -139,7 +139,8 @@ static void write_needs(struct tt_json_writer *w, const struct flow *flow,
 
 static int print(const struct flow *flow, bool has_marks, const char *format, struct tt_err *err)
 {
-    const struct ctl_graph_headers headers = {"STATE", "TYPE", "PREVIOUS", has_marks ? "STATUS" : NULL};
+    const struct ctl_graph_headers headers = {"STATE", "TYPE", "PREVIOUS",
+                                              has_marks ? "STATUS" : NULL};
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
@@ -169,7 +170,7 @@ struct drawing {
     struct tt_arena *arena; /* owned; holds the definition */
     const char *file;       /* NULL: read from the cluster */
     const char *execution;  /* may be NULL */
-    const char *format;       /* -o */
+    const char *format;     /* -o */
 };
 
 /* Validates and parses a definition; an invalid one is an error. A stored definition was already
@@ -236,8 +237,8 @@ static int draw_stored(struct drawing *drawing, const struct ctl_args *args, str
                          is_execution ? "/machine" : "", &response, err)
                    : r;
     return r == TT_OK
-               ? draw(drawing, tt_json_get_str(yyjson_doc_get_root(response.doc), "spec.definition"),
-                      err)
+               ? draw(drawing,
+                      tt_json_get_str(yyjson_doc_get_root(response.doc), "spec.definition"), err)
                : r;
 }
 
@@ -245,7 +246,8 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
 {
     struct drawing *drawing = args->state;
     if (args->word_count + (drawing->file != NULL) + (drawing->execution != NULL) != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STATE-MACHINE, -e EXECUTION and -f FILE");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "must specify exactly one of STATE-MACHINE, -e EXECUTION and -f FILE");
     }
     drawing->arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     int r = drawing->file != NULL ? draw_file(drawing, err) : draw_stored(drawing, args, err);

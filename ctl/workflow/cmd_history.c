@@ -50,7 +50,7 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 /* ---- show ---- */
 
 struct timeline {
-    bool follow;         /* --follow */
+    bool follow;          /* --follow */
     struct ctl_call call; /* names the execution */
     uint64_t shown;       /* ID of the last event printed */
     uint64_t begin_ms;    /* Unix time of the first event; 0: none yet */
@@ -77,7 +77,7 @@ static void print_events(void *ctx, yyjson_val *events)
             tt_json_write(&details, yyjson_obj_get(event, "details"));
         }
         ctl_print_history_event((double)(time_ms - timeline->begin_ms) / 1000, id, type,
-                            tt_buf_view(&details));
+                                tt_buf_view(&details));
         timeline->shown = id;
     }
 }
@@ -102,7 +102,8 @@ static void print_end(yyjson_val *execution)
 
 /* Prints the new events, and the result if the execution has ended. `ret_revision` receives the
  * Execution's resourceVersion. */
-static int print_new_events(struct timeline *timeline, struct tt_buf *ret_revision, struct tt_err *err)
+static int print_new_events(struct timeline *timeline, struct tt_buf *ret_revision,
+                            struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response object = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
@@ -210,8 +211,6 @@ static int run_history(const struct ctl_args *args, struct tt_err *err)
     }
     return print_history(&call, format, err);
 }
-
-
 
 static const struct ctl_option show_options[] = {
     CTL_OPTION(struct timeline, follow, "follow", 'f', NULL,

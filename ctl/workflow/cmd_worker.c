@@ -40,8 +40,8 @@ struct worker {
     const char *resource; /* the resource whose tasks are run */
     char *const *program; /* NULL-terminated argv */
     const char *name;     /* worker name */
-    uint64_t heartbeat_s;      /* heartbeat interval */
-    uint64_t remaining;        /* number of tasks left to run */
+    uint64_t heartbeat_s; /* heartbeat interval */
+    uint64_t remaining;   /* number of tasks left to run */
 };
 
 static void sleep_ms(long ms)
@@ -132,7 +132,8 @@ static int wait_for_exit(struct worker *worker, pid_t pid, int *ret_status, stru
     (void)sigemptyset(&signals);        /* cannot fail */
     (void)sigaddset(&signals, SIGCHLD); /* cannot fail */
     while ((ended = waitpid(pid, ret_status, WNOHANG)) == 0) {
-        if (sigtimedwait(&signals, NULL, &pause) < 0 && errno == EAGAIN && !send_heartbeat(worker)) {
+        if (sigtimedwait(&signals, NULL, &pause) < 0 && errno == EAGAIN &&
+            !send_heartbeat(worker)) {
             (void)kill(pid, SIGTERM); /* the PID stays valid until the child is reaped */
         }
     }
@@ -189,9 +190,11 @@ static void write_error(struct tt_json_writer *w, struct tt_str text)
 
 /* Reports the task's result. For .waitForTaskToken, a successful command has only started the task,
  * and the holder of the token completes it. */
-static int report_result(struct worker *worker, bool is_success, struct tt_str text, struct tt_err *err)
+static int report_result(struct worker *worker, bool is_success, struct tt_str text,
+                         struct tt_err *err)
 {
-    bool is_started = is_success && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
+    bool is_started =
+        is_success && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&body, 2 * BODY_SIZE_MAX);
@@ -209,7 +212,8 @@ static int report_result(struct worker *worker, bool is_success, struct tt_str t
     }
     tt_json_object_end(&w);
     tt_json_object_end(&w);
-    int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE : TT_FAIL(err, TT_ETOOLARGE, "the command's output is too large");
+    int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE
+                             : TT_FAIL(err, TT_ETOOLARGE, "the command's output is too large");
     while (tt_err_retryable(r)) { /* the result must not be lost */
         tt_err_init(err);
         r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
@@ -221,10 +225,10 @@ static int report_result(struct worker *worker, bool is_success, struct tt_str t
         return r;
     }
     ctl_print("%s: %s\n", worker->call.name,
-              r != TT_OK ? "the task no longer exists"
+              r != TT_OK   ? "the task no longer exists"
               : is_started ? "begun"
-              : is_success  ? "succeeded"
-                         : "failed");
+              : is_success ? "succeeded"
+                           : "failed");
     return TT_OK;
 }
 
@@ -254,9 +258,9 @@ static int release_task(struct worker *worker, int r)
 {
     struct tt_err other;
     tt_err_init(&other);
+    /* The first error is the one to report. */
     TT_IGNORE(ctl_call_patch(&worker->call, "tasks", "/status",
-                             TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"),
-                             &other)); /* the first error is the one to report */
+                             TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"), &other));
     return r;
 }
 
@@ -343,7 +347,8 @@ static int run_next_task(struct worker *worker, struct tt_err *err)
                                         tt_json_get_str(list, "metadata.resourceVersion"),
                                     .timeout_ms = WATCH_MS,
                                     .each = is_irrelevant};
-    return task != NULL ? run_task(worker, task, err) : ctl_watch(worker->call.session, &watch, err);
+    return task != NULL ? run_task(worker, task, err)
+                        : ctl_watch(worker->call.session, &watch, err);
 }
 
 static int work(struct worker *worker, struct tt_err *err)
@@ -418,7 +423,8 @@ const struct ctl_command ctl_worker_commands[] = {
                 "Examples:\n"
                 "  tuttictl workflow worker payment -- ./charge --currency EUR",
         .options = worker_options,
-        .state = CTL_STATE(struct worker, .remaining = UINT64_MAX, .heartbeat_s = HEARTBEAT_S_DEFAULT),
+        .state =
+            CTL_STATE(struct worker, .remaining = UINT64_MAX, .heartbeat_s = HEARTBEAT_S_DEFAULT),
         .args_min = 2,
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,

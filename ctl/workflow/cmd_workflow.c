@@ -57,14 +57,14 @@ static int run_validate(const struct ctl_args *args, struct tt_err *err)
 /* ---- workflow test ---- */
 
 struct test_run {
-    struct tt_arena *arena;                 /* owned; lasts for the whole run */
-    struct tt_asl_run run;                  /* context of every step */
-    struct tt_asl_outcome outcome;              /* outcome of the last step */
+    struct tt_arena *arena;               /* owned; lasts for the whole run */
+    struct tt_asl_run run;                /* context of every step */
+    struct tt_asl_outcome outcome;        /* outcome of the last step */
     const struct tt_option_values *mocks; /* borrowed; the --mock values */
-    bool is_used[TT_OPTION_VALUES_MAX];     /* indexed like `mocks` */
-    struct tt_asl_task *pending;               /* pending tasks, in the arena */
+    bool is_used[TT_OPTION_VALUES_MAX];   /* indexed like `mocks` */
+    struct tt_asl_task *pending;          /* pending tasks, in the arena */
     size_t pending_count;
-    uint64_t begin_ms;                      /* start time of the timeline */
+    uint64_t begin_ms; /* start time of the timeline */
 };
 
 static void show_events(const struct test_run *test_run)
@@ -89,7 +89,7 @@ static bool find_mock(struct test_run *test_run, struct tt_str state, struct tt_
     for (size_t i = 0; i < test_run->mocks->count; i++) {
         struct tt_str mock_text = tt_str_c(test_run->mocks->items[i]);
         bool matches = tt_str_starts(mock_text, state) && mock_text.len > state.len &&
-                      strchr("=!", mock_text.ptr[state.len]) != NULL;
+                       strchr("=!", mock_text.ptr[state.len]) != NULL;
         if (matches) {
             found = i;
             if (!test_run->is_used[i]) {
@@ -120,7 +120,8 @@ static int queue_tasks(struct test_run *test_run, struct tt_err *err)
         memcpy(pending, test_run->pending, test_run->pending_count * sizeof *pending);
     }
     if (test_run->outcome.task_count > 0) {
-        memcpy(pending + test_run->pending_count, test_run->outcome.tasks, test_run->outcome.task_count * sizeof *pending);
+        memcpy(pending + test_run->pending_count, test_run->outcome.tasks,
+               test_run->outcome.task_count * sizeof *pending);
     }
     test_run->pending = pending;
     test_run->pending_count = count;
@@ -149,7 +150,8 @@ static int run_step(struct test_run *test_run, struct tt_err *err)
 {
     struct tt_asl_signal signal;
     if (!next_signal(test_run, &signal)) {
-        struct tt_str state = test_run->pending_count > 0 ? test_run->pending[0].state : TT_STR("?");
+        struct tt_str state =
+            test_run->pending_count > 0 ? test_run->pending[0].state : TT_STR("?");
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the task \"%.*s\" has no mocked result: use --mock '%.*s=JSON'",
                        TT_STR_ARG(state), TT_STR_ARG(state));
@@ -183,8 +185,8 @@ static void show_end(const struct test_run *test_run)
     ctl_print("\n");
 }
 
-static int test_definition(const char *path, const char *input, const struct tt_option_values *mocks,
-                   struct tt_err *err)
+static int test_definition(const char *path, const char *input,
+                           const struct tt_option_values *mocks, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO(tt_asl_machine) machine = NULL;
@@ -199,11 +201,11 @@ static int test_definition(const char *path, const char *input, const struct tt_
         .begin_ms = now_ms,
         .run = {.machine = machine,
                 .info = {.id = TT_STR("test"),
-                          .name = TT_STR("test"),
-                          .role = TT_STR(""),
-                          .machine_id = tt_str_c(path),
-                          .machine_name = tt_str_c(path),
-                          .input = tt_str_c(input)},
+                         .name = TT_STR("test"),
+                         .role = TT_STR(""),
+                         .machine_id = tt_str_c(path),
+                         .machine_name = tt_str_c(path),
+                         .input = tt_str_c(input)},
                 .limits = &tt_asl_limits_default,
                 .arena = arena,
                 .env = {.now_ms = now_ms, .seed = tt_random_u64()}},

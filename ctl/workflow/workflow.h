@@ -19,8 +19,8 @@ struct ctl_call ctl_call_of(const struct ctl_args *args);
 /* Initialises `path` with the path of the collection `plural` in the session's namespace. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
 /* Sends a merge patch to the call's object. `subresource` is "/status" or "". */
-int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource, struct tt_str body,
-                   struct tt_err *err) TT_MUST_USE;
+int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource,
+                   struct tt_str body, struct tt_err *err) TT_MUST_USE;
 
 /* Passes the history of the call's execution to `each`, page by page, starting at event `from`. */
 int ctl_call_history(struct ctl_call *call, uint64_t from,

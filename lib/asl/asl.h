@@ -22,16 +22,16 @@
 enum { TT_ASL_DEFINITION_SIZE_MAX = 1 << 20, TT_ASL_DIAGNOSTICS_MAX = 100 };
 
 struct tt_asl_diagnostic {
-    struct tt_str path;   /* "/States/Pay/Next"; "/" for the whole definition */
+    struct tt_str path;    /* "/States/Pay/Next"; "/" for the whole definition */
     size_t line;           /* 1-based */
     struct tt_str message; /* human-readable */
     bool is_unsupported;   /* valid in the language, but not supported here */
 };
 struct tt_asl_diagnostics {
-    struct tt_arena *arena;     /* borrowed; holds the items and their text */
+    struct tt_arena *arena;          /* borrowed; holds the items and their text */
     struct tt_asl_diagnostic *items; /* NULL until the first diagnostic */
-    size_t count;               /* at most TT_ASL_DIAGNOSTICS_MAX */
-    size_t dropped;             /* diagnostics that were not recorded */
+    size_t count;                    /* at most TT_ASL_DIAGNOSTICS_MAX */
+    size_t dropped;                  /* diagnostics that were not recorded */
 };
 
 struct tt_asl_machine;
@@ -58,11 +58,15 @@ enum tt_asl_status {
 const char *tt_asl_status_name(enum tt_asl_status status); /* "SUCCEEDED" */
 
 struct tt_asl_limits {
-    size_t payload_size_max; /* Maximum bytes of JSON in an input, output or result; more fails with States.DataLimitExceeded. */
-    size_t state_size_max;   /* Maximum bytes of execution state between steps, at most TT_JSON_SIZE_MAX; more fails with States.DataLimitExceeded. */
-    size_t transitions_max;  /* states entered per step; the rest is deferred */
-    size_t events_size_max;    /* approximate event bytes per step; the rest is deferred */
-    size_t budget;           /* values and characters that one state's expressions may visit */
+    /* Maximum bytes of JSON in an input, output or result; more fails with
+     * States.DataLimitExceeded. */
+    size_t payload_size_max;
+    /* Maximum bytes of execution state between steps, at most TT_JSON_SIZE_MAX; more fails with
+     * States.DataLimitExceeded. */
+    size_t state_size_max;
+    size_t transitions_max; /* states entered per step; the rest is deferred */
+    size_t events_size_max; /* approximate event bytes per step; the rest is deferred */
+    size_t budget;          /* values and characters that one state's expressions may visit */
 };
 extern const struct tt_asl_limits tt_asl_limits_default;
 
@@ -81,8 +85,10 @@ enum tt_asl_signal_kind {
     TT_ASL_TASK_HEARTBEAT, /* the task is still in progress */
     TT_ASL_TASK_SUCCEEDED,
     TT_ASL_TASK_FAILED,
-    TT_ASL_STOP,    /* aborts the execution */
-    TT_ASL_REDRIVE, /* Re-enters the last state of an unsuccessful execution. Parallel and Map states rerun only the branches that did not succeed. */
+    TT_ASL_STOP, /* aborts the execution */
+    /* Re-enters the last state of an unsuccessful execution. Parallel and Map states rerun only the
+     * branches that did not succeed. */
+    TT_ASL_REDRIVE,
 };
 struct tt_asl_signal {
     enum tt_asl_signal_kind kind; /* determines which members below are used */
@@ -113,7 +119,8 @@ struct tt_asl_event {
     const char *details_key; /* "stateEnteredEventDetails"; NULL: the type has none */
     uint64_t id;             /* consecutive, starting at 1 */
     uint64_t previous;       /* ID of the preceding event; 0: none */
-    yyjson_mut_val *details; /* Object whose input, output and parameters are JSON values, not text. */
+    /* Object whose input, output and parameters are JSON values, not text. */
+    yyjson_mut_val *details;
 };
 
 struct tt_asl_task {
@@ -131,20 +138,22 @@ struct tt_asl_outcome {
     yyjson_mut_val *output;    /* set for TT_ASL_SUCCEEDED */
     struct tt_str error;       /* name of the terminal error; ptr NULL: none */
     struct tt_str cause;       /* ptr NULL: none */
-    struct tt_str state;       /* Execution state to pass to the next step. For a finished execution, this is the state for TT_ASL_REDRIVE, or "" if it cannot be redriven. */
-    uint64_t wake_ms;          /* when to send TT_ASL_TIME; 0: only task signals are awaited */
+    /* Execution state to pass to the next step. For a finished execution, this is the state for
+     * TT_ASL_REDRIVE, or "" if it cannot be redriven. */
+    struct tt_str state;
+    uint64_t wake_ms;            /* when to send TT_ASL_TIME; 0: only task signals are awaited */
     struct tt_asl_event *events; /* new events, ordered by ID */
     size_t event_count;
-    struct tt_asl_task *tasks;   /* tasks to start */
+    struct tt_asl_task *tasks; /* tasks to start */
     size_t task_count;
-    uint64_t *cancelled;         /* numbers of tasks whose results are no longer needed */
+    uint64_t *cancelled; /* numbers of tasks whose results are no longer needed */
     size_t cancelled_count;
 };
 
 /* The arguments common to every step of an execution. */
 struct tt_asl_run {
     const struct tt_asl_machine *machine; /* borrowed */
-    struct tt_asl_execution_info info;            /* borrowed strings; identical in all steps */
+    struct tt_asl_execution_info info;    /* borrowed strings; identical in all steps */
     /* Overrides for testing a state; borrowed, and NULL if unused. */
     yyjson_mut_val *context;   /* replaces "$$" */
     yyjson_mut_val *variables; /* initial variables */

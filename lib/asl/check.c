@@ -125,7 +125,8 @@ static bool is_terminal(yyjson_mut_val *state)
 
 /* ---- state machines ---- */
 
-static void check_states(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *object)
+static void check_states(struct asl_check *c, const struct asl_location *loc,
+                         yyjson_mut_val *object)
 {
     size_t i, count;
     yyjson_mut_val *key, *state;
@@ -148,11 +149,12 @@ static void check_states(struct asl_check *c, const struct asl_location *loc, yy
     }
     if (!has_end) {
         asl_report(c, loc,
-                  "no terminal state: a state needs \"End\": true, or the type Succeed or Fail");
+                   "no terminal state: a state needs \"End\": true, or the type Succeed or Fail");
     }
 }
 
-static void check_config(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *config)
+static void check_config(struct asl_check *c, const struct asl_location *loc,
+                         yyjson_mut_val *config)
 {
     size_t i, count;
     yyjson_mut_val *key, *val;
@@ -194,7 +196,8 @@ static void check_field(struct asl_check *c, const struct asl_location *loc, yyj
         (void)asl_check_integer(c, loc, val, 1, 99999999);
     } else if (is_processor && tt_str_eq_c(name, "ProcessorConfig")) {
         check_config(c, loc, val);
-    } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) { /* checked by the caller */
+    } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) {
+        /* checked by the caller */
         asl_report(c, loc, "unknown field in a state machine");
     }
 }
@@ -218,9 +221,9 @@ void asl_check_machine(struct asl_check *c, const struct asl_location *loc, yyjs
     }
     if (start_at == NULL || object == NULL) {
         asl_report(c, loc,
-                  start_at != NULL ? "the field States is missing"
-                  : object != NULL ? "the field StartAt is missing"
-                                   : "the fields StartAt and States are missing");
+                   start_at != NULL ? "the field States is missing"
+                   : object != NULL ? "the field StartAt is missing"
+                                    : "the fields StartAt and States are missing");
     }
     if (object == NULL) {
         return;
@@ -247,7 +250,8 @@ static int check_all(struct tt_asl_machine *machine, struct tt_str text, bool is
                      struct tt_asl_diagnostics *diagnostics, struct tt_err *err)
 {
     struct tt_arena *arena = tt_arena_new(64 << 10, CHECK_SIZE_MAX);
-    struct asl_check c = {.arena = arena, .text = text, .diagnostics = diagnostics, .is_stored = is_stored};
+    struct asl_check c = {
+        .arena = arena, .text = text, .diagnostics = diagnostics, .is_stored = is_stored};
     yyjson_mut_doc *doc = NULL;
     struct tt_err cause;
     tt_err_init(&cause);
@@ -274,8 +278,9 @@ static int check_all(struct tt_asl_machine *machine, struct tt_str text, bool is
                          : TT_FAIL(err, TT_EINVALID, "the definition is not valid");
 }
 
-static int read_machine(struct tt_str definition, bool is_stored, struct tt_asl_diagnostics *diagnostics,
-                        struct tt_asl_machine **ret, struct tt_err *err)
+static int read_machine(struct tt_str definition, bool is_stored,
+                        struct tt_asl_diagnostics *diagnostics, struct tt_asl_machine **ret,
+                        struct tt_err *err)
 {
     TT_AUTO(tt_asl_machine) machine = TT_NEW(struct tt_asl_machine);
     machine->arena = tt_arena_new(16 << 10, MACHINE_SIZE_MAX);

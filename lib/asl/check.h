@@ -12,8 +12,8 @@
 /* A location in the definition: the path from the root, linked through stack frames. */
 struct asl_location {
     const struct asl_location *parent; /* NULL: the root */
-    struct tt_str name;             /* member name; ptr NULL: an array element */
-    size_t index;                   /* element index, or number of earlier members with this name */
+    struct tt_str name;                /* member name; ptr NULL: an array element */
+    size_t index; /* element index, or number of earlier members with this name */
 };
 
 /* The states of one state machine, indexed by name. */
@@ -22,14 +22,15 @@ struct asl_states {
     yyjson_mut_val **names;         /* sorted keys; a key's `next` is its state */
     size_t count;
 };
-yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str name); /* NULL if absent */
+/* NULL if absent. */
+yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str name);
 
 struct asl_check {
-    struct tt_arena *arena;          /* for expressions and names */
-    struct tt_str text;              /* the definition as written */
+    struct tt_arena *arena; /* for expressions and names */
+    struct tt_str text;     /* the definition as written */
     struct tt_asl_diagnostics *diagnostics;
     const struct asl_states *states; /* states of the state machine being checked */
-    bool is_stored;                    /* previously accepted; see asl_report_strict */
+    bool is_stored;                  /* previously accepted; see asl_report_strict */
 };
 
 void asl_report(struct asl_check *c, const struct asl_location *loc, const char *fmt, ...)
@@ -39,7 +40,8 @@ void asl_report(struct asl_check *c, const struct asl_location *loc, const char 
 void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message);
 
 /* Reports a valid language feature that tutti does not support. */
-void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc, const char *message);
+void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
+                            const char *message);
 /* Reports each duplicate object member. Returns false if there are none. */
 bool asl_report_duplicates(struct asl_check *c);
 /* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
@@ -56,7 +58,7 @@ void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson
  * is unusable. */
 bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *name);
 bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val,
-                     int64_t min, int64_t max);
+                       int64_t min, int64_t max);
 /* Validates that `path` is a JSONPath ("$..."), not an intrinsic function. */
 bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
 bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,

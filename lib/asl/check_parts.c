@@ -10,21 +10,20 @@ bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjso
     struct tt_str text = tt_json_mut_str_of(name);
     if (text.ptr == NULL || asl_states_find(c->states, text) == NULL) {
         asl_report(c, loc, "must name a state in the same States object%s%.*s%s",
-                  text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
-                  text.ptr != NULL ? "\"" : "");
+                   text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
+                   text.ptr != NULL ? "\"" : "");
         return false;
     }
     return true;
 }
 
 bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val,
-                     int64_t min, int64_t max)
+                       int64_t min, int64_t max)
 {
     int64_t number;
     bool is_valid = tt_json_mut_to_i64(val, &number) && number >= min && number <= max;
     if (!is_valid) {
-        asl_report(c, loc, "must be an integer from %lld to %lld", (long long)min,
-                  (long long)max);
+        asl_report(c, loc, "must be an integer from %lld to %lld", (long long)min, (long long)max);
     }
     return is_valid;
 }
@@ -55,7 +54,8 @@ bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_
     return x != NULL;
 }
 
-bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path)
+bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,
+                           yyjson_mut_val *path)
 {
     const struct asl_expression *x = check_expression(c, loc, path);
     if (x != NULL && (asl_expression_origin(x) != ASL_FROM_INPUT ||
@@ -74,7 +74,8 @@ bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yy
     const struct asl_expression *x = check_expression(c, loc, path);
     bool returns_string = x != NULL && asl_expression_origin(x) != ASL_FROM_FUNCTION;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        returns_string = returns_string || tt_str_starts(tt_json_mut_str_of(path), tt_str_c(texts[i]));
+        returns_string =
+            returns_string || tt_str_starts(tt_json_mut_str_of(path), tt_str_c(texts[i]));
     }
     if (x != NULL && !returns_string) {
         asl_report(c, loc, "this function does not return a string");
@@ -84,8 +85,8 @@ bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yy
 
 /* ---- templates ---- */
 
-static void check_member(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *object,
-                         yyjson_mut_val *val)
+static void check_member(struct asl_check *c, const struct asl_location *loc,
+                         yyjson_mut_val *object, yyjson_mut_val *val)
 {
     struct tt_str name;
     if (!asl_is_dynamic(loc->name, &name)) {
@@ -129,7 +130,9 @@ void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjso
         struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         (void)asl_is_dynamic(here.name, &name);
         if (!asl_is_variable_name(name) || tt_str_eq_c(name, "states")) {
-            asl_report(c, &here, "variable name must have at most 80 letters, digits and _, and not start with a digit");
+            asl_report(c, &here,
+                       "variable name must have at most 80 letters, digits and _, and not start "
+                       "with a digit");
         }
     }
     asl_check_template(c, loc, assign);
@@ -227,7 +230,7 @@ static void check_rule(struct asl_check *c, const struct asl_location *loc, yyjs
     }
     if (tests != 1) {
         asl_report(c, loc, "a rule must have exactly one comparison, And, Or or Not; found %zu",
-                  tests);
+                   tests);
     } else if (!is_combined && tt_json_member(rule, TT_STR("Variable")) == NULL) {
         asl_report(c, loc, "the field Variable is missing");
     }
@@ -252,8 +255,8 @@ void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjs
 
 /* ---- retriers and catchers ---- */
 
-static void check_errors(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *errors,
-                         bool is_last)
+static void check_errors(struct asl_check *c, const struct asl_location *loc,
+                         yyjson_mut_val *errors, bool is_last)
 {
     size_t i, count;
     yyjson_mut_val *item;
@@ -317,8 +320,8 @@ static void check_catcher_field(struct asl_check *c, const struct asl_location *
     }
 }
 
-static void check_handlers(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list,
-                           bool is_retry)
+static void check_handlers(struct asl_check *c, const struct asl_location *loc,
+                           yyjson_mut_val *list, bool is_retry)
 {
     size_t i, count, m, members;
     yyjson_mut_val *handler, *key, *val;

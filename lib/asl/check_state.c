@@ -14,7 +14,7 @@ enum state_type {
     MAP = 128,
     ALL = 255,
     WORK = TASK | PARALLEL | MAP,      /* can fail and be retried */
-    HAS_NEXT = PASS | WAIT | WORK,      /* has Next or End */
+    HAS_NEXT = PASS | WAIT | WORK,     /* has Next or End */
     HAS_PATHS = ALL & ~(unsigned)FAIL, /* has an input and an output */
 };
 
@@ -27,10 +27,11 @@ static void check_label(struct asl_check *c, const struct asl_location *loc, yyj
     for (size_t i = 0; i < text.len; i++) {
         unsigned char byte = (unsigned char)text.ptr[i];
         is_valid = is_valid && byte > 0x20 && byte < 0x7f &&
-                  strchr("<>{}[]?*\"#%\\^|~`$&,;:/", (char)byte) == NULL;
+                   strchr("<>{}[]?*\"#%\\^|~`$&,;:/", (char)byte) == NULL;
     }
     if (!is_valid) {
-        asl_report(c, loc, "a label must have 1 to 40 letters, digits and characters such as - _ .");
+        asl_report(c, loc,
+                   "a label must have 1 to 40 letters, digits and characters such as - _ .");
     }
 }
 
@@ -64,7 +65,8 @@ static void check_resource(struct asl_check *c, const struct asl_location *loc, 
     }
 }
 
-static void check_branches(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list)
+static void check_branches(struct asl_check *c, const struct asl_location *loc,
+                           yyjson_mut_val *list)
 {
     size_t i, count;
     yyjson_mut_val *branch;
@@ -146,14 +148,15 @@ static void check_path_or_null(struct asl_check *c, const struct asl_location *l
 }
 
 static void check_result_path_or_null(struct asl_check *c, const struct asl_location *loc,
-                                yyjson_mut_val *val)
+                                      yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_null(val)) {
         (void)asl_check_result_path(c, loc, val);
     }
 }
 
-static void check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
+static void check_text_path(struct asl_check *c, const struct asl_location *loc,
+                            yyjson_mut_val *val)
 {
     (void)asl_check_text_path(c, loc, val);
 }
@@ -166,24 +169,26 @@ static void check_object(struct asl_check *c, const struct asl_location *loc, yy
     asl_check_template(c, loc, val);
 }
 
-static void check_processor(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
+static void check_processor(struct asl_check *c, const struct asl_location *loc,
+                            yyjson_mut_val *val)
 {
     asl_check_machine(c, loc, val, true);
 }
 
 static void reject_distributed(struct asl_check *c, const struct asl_location *loc,
-                                yyjson_mut_val *val)
+                               yyjson_mut_val *val)
 {
     (void)val;
     asl_report_unsupported(c, loc,
-                    "ItemReader, ItemBatcher and ResultWriter are not supported: a Map state reads items from its input and returns a list");
+                           "ItemReader, ItemBatcher and ResultWriter are not supported: a Map "
+                           "state reads items from its input and returns a list");
 }
 
 /* ---- field table ---- */
 
 static const struct field {
     const char *name;
-    unsigned states;  /* state types that allow the field */
+    unsigned states; /* state types that allow the field */
     /* Validates the value; NULL accepts anything. */
     void (*check)(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val);
     const char *conflicts_with; /* mutually exclusive field; NULL: none */
@@ -266,7 +271,8 @@ static void check_fields(struct asl_check *c, const struct asl_location *loc, yy
             asl_report(c, &here, "unknown field for this state type");
             continue;
         }
-        if (field->conflicts_with != NULL && tt_json_member(state, tt_str_c(field->conflicts_with)) != NULL) {
+        if (field->conflicts_with != NULL &&
+            tt_json_member(state, tt_str_c(field->conflicts_with)) != NULL) {
             asl_report(c, &here, "cannot be combined with %s", field->conflicts_with);
         }
         if (field->check != NULL) {
@@ -289,7 +295,8 @@ static void check_one_of(struct asl_check *c, const struct asl_location *loc, yy
 }
 
 /* Checks that HeartbeatSeconds is less than TimeoutSeconds; otherwise it could never expire. */
-static void check_heartbeat(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state)
+static void check_heartbeat(struct asl_check *c, const struct asl_location *loc,
+                            yyjson_mut_val *state)
 {
     struct asl_location here = {.parent = loc, .name = TT_STR("HeartbeatSeconds")};
     int64_t heartbeat_s = tt_json_mut_get_i64(state, "HeartbeatSeconds", 0);
@@ -300,8 +307,8 @@ static void check_heartbeat(struct asl_check *c, const struct asl_location *loc,
 }
 
 /* Checks the fields that the state's type requires. */
-static void check_required(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state,
-                        unsigned type)
+static void check_required(struct asl_check *c, const struct asl_location *loc,
+                           yyjson_mut_val *state, unsigned type)
 {
     static const char *const times[] = {"Seconds", "SecondsPath", "Timestamp", "TimestampPath",
                                         NULL};
@@ -310,7 +317,8 @@ static void check_required(struct asl_check *c, const struct asl_location *loc, 
         const char *field; /* required field */
     } required[] = {{TASK, "Resource"}, {CHOICE, "Choices"}, {PARALLEL, "Branches"}};
     for (size_t i = 0; i < sizeof required / sizeof required[0]; i++) {
-        if (type == required[i].type && tt_json_member(state, tt_str_c(required[i].field)) == NULL) {
+        if (type == required[i].type &&
+            tt_json_member(state, tt_str_c(required[i].field)) == NULL) {
             asl_report(c, loc, "the field %s is missing", required[i].field);
         }
     }
@@ -318,8 +326,9 @@ static void check_required(struct asl_check *c, const struct asl_location *loc, 
         asl_report(c, loc, "the field ItemProcessor is missing");
     }
     if (type == WAIT) {
-        check_one_of(c, loc, state, times,
-                     "exactly one of Seconds, SecondsPath, Timestamp and TimestampPath is required");
+        check_one_of(
+            c, loc, state, times,
+            "exactly one of Seconds, SecondsPath, Timestamp and TimestampPath is required");
     }
 }
 
@@ -334,12 +343,13 @@ void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson
     if (type == 0) {
         struct asl_location here = {.parent = loc, .name = TT_STR("Type")};
         asl_report(c, name != NULL ? &here : loc,
-                  "Type must be Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
+                   "Type must be Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
         return;
     }
     check_fields(c, loc, state, type);
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
-    bool is_end = end != NULL && !yyjson_mut_is_false(end); /* a non-boolean End was already reported */
+    /* A non-boolean End was already reported. */
+    bool is_end = end != NULL && !yyjson_mut_is_false(end);
     if ((type & HAS_NEXT) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
         asl_report(c, loc, "missing transition: set Next or \"End\": true");
     }

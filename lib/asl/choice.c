@@ -8,7 +8,7 @@
 bool asl_operator_parse(struct tt_str name, struct asl_operator *ret)
 {
     static const struct {
-        const char *name;   /* prefix of the type's operators */
+        const char *name; /* prefix of the type's operators */
         enum asl_type type;
     } types[] = {{"String", ASL_STRING},       {"Numeric", ASL_NUMERIC}, {"Boolean", ASL_BOOLEAN},
                  {"Timestamp", ASL_TIMESTAMP}, {"Null", ASL_NULL},       {"Present", ASL_PRESENT}};

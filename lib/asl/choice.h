@@ -20,9 +20,9 @@ enum asl_relation {
     ASL_MATCHES,
 };
 struct asl_operator {
-    enum asl_type type;         /* type of both operands */
+    enum asl_type type; /* type of both operands */
     enum asl_relation relation;
-    bool is_path;               /* "...Path": the operand is a path to resolve */
+    bool is_path; /* "...Path": the operand is a path to resolve */
 };
 /* Parses an operator name such as "NumericLessThanEqualsPath". Returns false if `name` is not an
  * operator. */

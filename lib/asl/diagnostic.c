@@ -155,7 +155,8 @@ void asl_report(struct asl_check *c, const struct asl_location *loc, const char 
 {
     struct tt_asl_diagnostics *diagnostics = c->diagnostics;
     if (diagnostics->items == NULL) {
-        diagnostics->items = tt_arena_alloc(diagnostics->arena, TT_ASL_DIAGNOSTICS_MAX * sizeof *diagnostics->items);
+        diagnostics->items =
+            tt_arena_alloc(diagnostics->arena, TT_ASL_DIAGNOSTICS_MAX * sizeof *diagnostics->items);
     }
     if (diagnostics->items == NULL || diagnostics->count == TT_ASL_DIAGNOSTICS_MAX) {
         diagnostics->dropped++;
@@ -173,8 +174,8 @@ void asl_report(struct asl_check *c, const struct asl_location *loc, const char 
     size_t value;
     diagnostics->items[diagnostics->count++] =
         (struct tt_asl_diagnostic){.path = copy_text(diagnostics->arena, &where),
-                              .line = line_of(c->text, offset_of(c->text, loc, &value)),
-                              .message = copy_text(diagnostics->arena, &text)};
+                                   .line = line_of(c->text, offset_of(c->text, loc, &value)),
+                                   .message = copy_text(diagnostics->arena, &text)};
 }
 
 void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message)
@@ -188,7 +189,7 @@ void asl_report_strict(struct asl_check *c, const struct asl_location *loc, cons
 
 struct member {
     yyjson_val *key;
-    size_t before;   /* number of earlier members with the same name */
+    size_t before; /* number of earlier members with the same name */
 };
 
 static int cmp_members(const void *a, const void *b)
@@ -224,7 +225,8 @@ static struct member *count_names(struct asl_check *c, yyjson_val *object)
 }
 
 /* Reports duplicate members recursively, bounded by the document depth limit. */
-static void report_duplicates(struct asl_check *c, const struct asl_location *loc, yyjson_val *value)
+static void report_duplicates(struct asl_check *c, const struct asl_location *loc,
+                              yyjson_val *value)
 {
     size_t i, count;
     yyjson_val *key, *item;
@@ -232,8 +234,8 @@ static void report_duplicates(struct asl_check *c, const struct asl_location *lo
     yyjson_obj_foreach(value, i, count, key, item)
     {
         struct asl_location here = {.parent = loc,
-                                 .name = tt_json_str_of(key),
-                                 .index = members != NULL ? members[i].before : 0};
+                                    .name = tt_json_str_of(key),
+                                    .index = members != NULL ? members[i].before : 0};
         if (here.index > 0) {
             asl_report(c, &here, "duplicate member");
         }
@@ -257,7 +259,8 @@ bool asl_report_duplicates(struct asl_check *c)
     return c->diagnostics->count > count;
 }
 
-void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc, const char *message)
+void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
+                            const char *message)
 {
     size_t count = c->diagnostics->count;
     asl_report(c, loc, "%s", message);

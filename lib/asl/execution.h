@@ -16,29 +16,29 @@
 #include "lib/asl/machine.h"
 
 enum asl_phase {
-    ASL_ENTER, /* about to enter the state `at` */
-    ASL_RUN,   /* about to run the state, or to retry it */
-    ASL_WAIT,  /* in a Wait state until due_ms */
-    ASL_RETRY, /* backing off until due_ms, then ASL_RUN */
-    ASL_TASK,  /* waiting for a task, at most until due_ms */
-    ASL_FANOUT,   /* waiting for branches or items */
-    ASL_ENDED, /* finished, but not yet collected by the parent */
-    ASL_ABORTED,  /* aborted because the parent failed */
+    ASL_ENTER,   /* about to enter the state `at` */
+    ASL_RUN,     /* about to run the state, or to retry it */
+    ASL_WAIT,    /* in a Wait state until due_ms */
+    ASL_RETRY,   /* backing off until due_ms, then ASL_RUN */
+    ASL_TASK,    /* waiting for a task, at most until due_ms */
+    ASL_FANOUT,  /* waiting for branches or items */
+    ASL_ENDED,   /* finished, but not yet collected by the parent */
+    ASL_ABORTED, /* aborted because the parent failed */
 };
 
 /* The task of a thread in ASL_TASK. */
 struct asl_job {
     uint64_t number;
     struct tt_str token;
-    uint64_t deadline_ms;  /* 0: none */
-    uint64_t heartbeat_ms; /* heartbeat timeout; 0: none */
-    uint64_t heartbeat_due_ms;    /* when the next heartbeat is due; 0: never */
+    uint64_t deadline_ms;      /* 0: none */
+    uint64_t heartbeat_ms;     /* heartbeat timeout; 0: none */
+    uint64_t heartbeat_due_ms; /* when the next heartbeat is due; 0: never */
 };
 
 /* The progress of the branches or items of a thread in ASL_FANOUT. */
 struct asl_fanout {
     size_t count;             /* total branches or items */
-    size_t started;             /* number started, in index order */
+    size_t started;           /* number started, in index order */
     size_t done;              /* number finished */
     size_t failed;            /* subset of done; nonzero only in distributed maps */
     size_t concurrency;       /* maximum concurrent threads */
@@ -50,73 +50,73 @@ struct asl_fanout {
 
 /* The progress of an aborted Parallel or Map state, from which a redrive resumes. */
 struct asl_redrive {
-    struct asl_fanout fanout;      /* progress at the time of the abort */
+    struct asl_fanout fanout;    /* progress at the time of the abort */
     struct asl_thread *children; /* those that succeeded are ASL_ENDED */
 };
 
 struct asl_thread {
     struct asl_thread *parent;   /* NULL: the root */
-    struct asl_thread *children;     /* first child; NULL: none */
+    struct asl_thread *children; /* first child; NULL: none */
     struct asl_thread *next;     /* sibling */
     struct asl_thread *previous; /* sibling */
-    struct asl_thread *queued; /* next in the ready queue or the parent's `ended` */
-    struct asl_thread *ended;  /* children to collect, most recent first */
-    bool is_queued;            /* in the ready queue */
-    bool is_quiet;             /* in a distributed map: emits no events */
-    size_t index;              /* branch or item index within the parent */
+    struct asl_thread *queued;   /* next in the ready queue or the parent's `ended` */
+    struct asl_thread *ended;    /* children to collect, most recent first */
+    bool is_queued;              /* in the ready queue */
+    bool is_quiet;               /* in a distributed map: emits no events */
+    size_t index;                /* branch or item index within the parent */
     enum asl_phase phase;
-    yyjson_mut_val *machine;   /* {"StartAt", "States"} in the definition */
-    yyjson_mut_val *state;     /* current state's definition; NULL before the first */
-    struct tt_str at;          /* the state's name */
-    yyjson_mut_val *input;     /* raw state input; the output when ASL_ENDED */
-    yyjson_mut_val *item;      /* the Map's item; NULL: none */
-    struct asl_scope scope;    /* variables */
-    yyjson_mut_val *assigned;  /* variables set by the last Assign; NULL: none */
-    struct tt_str error;       /* ASL_ENDED: error name; ptr NULL: unnamed */
-    struct tt_str cause;       /* ASL_ENDED: error cause; ptr NULL: none */
-    bool has_failed;           /* valid in ASL_ENDED */
-    uint64_t last_event;       /* predecessor of the next event */
-    uint64_t entered_event;    /* ID of the state's Entered event */
-    uint64_t entered_ms;       /* when the state was entered */
-    uint64_t due_ms;           /* when the next timer fires; 0: never */
-    uint64_t retry_count;      /* retries of the current state */
-    uint64_t *attempts;           /* attempts per retrier; NULL: none yet */
-    struct asl_job job;        /* valid in ASL_TASK */
-    struct asl_fanout fanout;        /* valid in ASL_FANOUT */
-    struct asl_redrive *redrive;     /* set if this state failed in this step, else NULL */
-    size_t held;               /* Map items: estimated bytes of saved state */
+    yyjson_mut_val *machine;     /* {"StartAt", "States"} in the definition */
+    yyjson_mut_val *state;       /* current state's definition; NULL before the first */
+    struct tt_str at;            /* the state's name */
+    yyjson_mut_val *input;       /* raw state input; the output when ASL_ENDED */
+    yyjson_mut_val *item;        /* the Map's item; NULL: none */
+    struct asl_scope scope;      /* variables */
+    yyjson_mut_val *assigned;    /* variables set by the last Assign; NULL: none */
+    struct tt_str error;         /* ASL_ENDED: error name; ptr NULL: unnamed */
+    struct tt_str cause;         /* ASL_ENDED: error cause; ptr NULL: none */
+    bool has_failed;             /* valid in ASL_ENDED */
+    uint64_t last_event;         /* predecessor of the next event */
+    uint64_t entered_event;      /* ID of the state's Entered event */
+    uint64_t entered_ms;         /* when the state was entered */
+    uint64_t due_ms;             /* when the next timer fires; 0: never */
+    uint64_t retry_count;        /* retries of the current state */
+    uint64_t *attempts;          /* attempts per retrier; NULL: none yet */
+    struct asl_job job;          /* valid in ASL_TASK */
+    struct asl_fanout fanout;    /* valid in ASL_FANOUT */
+    struct asl_redrive *redrive; /* set if this state failed in this step, else NULL */
+    size_t held;                 /* Map items: estimated bytes of saved state */
 };
 
 /* A growable, arena-allocated list for the outcome. */
 struct asl_list {
-    void *items;  /* element type depends on the owner; NULL: empty */
+    void *items; /* element type depends on the owner; NULL: empty */
     size_t count;
-    size_t capacity;  /* in items */
+    size_t capacity; /* in items */
 };
 
 struct asl_execution {
-    const struct tt_asl_run *run; /* borrowed */
-    struct tt_arena *arena;       /* borrowed */
-    yyjson_mut_doc *doc;          /* in the arena */
-    struct tt_rng rng;            /* seeded from env.seed */
-    struct tt_asl_execution_info info;    /* without its input */
-    bool is_legacy;               /* legacy saved state, which embeds `info` */
-    yyjson_mut_val *input;        /* execution input */
-    uint64_t start_ms;            /* Unix time */
-    uint64_t deadline_ms;         /* 0: none */
-    uint64_t event_count;         /* total over all steps */
-    uint64_t task_count;          /* total over all steps */
-    enum tt_asl_status status;    /* TT_ASL_RUNNING until asl_finish */
-    struct asl_thread *root;      /* runs the top-level state machine */
-    struct asl_thread *queue;     /* head of the ready queue */
-    struct asl_thread *queue_end; /* tail of the ready queue */
-    size_t held;                  /* sum of `held` over all item threads */
-    struct asl_list events;       /* this step's struct tt_asl_event */
-    size_t events_size;             /* estimated bytes of events */
+    const struct tt_asl_run *run;      /* borrowed */
+    struct tt_arena *arena;            /* borrowed */
+    yyjson_mut_doc *doc;               /* in the arena */
+    struct tt_rng rng;                 /* seeded from env.seed */
+    struct tt_asl_execution_info info; /* without its input */
+    bool is_legacy;                    /* legacy saved state, which embeds `info` */
+    yyjson_mut_val *input;             /* execution input */
+    uint64_t start_ms;                 /* Unix time */
+    uint64_t deadline_ms;              /* 0: none */
+    uint64_t event_count;              /* total over all steps */
+    uint64_t task_count;               /* total over all steps */
+    enum tt_asl_status status;         /* TT_ASL_RUNNING until asl_finish */
+    struct asl_thread *root;           /* runs the top-level state machine */
+    struct asl_thread *queue;          /* head of the ready queue */
+    struct asl_thread *queue_end;      /* tail of the ready queue */
+    size_t held;                       /* sum of `held` over all item threads */
+    struct asl_list events;            /* this step's struct tt_asl_event */
+    size_t events_size;                /* estimated bytes of events */
     bool is_deferred;                  /* a step limit deferred work to the next step */
-    struct asl_list tasks;        /* this step's struct tt_asl_task */
-    struct asl_list cancelled;    /* this step's task numbers (uint64_t) */
-    bool is_full;                 /* arena exhausted; the step must be discarded */
+    struct asl_list tasks;             /* this step's struct tt_asl_task */
+    struct asl_list cancelled;         /* this step's task numbers (uint64_t) */
+    bool is_full;                      /* arena exhausted; the step must be discarded */
 };
 
 /* Appends a zeroed item to `list` and returns it. Sets is_full and returns NULL if the arena is
@@ -126,8 +126,9 @@ void *asl_alloc(struct asl_execution *x, size_t size);     /* zeroed; NULL sets 
 bool asl_is(const struct asl_thread *t, const char *type); /* tests the current state's Type */
 
 struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *parent, size_t index);
-void asl_thread_add(struct asl_thread **first, struct asl_thread *t); /* prepends to a list of children */
-void asl_thread_remove(struct asl_thread *t);                         /* unlinks from the parent */
+/* Prepends to a list of children. */
+void asl_thread_add(struct asl_thread **first, struct asl_thread *t);
+void asl_thread_remove(struct asl_thread *t); /* unlinks from the parent */
 void asl_ready(struct asl_execution *x, struct asl_thread *t, enum asl_phase phase);
 struct asl_thread *asl_take_ready(struct asl_execution *x); /* NULL if the queue is empty */
 

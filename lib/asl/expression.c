@@ -129,8 +129,7 @@ static int parse_string(struct parser *p, bool is_format, struct asl_expression 
         if (c == '\\') {
             c = ++i < p->rest.len ? p->rest.ptr[i] : '\0';
             if (c == '\0' || strchr("'{}\\", c) == NULL) {
-                return fail_here(p,
-                                 "escape other than \\' \\{ \\} \\\\ in the string that starts");
+                return fail_here(p, "escape other than \\' \\{ \\} \\\\ in the string that starts");
             }
             if (is_format && (c == '{' || c == '}')) {
                 text[size++] = '\\';
@@ -399,7 +398,8 @@ bool asl_is_dynamic(struct tt_str name, struct tt_str *ret_name)
     return is_dynamic;
 }
 
-static yyjson_mut_val *interpolate_member(struct asl_eval *e, struct tt_str name, yyjson_mut_val *item)
+static yyjson_mut_val *interpolate_member(struct asl_eval *e, struct tt_str name,
+                                          yyjson_mut_val *item)
 {
     struct tt_str plain;
     if (!asl_is_dynamic(name, &plain)) {
@@ -433,7 +433,8 @@ yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template)
     yyjson_mut_obj_foreach(template, i, count, key, item)
     {
         struct tt_str name;
-        yyjson_mut_val *val = out != NULL ? interpolate_member(e, tt_json_mut_str_of(key), item) : NULL;
+        yyjson_mut_val *val =
+            out != NULL ? interpolate_member(e, tt_json_mut_str_of(key), item) : NULL;
         (void)asl_is_dynamic(tt_json_mut_str_of(key), &name);
         if (val == NULL ||
             !yyjson_mut_obj_add(out, yyjson_mut_strn(e->doc, name.ptr, name.len), val)) {

@@ -104,7 +104,7 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
 
 /* Applies the ResultPath `path` and returns the state's input with `result` inserted. */
 static yyjson_mut_val *apply_result_path(struct asl_eval *e, const struct asl_thread *t,
-                                    yyjson_mut_val *path, yyjson_mut_val *result)
+                                         yyjson_mut_val *path, yyjson_mut_val *result)
 {
     const struct asl_expression *x = NULL;
     struct tt_str text = tt_json_mut_str_of(path);
@@ -169,7 +169,7 @@ static void end_thread(struct asl_execution *x, struct asl_thread *t)
 }
 
 void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
-            struct tt_str next)
+                    struct tt_str next)
 {
     yyjson_mut_val *details = asl_details(x);
     asl_put_str(x, details, "name", t->at);
@@ -195,7 +195,7 @@ void asl_finish(struct asl_execution *x, enum tt_asl_status status, struct tt_st
                 struct tt_str cause)
 {
     static const struct {
-        const char *type;        /* event type */
+        const char *type; /* event type */
         const char *details_key;
     } ends[] = {
         [TT_ASL_SUCCEEDED] = {"ExecutionSucceeded", "executionSucceededEventDetails"},
@@ -313,7 +313,7 @@ static void fail_thread(struct asl_execution *x, struct asl_thread *t, struct tt
 }
 
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
-                 struct tt_str cause)
+               struct tt_str cause)
 {
     size_t index;
     yyjson_mut_val *catcher =

@@ -30,13 +30,13 @@ void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e
 /* Exits the state with `output` unchanged and moves to `next`. Ends the thread if next.ptr is
  * NULL. */
 void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
-            struct tt_str next);
+                    struct tt_str next);
 
 /* Schedules a retry of the failed state if a retrier allows one, and returns whether it did. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
 /* Passes a state's final failure to the matching catcher, or fails the thread if there is none. */
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
-                 struct tt_str cause);
+               struct tt_str cause);
 /* Handles a state's failure: retries the state if possible, and otherwise calls asl_catch. */
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);

@@ -12,7 +12,7 @@ enum {
 };
 
 struct arguments {
-    yyjson_mut_val *const *items;        /* already type-checked */
+    yyjson_mut_val *const *items; /* already type-checked */
     size_t count;
     const struct asl_function *function; /* for messages */
 };
@@ -55,7 +55,8 @@ static bool to_integer(yyjson_mut_val *val, int64_t *ret)
     return true;
 }
 
-static yyjson_mut_val *fail_argument(struct asl_eval *e, const struct arguments *args, const char *what)
+static yyjson_mut_val *fail_argument(struct asl_eval *e, const struct arguments *args,
+                                     const char *what)
 {
     return asl_fail(e, ASL_INTRINSIC, "%s: %s", args->function->name, what);
 }
@@ -184,7 +185,8 @@ static yyjson_mut_val *base64_decode(struct asl_eval *e, const struct arguments 
     if (size < 0 || !tt_utf8_valid(tt_str(out, (size_t)size)) ||
         memchr(out, 0, (size_t)size) != NULL) {
         return asl_fail(e, ASL_INTRINSIC,
-                        "States.Base64Decode: the argument must be base64-encoded text of at most %d characters",
+                        "States.Base64Decode: the argument must be base64-encoded text of at most "
+                        "%d characters",
                         (int)ENCODED_MAX);
     }
     return asl_string(e, tt_str(out, (size_t)size));
@@ -288,7 +290,8 @@ static yyjson_mut_val *format(struct asl_eval *e, const struct arguments *args)
         }
     }
     if (next != args->count) {
-        return asl_fail(e, ASL_INTRINSIC, "States.Format: the template has %zu placeholders but %zu arguments",
+        return asl_fail(e, ASL_INTRINSIC,
+                        "States.Format: the template has %zu placeholders but %zu arguments",
                         next - 1, args->count - 1);
     }
     if (!tt_buf_ok(&out) || !asl_spend(e, out.len)) {
@@ -310,7 +313,8 @@ static yyjson_mut_val *string_to_json(struct asl_eval *e, const struct arguments
     if (text.len == 0) {
         return asl_checked(e, yyjson_mut_null(e->doc));
     }
-    if (tt_json_parse(e->arena, text, TT_JSON_DUPLICATES_REPORT, &duplicates, &doc, &err) != TT_OK) {
+    if (tt_json_parse(e->arena, text, TT_JSON_DUPLICATES_REPORT, &duplicates, &doc, &err) !=
+        TT_OK) {
         return asl_fail(e, ASL_INTRINSIC, "States.StringToJson: %s", tt_err_cause(&err));
     }
     return yyjson_mut_doc_get_root(doc);
@@ -330,7 +334,8 @@ static yyjson_mut_val *json_to_string(struct asl_eval *e, const struct arguments
 static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *args)
 {
     if (yyjson_mut_is_true(args->items[2])) {
-        return asl_fail(e, ASL_INTRINSIC, "States.JsonMerge: only shallow merging (false) is supported");
+        return asl_fail(e, ASL_INTRINSIC,
+                        "States.JsonMerge: only shallow merging (false) is supported");
     }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_obj(e->doc));
     for (size_t from = 0; from < 2 && out != NULL; from++) {
@@ -483,8 +488,8 @@ yyjson_mut_val *asl_function_call(struct asl_eval *e, const struct asl_function 
     const struct arguments arguments = {args, count, function};
     for (size_t i = 0; i < count; i++) {
         if (!asl_function_takes(function, i, args[i])) {
-            return asl_fail(e, ASL_INTRINSIC, "%s: argument %zu must be %s", function->name,
-                            i + 1, type_of(function, i));
+            return asl_fail(e, ASL_INTRINSIC, "%s: argument %zu must be %s", function->name, i + 1,
+                            type_of(function, i));
         }
     }
     return asl_spend(e, 1 + count) ? function->call(e, &arguments) : NULL;

@@ -11,7 +11,8 @@
 enum { ASL_ARGUMENTS_MAX = 64 };
 
 struct asl_function;
-const struct asl_function *asl_function_find(struct tt_str name); /* name is "States.Format"; NULL if unknown */
+/* Name is "States.Format"; NULL if unknown. */
+const struct asl_function *asl_function_find(struct tt_str name);
 bool asl_function_is_format(const struct asl_function *function);
 /* Reports whether `val` has a valid type for argument `index`. NULL stands for a value that is not
  * known yet and is always accepted. */

@@ -14,7 +14,8 @@ static bool is_distributed(const struct asl_thread *t)
     return tt_str_eq_c(tt_json_mut_get_str(processor, "ProcessorConfig.Mode"), "DISTRIBUTED");
 }
 
-static void start_fanout(struct asl_execution *x, struct asl_thread *t, size_t count, size_t concurrency)
+static void start_fanout(struct asl_execution *x, struct asl_thread *t, size_t count,
+                         size_t concurrency)
 {
     t->redrive = NULL;
     t->fanout = (struct asl_fanout){
@@ -118,7 +119,8 @@ static bool find_items(struct asl_eval *e, struct asl_thread *t)
                        "Reference path \"%.*s\" must point to array, but it is %.*s",
                        TT_STR_ARG(path.ptr != NULL ? path : TT_STR("$")), TT_STR_ARG(shown));
     }
-    t->fanout.item = t->fanout.items != NULL ? yyjson_mut_arr_get(t->fanout.items, t->fanout.started) : NULL;
+    t->fanout.item =
+        t->fanout.items != NULL ? yyjson_mut_arr_get(t->fanout.items, t->fanout.started) : NULL;
     return !asl_has_failed(e);
 }
 
@@ -137,7 +139,7 @@ static void hold(struct asl_execution *x, struct asl_thread *child)
     size_t limit = x->run->limits->payload_size_max;
     bool has_item = x->run->machine->uses_context && child->item != NULL;
     child->held = THREAD_SIZE + (child->input != x->input ? asl_size(child->input, limit, 1) : 0) +
-                (has_item ? asl_size(child->item, limit, 1) : 0);
+                  (has_item ? asl_size(child->item, limit, 1) : 0);
     x->held += child->held;
 }
 
@@ -163,7 +165,8 @@ static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl
     yyjson_mut_val *item = t->fanout.item;
     yyjson_mut_val *input = item;
     if (item == NULL) {
-        return asl_fail(e, ASL_RUNTIME, "The items of the Map state changed during the execution") != NULL;
+        return asl_fail(e, ASL_RUNTIME,
+                        "The items of the Map state changed during the execution") != NULL;
     }
     selector = selector != NULL ? selector : tt_json_member(t->state, TT_STR("Parameters"));
     if (selector != NULL) {
@@ -241,7 +244,8 @@ static void drop_threads(struct asl_execution *x, struct asl_thread *t)
  * beyond the step's event limit are deferred. */
 static bool may_start(struct asl_execution *x, const struct asl_fanout *fanout)
 {
-    bool is_over = x->events_size >= x->run->limits->events_size_max && fanout->started > fanout->done;
+    bool is_over =
+        x->events_size >= x->run->limits->events_size_max && fanout->started > fanout->done;
     bool is_allowed = has_capacity(x, fanout);
     x->is_deferred = x->is_deferred || (is_allowed && is_over);
     return is_allowed && !is_over;
@@ -314,7 +318,7 @@ void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t)
 
 /* Fails the state because of `child`, which has already been unlinked from its siblings. */
 static void fail_fanout(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child,
-                     struct tt_str error, struct tt_str cause)
+                        struct tt_str error, struct tt_str cause)
 {
     drop_threads(x, t);
     if (t->redrive != NULL) { /* a redrive must run it again */
@@ -343,9 +347,10 @@ static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_th
     uint64_t last_event = child->last_event;
     struct asl_eval e;
     if (is_map && !is_isolated) {
-        iteration_event(x, t, child, child->has_failed ? "MapIterationFailed" : "MapIterationSucceeded",
+        iteration_event(x, t, child,
+                        child->has_failed ? "MapIterationFailed" : "MapIterationSucceeded",
                         child->has_failed ? "mapIterationFailedEventDetails"
-                                        : "mapIterationSucceededEventDetails");
+                                          : "mapIterationSucceededEventDetails");
     }
     asl_thread_remove(child);
     release(x, child);
@@ -367,7 +372,7 @@ static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_th
     asl_eval_init(x, t, &e);
     if (!tolerates(&e, t, t->fanout.failed)) {
         fail_fanout(x, t, child, TT_STR("States.ExceedToleratedFailureThreshold"),
-                 TT_STR("The specified tolerated failure threshold was exceeded"));
+                    TT_STR("The specified tolerated failure threshold was exceeded"));
         return false;
     }
     return true;

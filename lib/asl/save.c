@@ -77,7 +77,8 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_number(w, "index", t->index);
     put_number(w, "phase", t->phase);
     put_str(w, "at", t->at);
-    put_value(w, "input", t->input != x->input ? t->input : NULL);        /* omit if it is the execution input */
+    /* Omit if it is the execution input. */
+    put_value(w, "input", t->input != x->input ? t->input : NULL);
     put_value(w, "item", x->run->machine->uses_context ? t->item : NULL); /* needed only for "$$" */
     put_value(w, "variables", t->scope.variables);
     put_number(w, "lastEvent", t->last_event);
@@ -168,7 +169,8 @@ static bool read_fanout(struct asl_execution *x, yyjson_mut_val *saved, struct a
     fanout->done = number(saved, "done");
     fanout->failed = number(saved, "failed");
     fanout->concurrency = number(saved, "concurrency");
-    if (fanout->started > fanout->count || fanout->done > fanout->started || fanout->count > TT_JSON_SIZE_MAX) {
+    if (fanout->started > fanout->count || fanout->done > fanout->started ||
+        fanout->count > TT_JSON_SIZE_MAX) {
         return false;
     }
     fanout->outputs = asl_alloc(x, (fanout->count + 1) * sizeof(yyjson_mut_val *));

@@ -19,7 +19,8 @@ void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 
 /* task.c */
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
-void asl_task_due(struct asl_execution *x, struct asl_thread *t); /* handles a task or heartbeat timeout */
+/* Handles a task or heartbeat timeout. */
+void asl_task_due(struct asl_execution *x, struct asl_thread *t);
 /* Applies a task signal to the thread. Returns TT_EBADREQUEST, with no effect, if the output is not
  * valid JSON. */
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
@@ -30,7 +31,8 @@ void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 /* parallel.c: Parallel and Map */
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t);
 void asl_run_map(struct asl_execution *x, struct asl_thread *t);
-void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t); /* collects finished children, starts more */
+/* Collects finished children, starts more. */
+void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */
 void asl_rewind(struct asl_thread *t);

@@ -90,13 +90,15 @@ static void fire_timers(struct asl_execution *x, struct asl_thread *t)
 
 static struct asl_thread *find_task(struct asl_thread *t, const struct tt_asl_signal *signal)
 {
-    bool is_match = signal->task > 0 ? t->job.number == signal->task
-                                  : signal->token.len > 0 && tt_str_eq(t->job.token, signal->token);
+    bool is_match = signal->task > 0
+                        ? t->job.number == signal->task
+                        : signal->token.len > 0 && tt_str_eq(t->job.token, signal->token);
     if (t->phase == ASL_TASK && is_match) {
         return t;
     }
     struct asl_thread *found = NULL;
-    for (struct asl_thread *child = t->children; child != NULL && found == NULL; child = child->next) {
+    for (struct asl_thread *child = t->children; child != NULL && found == NULL;
+         child = child->next) {
         found = find_task(child, signal);
     }
     return found;
@@ -120,7 +122,7 @@ static struct tt_str copy_text(struct asl_execution *x, struct tt_str text)
 }
 
 static int apply_signal(struct asl_execution *x, const struct tt_asl_signal *signal,
-                       struct tt_err *err)
+                        struct tt_err *err)
 {
     struct tt_asl_signal own = *signal;
     own.error = copy_text(x, signal->error);
@@ -142,8 +144,9 @@ static int apply_signal(struct asl_execution *x, const struct tt_asl_signal *sig
     }
     if (own.kind != TT_ASL_TIME) {
         struct asl_thread *t = find_task(x->root, &own);
-        return t != NULL ? asl_task_signal(x, t, &own, err)
-                         : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
+        return t != NULL
+                   ? asl_task_signal(x, t, &own, err)
+                   : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
     }
     if (x->deadline_ms > 0 && x->deadline_ms <= x->run->env.now_ms) {
         cancel_tasks(x, x->root);
@@ -217,7 +220,8 @@ static int init_execution(struct asl_execution *x, const struct tt_asl_run *run,
     *x = (struct asl_execution){
         .run = run, .arena = run->arena, .doc = tt_json_new(run->arena), .info = run->info};
     tt_rng_seed(&x->rng, run->env.seed);
-    return x->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
+    return x->doc != NULL ? TT_OK
+                          : TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
 }
 
 int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struct tt_err *err)

@@ -76,7 +76,8 @@ static void emit(struct asl_execution *x, struct asl_thread *t, enum task_event 
         asl_put_str(x, details, "resource", name);
     }
     if (events[kind][task_event].type != NULL) {
-        asl_event(x, t, events[kind][task_event].type, events[kind][task_event].details_key, details);
+        asl_event(x, t, events[kind][task_event].type, events[kind][task_event].details_key,
+                  details);
     }
 }
 
@@ -215,9 +216,11 @@ void asl_task_due(struct asl_execution *x, struct asl_thread *t)
 {
     bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->env.now_ms;
     const char *heartbeat_error = "States.HeartbeatTimeout";
-    bool has_name = !is_late && (is_named(t, "Retry", heartbeat_error) || is_named(t, "Catch", heartbeat_error));
+    bool has_name = !is_late && (is_named(t, "Retry", heartbeat_error) ||
+                                 is_named(t, "Catch", heartbeat_error));
     asl_cancel_task(x, t);
-    fail_task(x, t, TIMED_OUT, has_name ? tt_str_c(heartbeat_error) : TT_STR("States.Timeout"), TT_STR(""));
+    fail_task(x, t, TIMED_OUT, has_name ? tt_str_c(heartbeat_error) : TT_STR("States.Timeout"),
+              TT_STR(""));
 }
 
 void asl_cancel_task(struct asl_execution *x, struct asl_thread *t)

@@ -53,7 +53,7 @@ struct tt_cel_names {
 struct tt_cel_run {
     struct tt_arena *arena;            /* holds the values created during evaluation */
     const struct tt_cel_value *values; /* variable values, in the order of their names */
-    uint64_t *budget;                    /* remaining cost budget; decremented in place */
+    uint64_t *budget;                  /* remaining cost budget; decremented in place */
 };
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
@@ -63,7 +63,8 @@ bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
  * the variable. `variable` is an index into the names passed to tt_cel_compile. Stops and returns
  * false as soon as the callback returns false. */
 bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
-                      bool (*callback)(void *ctx, const struct tt_str *names, size_t count), void *ctx);
+                      bool (*callback)(void *ctx, const struct tt_str *names, size_t count),
+                      void *ctx);
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *run,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 

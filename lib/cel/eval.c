@@ -97,7 +97,7 @@ static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt
 /* ---- members ---- */
 
 static int new_optional(struct cel_run *run, const struct tt_cel_value *value, bool is_present,
-                         struct tt_cel_value *ret)
+                        struct tt_cel_value *ret)
 {
     struct tt_cel_value *copy = is_present ? tt_arena_alloc(run->arena, sizeof *copy) : NULL;
     if (is_present && copy == NULL) {
@@ -106,12 +106,13 @@ static int new_optional(struct cel_run *run, const struct tt_cel_value *value, b
     if (copy != NULL) {
         *copy = *value;
     }
-    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = copy, .count = is_present ? 1 : 0};
+    *ret =
+        (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = copy, .count = is_present ? 1 : 0};
     return TT_OK;
 }
 
 static int fail_missing(struct cel_run *run, const struct tt_cel_value *of,
-                     const struct tt_cel_value *key)
+                        const struct tt_cel_value *key)
 {
     if (of->type == TT_CEL_LIST) {
         return cel_fail(run, "index out of bounds: %lld", (long long)key->i);
@@ -448,7 +449,8 @@ static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
 }
 
 /* Evaluates filter(x, predicate), map(x, value) or map(x, predicate, value). */
-static int eval_map_filter(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+static int eval_map_filter(struct cel_run *run, const struct cel_node *node,
+                           struct tt_cel_value *ret)
 {
     const struct cel_node *predicate =
         node->op == CEL_FILTER || node->count == 3 ? node->first->next : NULL;
@@ -477,8 +479,7 @@ static int eval_map_filter(struct cel_run *run, const struct cel_node *node, str
 }
 
 /* Evaluates optMap or optFlatMap. An empty optional stays empty. */
-static int eval_opt_map(struct cel_run *run, const struct cel_node *node,
-                             struct tt_cel_value *ret)
+static int eval_opt_map(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     struct tt_cel_value of, result = {.type = TT_CEL_NULL};
     int r = eval(run, node->first, &of);

@@ -46,7 +46,8 @@ static int fn_int(struct cel_run *run, const struct tt_cel_value *args, size_t c
         return TT_OK;
     }
     if (of->type == TT_CEL_STRING) {
-        return tt_str_to_i64(of->text, &ret->i) ? TT_OK : cel_fail(run, "cannot convert the string to int");
+        return tt_str_to_i64(of->text, &ret->i) ? TT_OK
+                                                : cel_fail(run, "cannot convert the string to int");
     }
     if (of->type == TT_CEL_UINT && of->u > INT64_MAX) {
         return cel_fail(run, "integer overflow");
@@ -68,7 +69,9 @@ static int fn_uint(struct cel_run *run, const struct tt_cel_value *args, size_t 
         return TT_OK;
     }
     if (of->type == TT_CEL_STRING) {
-        return tt_str_to_u64(of->text, &ret->u) ? TT_OK : cel_fail(run, "cannot convert the string to uint");
+        return tt_str_to_u64(of->text, &ret->u)
+                   ? TT_OK
+                   : cel_fail(run, "cannot convert the string to uint");
     }
     if (of->type == TT_CEL_INT && of->i < 0) {
         return cel_fail(run, "unsigned integer overflow");
@@ -168,7 +171,7 @@ static int fn_type(struct cel_run *run, const struct tt_cel_value *args, size_t 
 }
 
 static int fn_identity(struct cel_run *run, const struct tt_cel_value *args, size_t count,
-                   struct tt_cel_value *ret)
+                       struct tt_cel_value *ret)
 {
     (void)run;
     (void)count;

@@ -13,10 +13,10 @@ enum { CEL_DEPTH_MAX = 128 }; /* tree depth; bounds the evaluator's recursion */
 enum cel_op {
     CEL_LITERAL,
     CEL_NAME,
-    CEL_SELECT,       /* of.name */
-    CEL_HAS,          /* has(of.name) */
+    CEL_SELECT,     /* of.name */
+    CEL_HAS,        /* has(of.name) */
     CEL_OPT_SELECT, /* of.?name */
-    CEL_INDEX,        /* of[key] */
+    CEL_INDEX,      /* of[key] */
     CEL_OPT_INDEX,  /* of[?key] */
     CEL_LIST,
     CEL_MAP,
@@ -45,8 +45,8 @@ enum cel_op {
     CEL_FILTER,
     CEL_MAPPED, /* e.map(x, value), e.map(x, predicate, value) */
     /* These bind the content of an optional value to `slot`. */
-    CEL_OPT_MAP, /* e.optMap(x, value) */
-    CEL_OPT_FLAT_MAP,   /* e.optFlatMap(x, optional value) */
+    CEL_OPT_MAP,      /* e.optMap(x, value) */
+    CEL_OPT_FLAT_MAP, /* e.optFlatMap(x, optional value) */
     CEL_OPS
 };
 struct cel_node {
@@ -61,8 +61,8 @@ struct cel_node {
 };
 struct tt_cel {
     const struct cel_node *root;
-    size_t slot_count;           /* variable slots per run, declared variables first */
-    size_t declared_count;          /* number of declared variables */
+    size_t slot_count;     /* variable slots per run, declared variables first */
+    size_t declared_count; /* number of declared variables */
 };
 
 /* ---- evaluation ---- */
@@ -74,8 +74,8 @@ struct cel_run {
     struct tt_err err;          /* the most recent error */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
-int cel_no_overload(struct cel_run *run); /* reports an operand type mismatch */
-int cel_out_of_memory(struct cel_run *run);        /* reports arena exhaustion */
+int cel_no_overload(struct cel_run *run);   /* reports an operand type mismatch */
+int cel_out_of_memory(struct cel_run *run); /* reports arena exhaustion */
 int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
 
 /* ---- values (value.c) ---- */
@@ -117,7 +117,7 @@ struct cel_function {
     const char *name;            /* static */
     bool is_method;              /* x.name(...): x is the first argument */
     size_t count_min, count_max; /* number of arguments, including x */
-    bool has_fixed_type;              /* the result always has the type `returns` */
+    bool has_fixed_type;         /* the result always has the type `returns` */
     enum tt_cel_type returns;    /* valid if has_fixed_type */
     /* Receives `count` arguments, allocated in the run's arena. NULL marks a Kubernetes overload
      * that is not supported. */

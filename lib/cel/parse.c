@@ -369,9 +369,9 @@ static int read_name(struct parser *p, struct cel_node **ret)
     bool has_prefix = r == TT_OK && tt_str_eq_c(name, "optional") && is_punct(p, ".") &&
                       !find_variable(p, name, &slot);
     r = has_prefix ? read_prefixed(p, name, &name) : r;
-    return r                 ? r
+    return r                  ? r
            : is_punct(p, "(") ? read_call(p, name, at, ret)
-                             : read_plain_name(p, name, at, ret);
+                              : read_plain_name(p, name, at, ret);
 }
 
 static int read_brackets(struct parser *p, struct cel_node **ret)
@@ -426,7 +426,8 @@ static int read_method(struct parser *p, struct tt_str name, size_t at, struct c
     if (r == TT_OK && find_loop(name, &loop)) {
         return read_loop(p, loop, node);
     }
-    if (r == TT_OK && cel_is_unsupported(name)) { /* reject early: its arguments may bind variables */
+    /* Reject early: its arguments may bind variables. */
+    if (r == TT_OK && cel_is_unsupported(name)) {
         return unknown(p, at, name);
     }
     r = r ? r : wrap(p, CEL_CALL, node);
@@ -550,7 +551,7 @@ static int read_unary(struct parser *p, struct cel_node **ret)
 struct infix {
     const char *text; /* static */
     enum cel_op op;
-    unsigned level;   /* precedence; higher binds tighter */
+    unsigned level; /* precedence; higher binds tighter */
 };
 
 static const struct infix *find_operator(const struct parser *p, unsigned level)
@@ -624,7 +625,8 @@ int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_c
     if (r == TT_OK && p.token.kind != CEL_TOKEN_END) {
         return unexpected(&p);
     }
-    *cel = (struct tt_cel){.root = root, .slot_count = p.slot_count, .declared_count = names->count};
+    *cel =
+        (struct tt_cel){.root = root, .slot_count = p.slot_count, .declared_count = names->count};
     *ret_cel = cel;
     return r;
 }
@@ -633,8 +635,8 @@ bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)
 {
     const struct cel_node *root = cel->root;
     bool is_boolean = (root->op >= CEL_EQUAL && root->op <= CEL_IN) || root->op == CEL_NOT ||
-                    root->op == CEL_AND || root->op == CEL_OR || root->op == CEL_HAS ||
-                    (root->op >= CEL_ALL && root->op <= CEL_EXISTS_ONE);
+                      root->op == CEL_AND || root->op == CEL_OR || root->op == CEL_HAS ||
+                      (root->op >= CEL_ALL && root->op <= CEL_EXISTS_ONE);
     if (is_boolean) {
         return type == TT_CEL_BOOL;
     }

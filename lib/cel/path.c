@@ -2,10 +2,10 @@
 #include "lib/cel/node.h"
 
 struct walk {
-    size_t variable;                                                   /* slot of the variable */
+    size_t variable; /* slot of the variable */
     bool (*callback)(void *ctx, const struct tt_str *names, size_t count);
     void *ctx;
-    struct tt_str names[CEL_DEPTH_MAX];                                /* the current path */
+    struct tt_str names[CEL_DEPTH_MAX]; /* the current path */
     size_t count;
 };
 
@@ -39,7 +39,8 @@ static bool visit(struct walk *walk, const struct cel_node *node)
 }
 
 bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
-                      bool (*callback)(void *ctx, const struct tt_str *names, size_t count), void *ctx)
+                      bool (*callback)(void *ctx, const struct tt_str *names, size_t count),
+                      void *ctx)
 {
     struct walk walk = {.variable = variable, .callback = callback, .ctx = ctx};
     return visit(&walk, cel->root);

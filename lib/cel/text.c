@@ -229,7 +229,8 @@ static size_t limit_of(const struct tt_cel_value *args, size_t count, size_t ind
 static int fn_replace(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                       struct tt_cel_value *ret)
 {
-    if (!are_strings(args, 3) || (count > 3 && args[3].type != TT_CEL_INT) || args[1].text.len == 0) {
+    if (!are_strings(args, 3) || (count > 3 && args[3].type != TT_CEL_INT) ||
+        args[1].text.len == 0) {
         return cel_no_overload(run);
     }
     struct tt_str rest = args[0].text, from = args[1].text, to = args[2].text;
@@ -255,7 +256,8 @@ static int fn_split(struct cel_run *run, const struct tt_cel_value *args, size_t
                     struct tt_cel_value *ret)
 {
     size_t limit = limit_of(args, count, 2);
-    if (!are_strings(args, 2) || (count > 2 && args[2].type != TT_CEL_INT) || args[1].text.len == 0) {
+    if (!are_strings(args, 2) || (count > 2 && args[2].type != TT_CEL_INT) ||
+        args[1].text.len == 0) {
         return cel_no_overload(run);
     }
     struct tt_str rest = args[0].text, separator = args[1].text;

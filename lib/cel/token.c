@@ -91,7 +91,7 @@ static bool read_digits(struct tt_str text, size_t size, unsigned base, uint32_t
 static size_t digits_of(char c, bool is_bytes)
 {
     static const struct {
-        char c;               /* the x in \x41 */
+        char c; /* the x in \x41 */
         size_t digits;
         bool is_string_only; /* not allowed in bytes literals */
     } escapes[] = {{'x', 2, false}, {'X', 2, false}, {'u', 4, true}, {'U', 8, true}};

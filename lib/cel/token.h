@@ -31,7 +31,7 @@ struct cel_reader {
     struct tt_arena *arena; /* borrowed; for unescaped strings */
     struct tt_str text;     /* the expression */
     size_t at;              /* current byte offset */
-    const char *reason;        /* static; the last error message */
+    const char *reason;     /* static; the last error message */
 };
 int cel_token_read(struct cel_reader *reader, struct cel_token *ret_token) TT_MUST_USE;
 

@@ -31,16 +31,16 @@ enum {
 enum state { RUNNING, CANCELLED, ENDED };
 
 struct tt_web_client {
-    struct tt_loop *loop;        /* borrowed */
-    struct curl curl;            /* loaded by the first call */
-    CURLM *multi;                /* owned; NULL before the first call */
-    struct tt_timer timer;       /* curl's timeout */
-    size_t handle_count;         /* open libuv handles: the timer and one per socket */
-    size_t call_count;           /* calls in progress */
-    size_t responses_size;         /* bytes reserved for responses */
-    struct tt_list waiting;      /* calls waiting for a reservation */
+    struct tt_loop *loop;   /* borrowed */
+    struct curl curl;       /* loaded by the first call */
+    CURLM *multi;           /* owned; NULL before the first call */
+    struct tt_timer timer;  /* curl's timeout */
+    size_t handle_count;    /* open libuv handles: the timer and one per socket */
+    size_t call_count;      /* calls in progress */
+    size_t responses_size;  /* bytes reserved for responses */
+    struct tt_list waiting; /* calls waiting for a reservation */
     struct tt_web_limits limits;
-    bool is_closing;             /* freed when the last handle closes */
+    bool is_closing; /* freed when the last handle closes */
 };
 
 struct watcher {
@@ -55,17 +55,17 @@ struct tt_web_call {
     struct curl_slist *headers;    /* owned; request headers */
     struct tt_buf body;            /* response body */
     size_t size_max;               /* limit of body */
-    size_t reserved;                   /* share of responses_size; 0 until the body begins */
-    struct tt_list wait_link;           /* in client->waiting, or unlinked */
+    size_t reserved;               /* share of responses_size; 0 until the body begins */
+    struct tt_list wait_link;      /* in client->waiting, or unlinked */
     size_t headers_size;           /* response header bytes so far */
-    const char *rejection;           /* static; why the call was rejected; NULL: it was not */
-    int rejection_code;              /* error code of the rejection */
+    const char *rejection;         /* static; why the call was rejected; NULL: it was not */
+    int rejection_code;            /* error code of the rejection */
     char message[CURL_ERROR_SIZE]; /* curl's error message */
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
     uint32_t redirects_left;
-    bool is_safe;                  /* GET or HEAD: no side effects */
-    bool is_sent;                  /* the request may have reached the server */
-    struct tt_msg cancelled;       /* posted to the loop on cancel */
+    bool is_safe;            /* GET or HEAD: no side effects */
+    bool is_sent;            /* the request may have reached the server */
+    struct tt_msg cancelled; /* posted to the loop on cancel */
     void (*done)(void *ctx, const struct tt_web_result *end);
     void *ctx;
 };
@@ -123,7 +123,8 @@ static void release_response(struct tt_web_call *call)
     client->responses_size -= call->reserved;
     call->reserved = 0;
     while (!tt_list_empty(&client->waiting)) {
-        struct tt_web_call *next = TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, wait_link);
+        struct tt_web_call *next =
+            TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, wait_link);
         if (!reserve_response(next)) {
             break;
         }
@@ -309,9 +310,9 @@ static void on_socket(uv_poll_t *poll, int status, int events)
     int r = uv_fileno((uv_handle_t *)poll, &fd);
     TT_ASSERT(r == 0);
     drive_curl(watcher->client, fd,
-        status < 0 ? CURL_CSELECT_ERR
-                   : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
-                         ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
+               status < 0 ? CURL_CSELECT_ERR
+                          : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
+                                ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
 }
 
 static void client_unref(struct tt_web_client *client)
@@ -366,7 +367,8 @@ static int start_curl(struct tt_web_client *client, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT); /* reference-counted and thread-safe */
+    /* reference-counted and thread-safe. */
+    CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT);
     CURLM *multi = started == CURLE_OK ? curl->multi_init() : NULL;
     if (multi == NULL) {
         return TT_FAIL(err, TT_EINTERNAL, "cannot initialize libcurl: %s",
@@ -505,8 +507,8 @@ static bool is_printable(struct tt_str text)
 static bool is_reserved_header(struct tt_str name)
 {
     static const char *const names[] = {"host",    "content-length",      "transfer-encoding",
-                                       "expect",  "connection",          "upgrade",
-                                       "trailer", "proxy-authorization", "te"};
+                                        "expect",  "connection",          "upgrade",
+                                        "trailer", "proxy-authorization", "te"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (tt_str_eq_nocase(name, tt_str_c(names[i]))) {
             return true;
@@ -544,9 +546,10 @@ static int set_headers(struct tt_web_call *call, const struct tt_web_request *re
     for (size_t i = 0; r == TT_OK && i < request->header_count; i++) {
         const struct tt_web_header *header = &request->headers[i];
         has_type = has_type || tt_str_eq_nocase(header->name, TT_STR("content-type"));
-        r = is_reserved_header(header->name) ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
-                                            TT_STR_ARG(header->name))
-                                  : add_header(call, header->name, header->value, err);
+        r = is_reserved_header(header->name)
+                ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
+                          TT_STR_ARG(header->name))
+                : add_header(call, header->name, header->value, err);
     }
     if (r == TT_OK && request->token.len > 0) {
         r = add_header(call, TT_STR("Idempotency-Key"), request->token, err);
@@ -692,7 +695,8 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     size_t size_max =
         request->response_size_max > 0 ? request->response_size_max : TT_WEB_RESPONSE_SIZE_DEFAULT;
     TT_ASSERT(request->done != NULL && size_max <= RESPONSE_SIZE_LIMIT);
-    TT_ASSERT(client->limits.responses_size_max == 0 || size_max <= client->limits.responses_size_max);
+    TT_ASSERT(client->limits.responses_size_max == 0 ||
+              size_max <= client->limits.responses_size_max);
     if (client->call_count == client->limits.calls_max) {
         return TT_FAIL(err, TT_EBUSY, "too many concurrent requests");
     }
@@ -741,7 +745,7 @@ static void on_cancelled(struct tt_msg *msg)
 {
     struct tt_web_call *call = TT_CONTAINER_OF(msg, struct tt_web_call, cancelled);
     struct tt_web_result end = {.code = TT_ECANCELED,
-                             .message = "cancelled before a response arrived"};
+                                .message = "cancelled before a response arrived"};
     complete(call, &end);
 }
 

@@ -36,16 +36,17 @@ enum tt_web_auth {
     TT_WEB_AUTH_NONE,
     TT_WEB_AUTH_BEARER, /* uses secret */
     TT_WEB_AUTH_BASIC,  /* uses user and secret */
-    TT_WEB_AUTH_SIGV4,  /* Uses user (the access key), secret and scope. The query must be in canonical form. */
+    /* Uses user (the access key), secret and scope. The query must be in canonical form. */
+    TT_WEB_AUTH_SIGV4,
 };
 
 struct tt_web_call;
 struct tt_web_result {
-    int code;                     /* see the table at the top of this file */
-    uint32_t status;              /* HTTP status; valid if code is TT_OK */
-    struct tt_str body;           /* response body; valid if code is TT_OK */
-    const char *message;          /* human-readable reason if code is not TT_OK */
-    bool is_too_large;            /* the response exceeded a size limit */
+    int code;                       /* see the table at the top of this file */
+    uint32_t status;                /* HTTP status; valid if code is TT_OK */
+    struct tt_str body;             /* response body; valid if code is TT_OK */
+    const char *message;            /* human-readable reason if code is not TT_OK */
+    bool is_too_large;              /* the response exceeded a size limit */
     const struct tt_web_call *call; /* for tt_web_header */
 };
 /* Returns the value of a response header, or an empty string if it is absent. */
@@ -65,11 +66,11 @@ struct tt_web_request {
     struct tt_str ca_pem;                /* the only trusted CAs; empty: the system's */
     struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
     uint32_t timeout_ms;                 /* for the whole request; 0: none */
-    size_t response_size_max;              /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
+    size_t response_size_max;            /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
     uint32_t redirects_max;              /* GET and HEAD only, same host; 0: none */
     bool allows_plain;                   /* also allows http:// */
     void (*done)(void *ctx, const struct tt_web_result *end); /* called exactly once */
-    void *ctx;                                             /* retained until done */
+    void *ctx;                                                /* retained until done */
 };
 
 struct tt_web_limits {

@@ -13,7 +13,7 @@ struct tt_dial {
     struct tt_dial_request request; /* `server` is cleared after the start */
     uv_getaddrinfo_t resolve;       /* runs first if the host is a name */
     uv_connect_t connect;
-    bool is_cancelled;              /* suppresses `done` */
+    bool is_cancelled; /* suppresses `done` */
 };
 
 static void end(struct tt_dial *dial, int code, const struct tt_err *err)
@@ -74,7 +74,8 @@ static void split_server(struct tt_str server, uint16_t fallback, char host[HOST
         name = tt_str_head(server, (size_t)colon);
         number = tt_str_skip(server, (size_t)colon + 1);
     }
-    (void)snprintf(host, HOST_SIZE, "%.*s", TT_STR_ARG(name)); /* a truncated name fails to resolve */
+    /* A truncated name fails to resolve. */
+    (void)snprintf(host, HOST_SIZE, "%.*s", TT_STR_ARG(name));
     (void)snprintf(port, PORT_SIZE, "%u", fallback);
     if (number.len > 0) {
         (void)snprintf(port, PORT_SIZE, "%.*s", TT_STR_ARG(number));
@@ -92,7 +93,8 @@ static int begin(struct tt_dial *dial, struct tt_loop *loop, struct tt_err *err)
         return TT_FAIL(err, TT_EINVALID, "the server must be written as HOST:PORT");
     }
     if (tt_address_parse(host, (uint16_t)number, &address)) {
-        return connect_to(dial, (const struct sockaddr *)&address, err); /* no DNS lookup is needed */
+        /* No DNS lookup is needed. */
+        return connect_to(dial, (const struct sockaddr *)&address, err);
     }
     dial->resolve.data = dial;
     int r = uv_getaddrinfo(tt_loop_uv(loop), &dial->resolve, resolved, host, port, &hints);

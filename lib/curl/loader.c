@@ -19,7 +19,8 @@ int curl_open(struct curl *ret_curl, struct tt_err *err)
     struct curl curl;
     void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "outbound requests require the libcurl4 package: %s", dlerror());
+        return TT_FAIL(err, TT_EUNAVAILABLE, "outbound requests require the libcurl4 package: %s",
+                       dlerror());
     }
     _Static_assert(sizeof curl == sizeof functions / sizeof functions[0] * sizeof(void *),
                    "struct curl must contain only the function pointers");

@@ -29,7 +29,8 @@ static struct http_account *account_ref(struct tt_http_server *server, struct ht
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri)
 {
     char name[sizeof((struct http_account *)NULL)->key];
-    (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri)); /* identities that are equal after truncation share an account */
+    /* Identities that are equal after truncation share an account. */
+    (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri));
     return account_ref(server, &server->auth_share, name);
 }
 

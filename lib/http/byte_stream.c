@@ -15,12 +15,12 @@
 /* ---- TLS ---- */
 
 struct tls_bytes {
-    struct tt_byte_stream base;          /* public part */
-    struct tt_tls_stream *stream;        /* frees itself after closed */
+    struct tt_byte_stream base;   /* public part */
+    struct tt_tls_stream *stream; /* frees itself after closed */
     struct tt_byte_stream_events events;
     void *ctx;
-    const char *alpn;                    /* static; required protocol, or NULL */
-    bool has_wrong_alpn;                 /* reported through closed */
+    const char *alpn;    /* static; required protocol, or NULL */
+    bool has_wrong_alpn; /* reported through closed */
 };
 
 static struct tls_bytes *tls_of(const struct tt_byte_stream *stream)
@@ -136,25 +136,25 @@ enum { READ_SIZE = 64 * 1024, CONNECT_MS = 10000, WHERE_SIZE = 128 };
 struct plain_bytes {
     struct tt_byte_stream base; /* public part */
     union {
-        uv_stream_t stream;              /* common base */
-        uv_pipe_t pipe;                  /* unix socket */
+        uv_stream_t stream; /* common base */
+        uv_pipe_t pipe;     /* unix socket */
         uv_tcp_t tcp;
     } socket;
-    uv_connect_t connect;                /* in flight until is_open */
-    uv_write_t write;                    /* in flight when is_writing */
-    struct tt_timer timer;               /* connect timeout */
+    uv_connect_t connect;  /* in flight until is_open */
+    uv_write_t write;      /* in flight when is_writing */
+    struct tt_timer timer; /* connect timeout */
     struct tt_byte_stream_events events;
     void *ctx;
-    struct tt_buf out;                   /* queued bytes */
-    struct tt_buf busy;                  /* owned by `write` */
-    struct tt_err err;                   /* code 0: clean close */
-    char where[WHERE_SIZE];              /* path or host, for messages; may be truncated */
-    uint32_t handles;                    /* handles still open */
-    bool is_open;                        /* set once connected; never cleared */
-    bool is_paused;                      /* reading is paused */
-    bool is_writing;                     /* the single uv_write is in flight */
-    bool is_closing;                     /* only the closed event remains */
-    char read[READ_SIZE];                /* read buffer, lent to the data event */
+    struct tt_buf out;      /* queued bytes */
+    struct tt_buf busy;     /* owned by `write` */
+    struct tt_err err;      /* code 0: clean close */
+    char where[WHERE_SIZE]; /* path or host, for messages; may be truncated */
+    uint32_t handles;       /* handles still open */
+    bool is_open;           /* set once connected; never cleared */
+    bool is_paused;         /* reading is paused */
+    bool is_writing;        /* the single uv_write is in flight */
+    bool is_closing;        /* only the closed event remains */
+    char read[READ_SIZE];   /* read buffer, lent to the data event */
 };
 
 static struct plain_bytes *plain_of(const struct tt_byte_stream *stream)

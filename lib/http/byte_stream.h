@@ -15,27 +15,27 @@ struct tt_tls_context; /* lib/tls/context.h */
 struct tt_byte_stream;
 
 struct tt_byte_stream_events {
-    void (*opened)(void *ctx);                           /* connected and any TLS handshake complete */
-    void (*data)(void *ctx, struct tt_str bytes);        /* bytes are valid until return */
-    void (*writable)(void *ctx);                         /* the write queue has shrunk */
+    void (*opened)(void *ctx);                    /* connected and any TLS handshake complete */
+    void (*data)(void *ctx, struct tt_str bytes); /* bytes are valid until return */
+    void (*writable)(void *ctx);                  /* the write queue has shrunk */
     void (*closed)(void *ctx, const struct tt_err *err); /* last callback; err NULL: clean close */
 };
 struct tt_byte_stream_ops {
     /* Queues a copy of `bytes`. Returns TT_EBUSY, with nothing queued, if they do not fit. */
     int (*write)(struct tt_byte_stream *stream, struct tt_str bytes);
-    size_t (*queued)(const struct tt_byte_stream *stream);     /* bytes not yet written to the kernel */
-    void (*flush)(struct tt_byte_stream *stream);              /* writes queued bytes to the kernel */
+    size_t (*queued)(const struct tt_byte_stream *stream); /* bytes not yet written to the kernel */
+    void (*flush)(struct tt_byte_stream *stream);          /* writes queued bytes to the kernel */
     void (*pause)(struct tt_byte_stream *stream, bool paused); /* stops reading, for backpressure */
-    void (*close)(struct tt_byte_stream *stream); /* flushes what fits, then closes */
-    void (*abort)(struct tt_byte_stream *stream); /* closes without flushing */
+    void (*close)(struct tt_byte_stream *stream);              /* flushes what fits, then closes */
+    void (*abort)(struct tt_byte_stream *stream);              /* closes without flushing */
 };
 struct tt_byte_stream {
     const struct tt_byte_stream_ops *ops; /* static; TLS or plaintext */
 };
 struct tt_byte_stream_config {
-    struct tt_loop *loop;        /* retained */
-    struct tt_tls_context *tls;  /* NULL: plaintext */
-    const char *host;            /* numeric address, or a name with TLS; unused with unix_path */
+    struct tt_loop *loop;       /* retained */
+    struct tt_tls_context *tls; /* NULL: plaintext */
+    const char *host;           /* numeric address, or a name with TLS; unused with unix_path */
     uint16_t port;
     const char *server_name;     /* TLS: expected SPIFFE URI or name; NULL: any signed by the CA */
     const char *alpn;            /* TLS: required protocol; NULL: any */

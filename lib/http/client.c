@@ -259,7 +259,8 @@ int tt_http_client_new(const struct tt_http_client_config *config,
                        struct tt_http_client **ret_client, struct tt_err *err)
 {
     if ((config->host != NULL) == (config->unix_path != NULL) || (config->tls && !config->host)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "an HTTP client requires either a host or a Unix socket");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "an HTTP client requires either a host or a Unix socket");
     }
     struct tt_http_client *client = TT_NEW(struct tt_http_client);
     client->config = *config;

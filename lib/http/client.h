@@ -22,18 +22,18 @@
 struct tt_http_client;
 struct http_client_conn;
 struct tt_http_client_config {
-    struct tt_loop *loop;          /* retained */
-    struct tt_tls_context *tls;    /* referenced; NULL: plaintext */
-    const char *host;              /* all strings are copied */
+    struct tt_loop *loop;       /* retained */
+    struct tt_tls_context *tls; /* referenced; NULL: plaintext */
+    const char *host;           /* all strings are copied */
     uint16_t port;
-    const char *server_name;       /* TLS: expected SPIFFE URI or name; NULL: any signed by the CA */
-    const char *unix_path;         /* Unix socket path; NULL: use host and port */
-    const char *authority;         /* NULL: "host:port", or "localhost" for Unix sockets */
-    uint32_t connections_max;      /* 0 = 1 */
-    uint32_t streams_max;          /* per connection; 0 = 100; the peer may lower it */
-    uint32_t calls_waiting_max;    /* 0 = 1,024 */
-    uint64_t connect_timeout_ms;   /* 0 = 5 s */
-    uint64_t keepalive_ms;         /* silence before a ping is sent; 0 = 10 s */
+    const char *server_name;     /* TLS: expected SPIFFE URI or name; NULL: any signed by the CA */
+    const char *unix_path;       /* Unix socket path; NULL: use host and port */
+    const char *authority;       /* NULL: "host:port", or "localhost" for Unix sockets */
+    uint32_t connections_max;    /* 0 = 1 */
+    uint32_t streams_max;        /* per connection; 0 = 100; the peer may lower it */
+    uint32_t calls_waiting_max;  /* 0 = 1,024 */
+    uint64_t connect_timeout_ms; /* 0 = 5 s */
+    uint64_t keepalive_ms;       /* silence before a ping is sent; 0 = 10 s */
     uint64_t keepalive_timeout_ms; /* time to wait for the ping's ACK; 0 = 5 s */
     uint64_t idle_timeout_ms;      /* closes an idle connection; 0 = never */
 };
@@ -54,12 +54,13 @@ struct tt_http_call {
     /* Receives each borrowed chunk of the body and may cancel the call. If NULL, the body is
      * collected. */
     void (*data)(struct tt_http_call *call, struct tt_str bytes);
-    void (*done)(struct tt_http_call *call, const struct tt_err *err); /* err NULL: a response arrived */
+    /* Err NULL: a response arrived. */
+    void (*done)(struct tt_http_call *call, const struct tt_err *err);
     void *ctx;
     /* The response. */
-    int status;            /* 0 until known */
-    struct tt_buf response;  /* collected body; freed by tt_http_call_fini */
-    uint64_t stream_error; /* HTTP/2 error code if the peer reset the stream */
+    int status;             /* 0 until known */
+    struct tt_buf response; /* collected body; freed by tt_http_call_fini */
+    uint64_t stream_error;  /* HTTP/2 error code if the peer reset the stream */
     /* Private to the client. */
     struct tt_list link;           /* in a connection's calls, `waiting` or `ended` */
     struct tt_http_client *client; /* NULL when not running */

@@ -154,7 +154,8 @@ static void end_closed_stream(struct tt_http_call *call, uint32_t error_code)
     if (call->end_seen) {
         http_client_end_call(call, NULL);
     } else if (error_code == NGHTTP2_REFUSED_STREAM) {
-        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the peer refused the stream without processing the request");
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE,
+                      "the peer refused the stream without processing the request");
         http_client_end_call(call, &err);
     } else {
         (void)TT_FAIL(&err, TT_ECLOSED, "the stream was reset: %s",
@@ -237,7 +238,8 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *b
     (void)user;
     struct tt_http_call *call = call_of(session, stream_id);
     if (!call) {
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the call has ended; its body may be freed */
+        /* The call has ended; its body may be freed. */
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     struct tt_str rest = tt_str_head(tt_str_skip(call->body, call->body_sent), length);
     if (rest.len > 0) {
@@ -391,7 +393,7 @@ static void stream_writable(void *ctx)
 }
 
 static void end_lost_call(struct tt_http_call *call, const struct http_client_conn *conn,
-                             const struct tt_err *err)
+                          const struct tt_err *err)
 {
     struct tt_err end;
     tt_err_init(&end);
@@ -400,14 +402,14 @@ static void end_lost_call(struct tt_http_call *call, const struct http_client_co
         tt_err_format(err, reason, sizeof reason);
     }
     const char *peer = conn->client->authority;
-    if (err &&
-        err->code == TT_ETLS) { /* TLS 1.3 servers reject after the client's handshake */
+    if (err && err->code == TT_ETLS) { /* TLS 1.3 servers reject after the client's handshake */
         (void)TT_FAIL(&end, TT_ETLS, "connection to %s lost: %s", peer, reason);
     } else if (call->is_sent) {
         (void)TT_FAIL(&end, TT_ECLOSED, "connection to %s lost%s%s", peer, err ? ": " : "", reason);
     } else {
-        (void)TT_FAIL(&end, TT_EUNAVAILABLE, "connection to %s lost before the request was sent%s%s",
-                      peer, err ? ": " : "", reason);
+        (void)TT_FAIL(&end, TT_EUNAVAILABLE,
+                      "connection to %s lost before the request was sent%s%s", peer,
+                      err ? ": " : "", reason);
     }
     http_client_end_call(call, &end);
 }

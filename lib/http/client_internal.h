@@ -27,27 +27,27 @@ struct http_client_conn {
     nghttp2_session *session;      /* owned */
     struct tt_list calls;          /* by call.link; submitted and not ended */
     uint32_t call_count;
-    uint64_t last_read_ms;             /* when the last byte arrived */
-    uint64_t ping_ms;              /* when the outstanding ping was sent; 0: none */
-    uint64_t idle_since_ms;        /* when the last call ended; valid while idle */
-    struct tt_err error;           /* reason for the abort */
-    bool is_open;                  /* set after connect and TLS; never cleared */
-    bool is_draining;               /* accepts no new calls: GOAWAY or idle */
-    bool is_aborting;                /* abort at the next flush */
-    bool is_closing;               /* close or abort was called on the stream */
+    uint64_t last_read_ms;  /* when the last byte arrived */
+    uint64_t ping_ms;       /* when the outstanding ping was sent; 0: none */
+    uint64_t idle_since_ms; /* when the last call ended; valid while idle */
+    struct tt_err error;    /* reason for the abort */
+    bool is_open;           /* set after connect and TLS; never cleared */
+    bool is_draining;       /* accepts no new calls: GOAWAY or idle */
+    bool is_aborting;       /* abort at the next flush */
+    bool is_closing;        /* close or abort was called on the stream */
 };
 
 struct tt_http_client {
-    struct tt_http_client_config config;  /* use the owned string copies below */
-    char *host;                           /* owned; may be NULL */
-    char *server_name;                    /* owned; NULL: any signed by the CA */
-    char *unix_path;                      /* owned; NULL: TCP */
-    char *authority;                      /* owned; also names the peer in errors */
-    struct tt_list conns;                 /* owned; by conn.link */
+    struct tt_http_client_config config; /* use the owned string copies below */
+    char *host;                          /* owned; may be NULL */
+    char *server_name;                   /* owned; NULL: any signed by the CA */
+    char *unix_path;                     /* owned; NULL: TCP */
+    char *authority;                     /* owned; also names the peer in errors */
+    struct tt_list conns;                /* owned; by conn.link */
     uint32_t conn_count;
-    struct tt_list dirty;                 /* by dirty_link; flushed at the end of the turn */
-    struct tt_list waiting;               /* calls without a connection */
-    struct tt_list ended;                 /* calls waiting for `done` to run */
+    struct tt_list dirty;   /* by dirty_link; flushed at the end of the turn */
+    struct tt_list waiting; /* calls without a connection */
+    struct tt_list ended;   /* calls waiting for `done` to run */
     uint32_t waiting_count;
     size_t active;                        /* calls whose done has not run */
     nghttp2_session_callbacks *callbacks; /* owned; shared by all sessions */
@@ -67,7 +67,8 @@ void http_client_end_call(struct tt_http_call *call, const struct tt_err *error)
 void http_client_pump(struct tt_http_client *client); /* assigns waiting calls to free streams */
 void http_client_wake(struct tt_http_client *client); /* schedules the end-of-turn work */
 void http_client_conn_closed(struct http_client_conn *conn, const struct tt_err *err);
-void http_client_timer(struct tt_http_client *client, uint64_t at_ms); /* fires no later than at_ms */
+/* Fires no later than at_ms. */
+void http_client_timer(struct tt_http_client *client, uint64_t at_ms);
 
 /* client_conn.c */
 nghttp2_session_callbacks *http_client_callbacks(void);

@@ -196,7 +196,8 @@ static int status_of_http(int status)
 static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, struct tt_err *err)
 {
     if (call->decode_error != 0) {
-        return TT_FAIL(err, call->decode_error, "%s: malformed or oversized gRPC message", call->path);
+        return TT_FAIL(err, call->decode_error, "%s: malformed or oversized gRPC message",
+                       call->path);
     }
     if (http_err && call->status < 0) {
         char text[256];
@@ -225,8 +226,8 @@ static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, str
     }
     int found = find_message(call, tt_buf_view(&call->in), &call->reply);
     if (found != 1 || call->in.len != PREFIX + call->reply.len) {
-        return TT_FAIL(err, found < 0 ? found : TT_EPROTO, "%s: expected exactly one response message",
-                       call->path);
+        return TT_FAIL(err, found < 0 ? found : TT_EPROTO,
+                       "%s: expected exactly one response message", call->path);
     }
     return 0;
 }
@@ -267,7 +268,8 @@ int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, stru
 {
     TT_ASSERT(call->path && call->done && !call->http.client);
     if (message.len > REQUEST_MAX - PREFIX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "%s: the request is too large (%zu bytes)", call->path, message.len);
+        return TT_FAIL(err, TT_ETOOLARGE, "%s: the request is too large (%zu bytes)", call->path,
+                       message.len);
     }
     size_t size_max = call->message_size_max ? call->message_size_max : MESSAGE_MAX;
     uint8_t prefix[PREFIX];

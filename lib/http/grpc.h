@@ -50,11 +50,11 @@ struct tt_grpc_call {
     struct tt_str reply;          /* unary response; valid only inside done */
     /* Private to grpc.c. */
     struct tt_http_call http;
-    struct tt_buf request;            /* 5-byte prefix and the message */
-    struct tt_buf in;                 /* bytes of incomplete messages */
+    struct tt_buf request; /* 5-byte prefix and the message */
+    struct tt_buf in;      /* bytes of incomplete messages */
     struct tt_http_header headers[3];
-    char timeout_text[24];            /* grpc-timeout value: digits and "m" */
-    int decode_error;                       /* decoding error code; 0: none */
+    char timeout_text[24]; /* grpc-timeout value: digits and "m" */
+    int decode_error;      /* decoding error code; 0: none */
 };
 /* Starts a call with a copy of `message`. On failure, `done` is not called. */
 int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, struct tt_str message,

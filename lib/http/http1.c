@@ -425,7 +425,7 @@ static void h1_reject(struct http_conn *conn)
 {
     struct http1 *h1 = h1_of(conn);
     static const char response[] = "HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\n"
-                                 "content-length: 0\r\nconnection: close\r\n\r\n";
+                                   "content-length: 0\r\nconnection: close\r\n\r\n";
     http_conn_write(conn, TT_STR(response));
     h1->is_lingering = true;
     conn->linger_until_ms = http_now(conn->server) + HTTP_LINGER_MS;

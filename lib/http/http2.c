@@ -26,8 +26,8 @@ enum {
 struct http2 {
     nghttp2_session *session;    /* owned; its user data is the connection */
     uint32_t continuation_count; /* in the current header block */
-    bool is_rejected;             /* a limit was exceeded */
-    bool has_read_failed;                /* the session cannot read on; it reports that and ends */
+    bool is_rejected;            /* a limit was exceeded */
+    bool has_read_failed;        /* the session cannot read on; it reports that and ends */
 };
 
 static struct http2 *h2_of(const struct http_conn *conn)

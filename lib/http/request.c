@@ -82,7 +82,7 @@ static void header_content_length(struct tt_http_exchange *ex, struct tt_str val
 static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str name)
 {
     const struct {
-        struct tt_str name;  /* lower case */
+        struct tt_str name; /* lower case */
         struct tt_str *slot;
     } slots[] = {
         {{"accept", 6}, &request->accept},
@@ -102,8 +102,8 @@ static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str
 }
 
 /* Appends a header to a list that keeps every occurrence. */
-static void append_header(struct tt_http_exchange *ex, struct http_headers *list, struct tt_str name,
-                      struct tt_str value)
+static void append_header(struct tt_http_exchange *ex, struct http_headers *list,
+                          struct tt_str name, struct tt_str value)
 {
     struct tt_http_repeated *kept = tt_arena_alloc(ex->arena, sizeof *kept);
     if (!kept) {
@@ -168,9 +168,11 @@ void http_request_reject(struct tt_http_exchange *ex, int status, const char *me
 static void reject_body(struct tt_http_exchange *ex)
 {
     bool is_unauth = ex->conn->account->share == &ex->server->unauth_share;
-    http_request_reject(ex, 413,
-                        is_unauth ? "the request body is too large for a client without a certificate or a valid token"
-                                    : "the request's body is too large");
+    http_request_reject(
+        ex, 413,
+        is_unauth
+            ? "the request body is too large for a client without a certificate or a valid token"
+            : "the request's body is too large");
 }
 
 static size_t body_size_max(const struct tt_http_exchange *ex)

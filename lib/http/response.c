@@ -7,15 +7,15 @@
 enum { HEAD_MAX = 32 << 10 };
 
 struct tt_http_response {
-    llhttp_t parser;                                             /* parser.data points to this struct */
+    llhttp_t parser; /* parser.data points to this struct */
     struct tt_http_response_events events;
     void *ctx;
-    struct tt_arena *arena;                                      /* owned; holds the header strings */
+    struct tt_arena *arena; /* owned; holds the header strings */
     struct tt_http_header headers[TT_HTTP_RESPONSE_HEADERS_MAX]; /* in the order received */
     size_t header_count;
-    struct tt_buf name;                                          /* accumulates the current header name */
-    struct tt_buf value;                                         /* accumulates the current header value */
-    bool is_head;                                                /* the response has no body */
+    struct tt_buf name;  /* accumulates the current header name */
+    struct tt_buf value; /* accumulates the current header value */
+    bool is_head;        /* the response has no body */
     bool is_done;
 };
 

@@ -17,7 +17,7 @@ enum tt_http_response_state {
 };
 struct tt_http_response;
 struct tt_http_response_events {
-    void (*head)(void *ctx);                      /* status and headers are available; may be NULL */
+    void (*head)(void *ctx); /* status and headers are available; may be NULL */
     void (*body)(void *ctx, struct tt_str bytes); /* receives a borrowed chunk */
 };
 /* Creates a parser. Set `is_head` for the response to a HEAD request, which has no body regardless

@@ -11,7 +11,8 @@
 #include "base/intmath.h"
 #include "base/log.h"
 
-enum { ACCOUNTS_MAX = 1 << 20 }; /* above the descriptor limit, since closing connections count too */
+/* Above the descriptor limit, since closing connections count too. */
+enum { ACCOUNTS_MAX = 1 << 20 };
 
 static void apply_defaults(struct tt_http_limits *limits)
 {

@@ -57,8 +57,8 @@ struct tt_http_request {
      * none. */
     const struct tt_http_repeated *handshake;
     const struct tt_http_repeated *impersonation; /* impersonate-* headers; NULL: none */
-    const struct tt_http_repeated *headers;       /* all headers if keeps_headers is set, else NULL */
-    struct tt_str body; /* contiguous; followed by 64 readable NUL bytes */
+    const struct tt_http_repeated *headers; /* all headers if keeps_headers is set, else NULL */
+    struct tt_str body;                     /* contiguous; followed by 64 readable NUL bytes */
 };
 struct tt_http_handler {
     /* Receives a complete request that is within the limits. May respond immediately or later. */
@@ -72,8 +72,8 @@ struct tt_http_handler {
  * or the handler identifies it, and is then accounted by identity. Unauthenticated clients are
  * accounted by network (lib/tls/unauthenticated.h). */
 struct tt_http_limits {
-    uint32_t connections_max; /* across all authenticated clients */
-    uint32_t unauth_max;   /* unauthenticated connections; a new one evicts another */
+    uint32_t connections_max;            /* across all authenticated clients */
+    uint32_t unauth_max;                 /* unauthenticated connections; a new one evicts another */
     uint32_t connections_per_client_max; /* per authenticated client */
     uint32_t streams_per_connection_max; /* concurrent */
     uint32_t requests_per_client_max;    /* concurrent, per identity */
@@ -86,7 +86,8 @@ struct tt_http_limits {
     /* Queued response bytes per client. Above this, streams wait for their own backlog to drain and
      * new requests get 429 until the client reads. */
     size_t response_bytes_per_client_max;
-    size_t response_bytes_max;      /* Across all authenticated clients. Above this, each stream queues one write at a time. */
+    /* Across all authenticated clients. Above this, each stream queues one write at a time. */
+    size_t response_bytes_max;
     uint32_t resets_per_second_max; /* HTTP/2 rapid reset budget per connection */
     uint64_t idle_timeout_ms;       /* 0 = 300 s; at most 10 s if unauthenticated */
     /* Timeout for the handshake and for receiving a request, plus one second per 16 KiB of body; 0
@@ -138,10 +139,11 @@ void tt_http_server_cut(struct tt_http_server *server,
  * then send bytes of the other protocol: output uses the stream functions, and input goes to
  * `data`. */
 struct tt_http_upgrade {
-    const struct tt_http_header
-        *headers;        /* excluding `upgrade` and `connection`, which the server adds */
+    /* Excluding `upgrade` and `connection`, which the server adds. */
+    const struct tt_http_header *headers;
     size_t header_count; /* at most 16 */
-    void (*data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes); /* bytes are borrowed */
+    /* Bytes are borrowed. */
+    void (*data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes);
     void (*on_drain)(void *ctx, struct tt_http_exchange *ex); /* as for tt_http_stream_begin */
 };
 void tt_http_upgrade(struct tt_http_exchange *ex, const struct tt_http_upgrade *upgrade);
@@ -153,8 +155,8 @@ struct tt_str tt_http_handshake(const struct tt_http_request *request, const cha
 void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
-const struct tt_peer_identity *
-tt_http_peer(const struct tt_http_exchange *ex); /* NULL: no client certificate was presented */
+/* NULL: no client certificate was presented. */
+const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
 /* Records that the request was authenticated without a certificate, for example by a token. The
  * connection is accounted to `identity` from then on. Cheap if it is already authenticated. */
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity);
@@ -193,9 +195,10 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
-size_t
-tt_http_stream_backlog(const struct tt_http_exchange *ex); /* bytes not yet written to the kernel */
+/* Bytes not yet written to the kernel. */
+size_t tt_http_stream_backlog(const struct tt_http_exchange *ex);
 void tt_http_stream_end(struct tt_http_exchange *ex);
-void tt_http_stream_abort(struct tt_http_exchange *ex); /* sends RST_STREAM or closes the connection */
+/* Sends RST_STREAM or closes the connection. */
+void tt_http_stream_abort(struct tt_http_exchange *ex);
 
 #endif

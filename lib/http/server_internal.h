@@ -28,11 +28,12 @@ enum {
     HTTP_INLINE_PARTS = 6,
     HTTP_PARTS_MAX = 16 * 1024, /* parts queued on one stream */
     HTTP_RESPONSE_HEADERS_MAX = 24,
-    HTTP_STALL_MS = 30 * 1000,       /* a response without progress for this long is aborted */
-    HTTP_LINGER_MS = 2 * 1000,       /* time to discard input after an early response */
-    HTTP_CONTROL_FRAMES_MAX = 20000, /* per second and connection: PING, SETTINGS, empty DATA and others */
-    HTTP_BODY_BYTES_PER_MS = 16,     /* slower senders are disconnected */
-    HTTP_EXPIRED_MS = 3 * 1000,      /* grace period after a certificate expires */
+    HTTP_STALL_MS = 30 * 1000, /* a response without progress for this long is aborted */
+    HTTP_LINGER_MS = 2 * 1000, /* time to discard input after an early response */
+    /* Per second and connection: PING, SETTINGS, empty DATA and others. */
+    HTTP_CONTROL_FRAMES_MAX = 20000,
+    HTTP_BODY_BYTES_PER_MS = 16, /* slower senders are disconnected */
+    HTTP_EXPIRED_MS = 3 * 1000,  /* grace period after a certificate expires */
     HTTP_SWEEP_MS = 1000
 };
 
@@ -40,15 +41,15 @@ struct http_conn;
 
 /* The combined usage and limits of all authenticated clients, or of all unauthenticated ones. */
 struct http_share {
-    size_t body_bytes;        /* request bytes awaiting a response */
-    size_t body_bytes_max;    /* exceeding it gives 429 */
-    size_t out_bytes;         /* queued response bytes */
-    size_t out_bytes_max;     /* above it, streams queue one write at a time */
-    uint32_t connections;     /* currently open */
-    uint32_t exchanges;       /* requests in progress */
-    uint32_t exchanges_max;   /* above it, HTTP/2 streams are refused */
-    size_t body_size_max;     /* per request; exceeding it gives 413 */
-    size_t header_bytes_max;  /* per request; exceeding it gives 431 */
+    size_t body_bytes;       /* request bytes awaiting a response */
+    size_t body_bytes_max;   /* exceeding it gives 429 */
+    size_t out_bytes;        /* queued response bytes */
+    size_t out_bytes_max;    /* above it, streams queue one write at a time */
+    uint32_t connections;    /* currently open */
+    uint32_t exchanges;      /* requests in progress */
+    uint32_t exchanges_max;  /* above it, HTTP/2 streams are refused */
+    size_t body_size_max;    /* per request; exceeding it gives 413 */
+    size_t header_bytes_max; /* per request; exceeding it gives 431 */
     uint64_t idle_timeout_ms;
 };
 
@@ -82,21 +83,21 @@ enum http_exchange_state {
 };
 
 struct tt_http_exchange {
-    struct tt_list link;            /* in conn->exchanges or server->pool */
-    struct tt_http_server *server;  /* the owner; constant */
-    struct http_conn *conn;         /* NULL in the pool */
-    struct http_account *account;   /* account charged for the request; NULL: none */
-    struct tt_http_request request; /* strings point into arena, the body into body */
-    struct tt_arena *arena;         /* owned; reset with each use */
-    enum http_exchange_state state; /* set when taken from the pool */
-    int32_t stream_id;              /* HTTP/2 */
-    int reject_status;              /* status of an early rejection; 0: none */
-    bool request_complete;          /* the whole request was received */
-    bool is_deferred;               /* HTTP/2: nghttp2 waits for more data */
-    bool expect_continue;           /* HTTP/1.1: send 100 before the body */
-    bool is_allowed;                /* set by tt_http_allow */
-    uint32_t header_count;          /* so far, including the target */
-    size_t header_bytes;            /* so far, plus 32 per header */
+    struct tt_list link;               /* in conn->exchanges or server->pool */
+    struct tt_http_server *server;     /* the owner; constant */
+    struct http_conn *conn;            /* NULL in the pool */
+    struct http_account *account;      /* account charged for the request; NULL: none */
+    struct tt_http_request request;    /* strings point into arena, the body into body */
+    struct tt_arena *arena;            /* owned; reset with each use */
+    enum http_exchange_state state;    /* set when taken from the pool */
+    int32_t stream_id;                 /* HTTP/2 */
+    int reject_status;                 /* status of an early rejection; 0: none */
+    bool request_complete;             /* the whole request was received */
+    bool is_deferred;                  /* HTTP/2: nghttp2 waits for more data */
+    bool expect_continue;              /* HTTP/1.1: send 100 before the body */
+    bool is_allowed;                   /* set by tt_http_allow */
+    uint32_t header_count;             /* so far, including the target */
+    size_t header_bytes;               /* so far, plus 32 per header */
     struct http_headers impersonation; /* moved to `request` on completion */
     struct http_headers handshake;     /* moved to `request` on completion */
     struct http_headers headers;       /* moved to `request` on completion */
@@ -112,7 +113,8 @@ struct tt_http_exchange {
     size_t out_bytes;                                     /* total bytes of the parts */
     char *copy;                                           /* copied parts of a complete response */
     size_t copy_cap;                                      /* bytes; 0: copy is NULL */
-    void (*on_drain)(void *ctx, struct tt_http_exchange *ex); /* from tt_http_stream_begin; may be NULL */
+    /* From tt_http_stream_begin; may be NULL. */
+    void (*on_drain)(void *ctx, struct tt_http_exchange *ex);
     /* Receives input after an upgrade; NULL if the connection was not upgraded. */
     void (*on_data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes);
     bool is_paused;       /* the handler has paused input */
@@ -125,19 +127,24 @@ struct tt_http_exchange {
 struct http_protocol {
     /* Creates conn->state after the handshake. */
     int (*open)(struct http_conn *conn, struct tt_err *err);
-    void (*close)(struct http_conn *conn);                       /* frees conn->state */
-    int (*receive)(struct http_conn *conn, struct tt_str bytes); /* negative: abort the connection */
+    void (*close)(struct http_conn *conn); /* frees conn->state */
+    /* Negative: abort the connection. */
+    int (*receive)(struct http_conn *conn, struct tt_str bytes);
     /* Moves output into the TLS queue up to HTTP_FILL_MAX. Returns true if more is pending. */
     bool (*fill)(struct http_conn *conn);
+    /* The body is the exchange's parts. */
     void (*respond)(struct tt_http_exchange *ex, int status, const struct tt_http_header *headers,
-                    size_t header_count);        /* the body is the exchange's parts */
+                    size_t header_count);
     void (*resume)(struct tt_http_exchange *ex); /* parts were added or the response ended */
     /* Ends the response so that the peer can detect that it is incomplete. */
     void (*abort)(struct tt_http_exchange *ex);
-    void (*cut_request)(struct tt_http_exchange *ex); /* stops an upload that already has a response */
-    void (*drain)(struct http_conn *conn);  /* rejects new requests; closes after the last response */
+    /* Stops an upload that already has a response. */
+    void (*cut_request)(struct tt_http_exchange *ex);
+    /* Rejects new requests; closes after the last response. */
+    void (*drain)(struct http_conn *conn);
     void (*reject)(struct http_conn *conn); /* reports an exceeded limit and closes */
-    bool (*is_finished)(const struct http_conn *conn); /* all output is sent; the stream can close */
+    /* All output is sent; the stream can close. */
+    bool (*is_finished)(const struct http_conn *conn);
 };
 extern const struct http_protocol http1_protocol;
 extern const struct http_protocol http2_protocol;
@@ -150,13 +157,13 @@ struct http_conn {
     const struct http_protocol *protocol; /* NULL until the handshake is done */
     void *state;                          /* owned by the protocol */
     struct http_account *account;         /* referenced; the network's, then the identity's */
-    struct tt_unauth_conn unauth;          /* in server->unauth_conns until authenticated */
+    struct tt_unauth_conn unauth;         /* in server->unauth_conns until authenticated */
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
-    bool wants_drain;                     /* an exchange may be waiting for on_drain */
-    bool is_aborting;                       /* abort at the next flush */
-    bool is_draining;                     /* no new requests */
-    bool is_closing;                      /* close or abort was called on the stream */
+    bool wants_drain;         /* an exchange may be waiting for on_drain */
+    bool is_aborting;         /* abort at the next flush */
+    bool is_draining;         /* no new requests */
+    bool is_closing;          /* close or abort was called on the stream */
     uint64_t idle_since_ms;   /* time of open or last exchange end; valid while idle */
     uint64_t linger_until_ms; /* 0: not lingering */
     uint64_t budget_ms;       /* start of the current one-second budget window */
@@ -165,33 +172,33 @@ struct http_conn {
 };
 
 struct tt_http_server {
-    struct tt_loop *loop;                                      /* retained */
-    struct tt_tls_context *tls;                                /* retained */
-    struct tt_http_limits limits;                              /* with defaults applied */
-    struct tt_http_handler handler;                            /* copied */
+    struct tt_loop *loop;           /* retained */
+    struct tt_tls_context *tls;     /* retained */
+    struct tt_http_limits limits;   /* with defaults applied */
+    struct tt_http_handler handler; /* copied */
     bool keeps_headers;
     void (*preauth)(void *ctx, struct tt_http_exchange *ex); /* may be NULL */
-    struct tt_tls_listener *listener;                          /* NULL when closed */
-    uint16_t port;                                             /* the bound port */
-    struct tt_list conns;                                      /* owned; by conn.link */
+    struct tt_tls_listener *listener;                        /* NULL when closed */
+    uint16_t port;                                           /* the bound port */
+    struct tt_list conns;                                    /* owned; by conn.link */
     uint32_t conn_count;
-    struct tt_list dirty;    /* by dirty_link; flushed at the end of the turn */
-    struct tt_list pool;     /* free exchanges */
+    struct tt_list dirty; /* by dirty_link; flushed at the end of the turn */
+    struct tt_list pool;  /* free exchanges */
     uint32_t pool_count;
     uint32_t pool_low;       /* minimum pool size since the last sweep: the surplus */
     struct tt_map *accounts; /* by account.key; the last unref frees an account */
-    struct http_share auth_share, unauth_share;  /* authenticated and unauthenticated clients */
-    struct tt_unauth_set *unauth_conns;    /* owned; the unauthenticated connections */
-    struct tt_buf scratch;             /* HTTP/1.1 response heads */
-    struct tt_http_server_stats stats; /* except connections_open, which is conn_count */
-    void *h2_callbacks, *h2_options;   /* nghttp2_session_callbacks, nghttp2_option */
-    uv_prepare_t prepare;              /* flushes dirty connections at the end of the turn */
-    uv_idle_t idle;                    /* keeps the loop from blocking while any is dirty */
-    struct tt_timer sweep;             /* every HTTP_SWEEP_MS: stalls, idle connections, pool */
-    uint32_t handles;                  /* handles still open */
-    bool is_sweeping, is_stopping;     /* sweep timer is running; no new connections or requests */
-    uint64_t drain_until_ms;           /* when stopping: deadline to abort connections */
-    void (*closed)(void *ctx);         /* from tt_http_server_stop; may be NULL */
+    struct http_share auth_share, unauth_share; /* authenticated and unauthenticated clients */
+    struct tt_unauth_set *unauth_conns;         /* owned; the unauthenticated connections */
+    struct tt_buf scratch;                      /* HTTP/1.1 response heads */
+    struct tt_http_server_stats stats;          /* except connections_open, which is conn_count */
+    void *h2_callbacks, *h2_options;            /* nghttp2_session_callbacks, nghttp2_option */
+    uv_prepare_t prepare;          /* flushes dirty connections at the end of the turn */
+    uv_idle_t idle;                /* keeps the loop from blocking while any is dirty */
+    struct tt_timer sweep;         /* every HTTP_SWEEP_MS: stalls, idle connections, pool */
+    uint32_t handles;              /* handles still open */
+    bool is_sweeping, is_stopping; /* sweep timer is running; no new connections or requests */
+    uint64_t drain_until_ms;       /* when stopping: deadline to abort connections */
+    void (*closed)(void *ctx);     /* from tt_http_server_stop; may be NULL */
     void *closed_ctx;
 };
 
@@ -230,7 +237,8 @@ static inline void http_account_out(struct http_account *account, size_t added, 
 
 /* exchange.c */
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn);
-void http_exchange_close(struct tt_http_exchange *ex); /* calls `cancelled` if the handler still has it */
+/* Calls `cancelled` if the handler still has it. */
+void http_exchange_close(struct tt_http_exchange *ex);
 void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
 /* http_exchange_front returns the first queued part; http_exchange_consume removes `size` bytes
  * from the queue. */

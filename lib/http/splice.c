@@ -6,13 +6,13 @@
 enum { HELD_MAX = 1 << 20 }; /* fits one tunnel read, after which a pause takes effect */
 
 struct tt_http_splice {
-    struct tt_http_tunnel *tunnel;       /* frees itself after closed; then NULL */
-    struct tt_http_exchange *ex;         /* NULL: dropped */
+    struct tt_http_tunnel *tunnel; /* frees itself after closed; then NULL */
+    struct tt_http_exchange *ex;   /* NULL: dropped */
     struct tt_http_splice_events events;
     void *ctx;
-    struct tt_buf held;                  /* client output not yet accepted */
-    struct tt_buf sent;                  /* filter output for the tunnel; empty between calls */
-    bool is_accepted;                    /* the exchange was upgraded */
+    struct tt_buf held; /* client output not yet accepted */
+    struct tt_buf sent; /* filter output for the tunnel; empty between calls */
+    bool is_accepted;   /* the exchange was upgraded */
 };
 
 static void splice_free(struct tt_http_splice *splice)

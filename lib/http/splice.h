@@ -29,7 +29,8 @@ struct tt_http_filter {
      * invalid. */
     int (*from_tunnel)(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
                        struct tt_buf *to_client);
-    void (*end)(void *filter, struct tt_buf *to_client); /* appends final bytes after the tunnel closes */
+    /* Appends final bytes after the tunnel closes. */
+    void (*end)(void *filter, struct tt_buf *to_client);
 };
 struct tt_http_splice_events {
     const struct tt_http_filter *filter; /* static; NULL: bytes pass through unchanged */

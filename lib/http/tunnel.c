@@ -16,16 +16,16 @@ enum {
 };
 
 struct tt_http_tunnel {
-    struct tt_byte_stream *stream;       /* frees itself after closed, as does this struct */
+    struct tt_byte_stream *stream; /* frees itself after closed, as does this struct */
     struct tt_http_tunnel_events events;
     void *ctx;
     struct tt_http_response *response; /* owned; parses the upgrade response */
-    struct tt_buf request;           /* buffered until connected */
-    struct tt_buf reason;            /* the start of a rejection's body */
-    bool is_plain;                   /* raw connection without HTTP */
-    bool is_open;                    /* the other protocol has taken over */
-    bool is_closing;                 /* only the closed event remains */
-    struct tt_err err;               /* the rejection; code 0: none */
+    struct tt_buf request;             /* buffered until connected */
+    struct tt_buf reason;              /* the start of a rejection's body */
+    bool is_plain;                     /* raw connection without HTTP */
+    bool is_open;                      /* the other protocol has taken over */
+    bool is_closing;                   /* only the closed event remains */
+    struct tt_err err;                 /* the rejection; code 0: none */
 };
 
 /* ---- upgrade response ---- */
@@ -110,7 +110,8 @@ static void stream_opened(void *ctx)
         return;
     }
     int r = tunnel->stream->ops->write(tunnel->stream, tt_buf_view(&tunnel->request));
-    TT_ASSERT(r == TT_OK || tunnel->is_closing); /* the queue is empty and larger than any request */
+    /* The queue is empty and larger than any request. */
+    TT_ASSERT(r == TT_OK || tunnel->is_closing);
     tunnel->stream->ops->flush(tunnel->stream);
 }
 

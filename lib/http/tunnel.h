@@ -29,11 +29,11 @@ struct tt_http_tunnel_config {
     struct tt_tls_context *tls; /* referenced; NULL: plaintext */
     const char *host;           /* numeric address, or a name with TLS; all strings are copied */
     uint16_t port;
-    const char *server_name;    /* TLS: expected SPIFFE URI or name */
-    bool is_plain;              /* raw connection: the next four members are ignored */
-    const char *method;         /* "GET" or "POST" */
-    struct tt_str path;         /* encoded, including the query */
-    struct tt_str upgrade;      /* the requested protocol */
+    const char *server_name; /* TLS: expected SPIFFE URI or name */
+    bool is_plain;           /* raw connection: the next four members are ignored */
+    const char *method;      /* "GET" or "POST" */
+    struct tt_str path;      /* encoded, including the query */
+    struct tt_str upgrade;   /* the requested protocol */
     const struct tt_http_repeated *handshake; /* protocol headers; NULL: none */
     struct tt_http_tunnel_events events;      /* copied; all are required */
     void *ctx;                                /* retained; passed to the events */
@@ -49,7 +49,6 @@ int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_
 /* Reports whether the caller should wait for `writable` before writing more. */
 bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel);
 void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused); /* for backpressure */
-void tt_http_tunnel_close(
-    struct tt_http_tunnel *tunnel); /* flushes queued bytes; idempotent */
+void tt_http_tunnel_close(struct tt_http_tunnel *tunnel); /* flushes queued bytes; idempotent */
 
 #endif

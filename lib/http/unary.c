@@ -25,8 +25,7 @@ static void pb_free(void *ctx, void *p)
 ProtobufCMessage *tt_unary_decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                                   struct tt_arena *arena)
 {
-    ProtobufCAllocator allocator = {
-        .alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
+    ProtobufCAllocator allocator = {.alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
     return protobuf_c_message_unpack(type, &allocator, bytes.len, (const uint8_t *)bytes.ptr);
 }
 

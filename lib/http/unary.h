@@ -12,12 +12,12 @@
 #include "lib/http/grpc.h"
 
 struct tt_unary {
-    struct tt_grpc_call grpc; /* set by start; `done` may read its status */
+    struct tt_grpc_call grpc;                     /* set by start; `done` may read its status */
     const ProtobufCMessageDescriptor *reply_type; /* set by the caller */
-    size_t reply_size_max;   /* set by the caller; encoded bytes; 0: 16 MiB */
-    size_t memory_size_max;  /* set by the caller; decoded bytes; 0: 64 MiB */
-    struct tt_arena *arena;  /* owned; holds the reply */
-    ProtobufCMessage *reply; /* NULL on failure */
+    size_t reply_size_max;                        /* set by the caller; encoded bytes; 0: 16 MiB */
+    size_t memory_size_max;                       /* set by the caller; decoded bytes; 0: 64 MiB */
+    struct tt_arena *arena;                       /* owned; holds the reply */
+    ProtobufCMessage *reply;                      /* NULL on failure */
     /* Called once. If `err` is NULL, `reply` is set. */
     void (*done)(struct tt_unary *call, const struct tt_err *err);
     void *ctx;

@@ -184,7 +184,8 @@ int tt_uri_path_split(struct tt_str path, struct tt_arena *arena, struct tt_uri_
             return r;
         }
         if (!segment_ok(*segment)) {
-            return TT_FAIL(err, TT_EBADREQUEST, "a path segment is empty, is . or .., or contains a slash");
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "a path segment is empty, is . or .., or contains a slash");
         }
         ret_path->count++;
         ret_path->trailing_slash = path.ptr != NULL && path.len == 0;

@@ -9,9 +9,9 @@ struct builder {
     yyjson_mut_val *root;            /* NULL: nothing was built yet */
     yyjson_mut_val *open[DEPTH_MAX]; /* open containers, outermost first */
     size_t depth;
-    struct tt_str name;              /* name of the next member */
-    const struct tt_json_in *in;     /* borrowed; argument for the next placeholder */
-    size_t left;                     /* arguments remaining */
+    struct tt_str name;          /* name of the next member */
+    const struct tt_json_in *in; /* borrowed; argument for the next placeholder */
+    size_t left;                 /* arguments remaining */
 };
 
 static bool put(struct builder *builder, yyjson_mut_val *value)

@@ -37,14 +37,18 @@ const char *tt_issue_reason(enum tt_issue_kind kind); /* such as "FieldValueRequ
 struct tt_issue {
     enum tt_issue_kind kind; /* determines the cause's reason */
     struct tt_str field;     /* "spec.template.spec.containers[0].name" */
-    struct tt_str message; /* In Kubernetes' wording: `Invalid value: "X": must be ...`, or `unknown field "spec.x"` for the first two kinds. */
+    /* In Kubernetes' wording: `Invalid value: "X": must be ...`, or `unknown field "spec.x"` for
+     * the first two kinds. */
+    struct tt_str message;
 };
 struct tt_issues {
     struct tt_arena *arena; /* borrowed */
     struct tt_issue *items; /* NULL until the first issue */
     size_t count;
-    size_t dropped;         /* issues that were not recorded */
-    struct tt_str rejection;  /* The full message of the resulting rejection, which may not fit in an error frame. Allocated in the arena; "" if there is none. */
+    size_t dropped; /* issues that were not recorded */
+    /* The full message of the resulting rejection, which may not fit in an error frame. Allocated
+     * in the arena; "" if there is none. */
+    struct tt_str rejection;
 };
 void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
 /* Adds an issue. Copies `field` and formats the message into the arena. */

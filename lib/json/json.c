@@ -114,7 +114,8 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
         return TT_FAIL(err, TT_EBADREQUEST, "the body is empty");
     }
     if (text.len > size_max) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the JSON size of %zu bytes exceeds the limit of %zu", text.len, size_max);
+        return TT_FAIL(err, TT_ETOOLARGE, "the JSON size of %zu bytes exceeds the limit of %zu",
+                       text.len, size_max);
     }
     if (count_openings(text) > TT_JSON_DEPTH_MAX && !depth_ok(text)) {
         return TT_FAIL(err, TT_EBADREQUEST, "JSON is nested deeper than %d levels",
@@ -128,12 +129,14 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
         const char *in; /* the caller's text; never written */
         char *out;      /* non-const alias for yyjson */
     } bytes = {.in = text.ptr};
-    yyjson_doc *doc = yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &read_err);
+    yyjson_doc *doc =
+        yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &read_err);
     if (doc == NULL) {
         if (read_err.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION) {
             return TT_FAIL(err, TT_ETOOLARGE, "the JSON exceeds the per-request memory limit");
         }
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", read_err.pos, read_err.msg);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", read_err.pos,
+                       read_err.msg);
     }
     if (has_nul(text, yyjson_doc_get_root(doc))) {
         return TT_FAIL(err, TT_EBADREQUEST, "a JSON string contains a NUL character");
@@ -144,12 +147,12 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
 
 /* The state of one conversion from an immutable to a mutable document. */
 struct thaw {
-    struct tt_arena *arena;             /* borrowed; holds all allocations */
-    yyjson_mut_doc *doc;                /* receives the values */
+    struct tt_arena *arena; /* borrowed; holds all allocations */
+    yyjson_mut_doc *doc;    /* receives the values */
     enum tt_json_duplicates duplicates;
-    struct tt_issues *issues;           /* NULL: reject duplicates */
-    bool check;                         /* whether to detect duplicates */
-    struct tt_err *err;                 /* borrowed; may be NULL */
+    struct tt_issues *issues; /* NULL: reject duplicates */
+    bool check;               /* whether to detect duplicates */
+    struct tt_err *err;       /* borrowed; may be NULL */
 };
 
 static int thaw_value(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,
@@ -303,7 +306,8 @@ static int thaw_members(struct thaw *t, yyjson_val *val, const struct tt_field_p
     int r = TT_OK;
     yyjson_obj_iter it = yyjson_obj_iter_with(val);
     for (yyjson_val *key; r == TT_OK && (key = yyjson_obj_iter_next(&it)) != NULL;) {
-        if (omitted != NULL && next_omitted < omitted->count && omitted->keys[next_omitted] == key) {
+        if (omitted != NULL && next_omitted < omitted->count &&
+            omitted->keys[next_omitted] == key) {
             next_omitted++;
             continue;
         }
@@ -421,7 +425,8 @@ int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc *
     struct thaw t = {.arena = arena, .check = true, .err = err};
     int r = tt_json_read(arena, text, &doc, err);
     if (r == TT_OK && may_any_repeat(yyjson_doc_get_root(doc))) {
-        r = thaw_root(&t, yyjson_doc_get_root(doc), &unused); /* detects duplicates exactly and reports their path */
+        /* Detects duplicates exactly and reports their path. */
+        r = thaw_root(&t, yyjson_doc_get_root(doc), &unused);
     }
     if (r == TT_OK) {
         *ret_doc = doc;

@@ -90,8 +90,9 @@ int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 
 /* Mutators. Names and strings are copied into the document. They return false if the arena is
  * exhausted or an intermediate value exists but is not an object. */
+/* Replaces in place or appends. */
 bool tt_json_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
-                 yyjson_mut_val *val) TT_MUST_USE; /* replaces in place or appends */
+                 yyjson_mut_val *val) TT_MUST_USE;
 bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,

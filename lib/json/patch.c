@@ -41,7 +41,7 @@ static int no_memory(struct tt_err *err)
  * patch are large. */
 struct members {
     yyjson_mut_val *object; /* the target */
-    struct tt_map *keys; /* owned; name to key; NULL: few enough to scan */
+    struct tt_map *keys;    /* owned; name to key; NULL: few enough to scan */
     bool has_removed;       /* a member was removed from keys but not yet from object */
 };
 
@@ -65,7 +65,8 @@ static void members_init(struct members *members, yyjson_mut_val *object, size_t
 static void members_fini(struct members *members)
 {
     yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(members->object);
-    for (yyjson_mut_val *key; members->has_removed && (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
+    for (yyjson_mut_val *key;
+         members->has_removed && (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
         if (tt_map_get(members->keys, tt_json_mut_str_of(key)) != key) {
             (void)yyjson_mut_obj_iter_remove(&it); /* the removed value is not needed */
         }
@@ -269,7 +270,8 @@ static int resolve(struct patching *p, struct tt_str path, struct location *ret)
     return TT_OK;
 }
 
-static bool put_at(struct patching *p, const struct location *loc, yyjson_mut_val *val, bool replace)
+static bool put_at(struct patching *p, const struct location *loc, yyjson_mut_val *val,
+                   bool replace)
 {
     if (loc->parent == NULL) {
         p->root = val;

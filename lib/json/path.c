@@ -16,7 +16,7 @@ struct step {
     int64_t end;                 /* STEP_SLICE: exclusive end; INT64_MAX: none */
     int64_t stride;              /* STEP_SLICE: positive */
     const struct filter *filter; /* STEP_FILTER */
-    struct step *next_selector;           /* next selector of a union such as ['a','b']; may be NULL */
+    struct step *next_selector;  /* next selector of a union such as ['a','b']; may be NULL */
     struct step *next;           /* NULL: the last */
 };
 
@@ -475,7 +475,8 @@ static void add_children(struct search *s, struct list *list, yyjson_mut_val *va
     }
 }
 
-static void add_descendants(struct search *s, struct list *list, yyjson_mut_val *val, unsigned depth)
+static void add_descendants(struct search *s, struct list *list, yyjson_mut_val *val,
+                            unsigned depth)
 {
     struct list children = {.capacity = 0};
     add(s, list, val);

@@ -14,22 +14,22 @@ enum {
 };
 
 enum step_kind {
-    STEP_SET,   /* consumes a character and continues with the next step */
-    STEP_SPLIT, /* continues at both a and b */
-    STEP_JUMP,  /* continues at a */
+    STEP_SET,    /* consumes a character and continues with the next step */
+    STEP_SPLIT,  /* continues at both a and b */
+    STEP_JUMP,   /* continues at a */
     STEP_ASSERT, /* continues with the next step if the assertion holds */
     STEP_MATCH,
 };
 struct step {
-    enum step_kind kind;      /* determines which members below are used */
-    uint16_t a, b;            /* SPLIT, JUMP: target steps */
+    enum step_kind kind;            /* determines which members below are used */
+    uint16_t a, b;                  /* SPLIT, JUMP: target steps */
     enum regex_assertion assertion; /* ASSERT */
-    struct regex_set set;   /* SET */
+    struct regex_set set;           /* SET */
 };
 struct tt_regex {
     struct step *steps; /* in the arena; starts at index 0 and ends with MATCH */
     uint32_t count;
-    uint32_t visits;    /* tree nodes visited while compiling */
+    uint32_t visits; /* tree nodes visited while compiling */
 };
 
 struct writer {
@@ -124,7 +124,7 @@ static void write_node(struct writer *w, const struct regex_node *node)
 }
 
 int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
-                   struct tt_err *err)
+                 struct tt_err *err)
 {
     const struct regex_node *root = NULL;
     if (text.len > TEXT_SIZE_MAX) {
@@ -141,7 +141,8 @@ int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **r
     struct tt_regex *pattern =
         w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
     if (pattern == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the pattern expands beyond the size limit: reduce its repetition counts");
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the pattern expands beyond the size limit: reduce its repetition counts");
     }
     pattern->steps = (struct step *)(void *)(pattern + 1);
     pattern->count = w.count;
@@ -161,14 +162,14 @@ uint64_t tt_regex_cost(const struct tt_regex *pattern)
 /* A sparse set of active steps; `at` maps a step to its index in `members`. */
 struct sparse_set {
     uint16_t *members;
-    uint16_t *at;      /* by step; valid only if `members` agrees */
+    uint16_t *at; /* by step; valid only if `members` agrees */
     uint32_t count;
 };
 struct match {
     const struct tt_regex *pattern; /* borrowed */
-    int32_t before, after;           /* characters around the position, or NO_CHARACTER */
-    uint64_t work;                    /* remaining budget */
-    bool is_found;                    /* STEP_MATCH was reached */
+    int32_t before, after;          /* characters around the position, or NO_CHARACTER */
+    uint64_t work;                  /* remaining budget */
+    bool is_found;                  /* STEP_MATCH was reached */
 };
 
 static bool sparse_has(const struct sparse_set *set, uint32_t step)
@@ -237,7 +238,8 @@ static void add_closure(struct match *match, struct sparse_set *set)
     }
 }
 
-static void consume_character(struct match *match, const struct sparse_set *from, struct sparse_set *to)
+static void consume_character(struct match *match, const struct sparse_set *from,
+                              struct sparse_set *to)
 {
     to->count = 0;
     for (uint32_t i = 0; i < from->count && match->work > 0; i++) {

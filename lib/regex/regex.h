@@ -16,7 +16,7 @@
 
 struct tt_regex;
 int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
-                   struct tt_err *err) TT_MUST_USE;
+                 struct tt_err *err) TT_MUST_USE;
 /* Returns the cost of having compiled the pattern, in the units of the matching budget. */
 uint64_t tt_regex_cost(const struct tt_regex *pattern);
 /* Reports whether the pattern matches anywhere in `text`, which must be valid UTF-8. Subtracts the

@@ -25,7 +25,7 @@ struct reader {
 /* A set under construction. */
 struct ranges {
     struct regex_range items[RANGES_MAX];
-    uint32_t count;                         /* above RANGES_MAX: the set overflowed */
+    uint32_t count; /* above RANGES_MAX: the set overflowed */
 };
 
 static int read_alternation(struct reader *r, const struct regex_node **ret);
@@ -99,7 +99,7 @@ static void add(struct ranges *set, uint32_t first, uint32_t last)
 
 /* Adds the intersection of `range` and `letters`, shifted by `by`. */
 static void add_shifted(struct ranges *set, const struct regex_range *range,
-                      const struct regex_range *letters, int by)
+                        const struct regex_range *letters, int by)
 {
     uint32_t first = range->first > letters->first ? range->first : letters->first;
     uint32_t last = range->last < letters->last ? range->last : letters->last;
@@ -144,7 +144,7 @@ static int finish_set(struct reader *r, struct ranges *set, bool is_negated,
 static bool add_class(struct ranges *set, uint32_t c)
 {
     static const struct {
-        char name;                   /* lower case; the upper-case letter negates it */
+        char name; /* lower case; the upper-case letter negates it */
         unsigned count;
         struct regex_range all[4]; /* ascending */
     } classes[] = {
@@ -158,8 +158,7 @@ static bool add_class(struct ranges *set, uint32_t c)
         for (unsigned k = 0; k < classes[i].count && (is_negated || c == (uint8_t)classes[i].name);
              k++) {
             const struct regex_range *range = &classes[i].all[k];
-            add(set, is_negated ? from : range->first,
-                is_negated ? range->first - 1 : range->last);
+            add(set, is_negated ? from : range->first, is_negated ? range->first - 1 : range->last);
             from = range->last + 1;
         }
         if (is_negated) {
@@ -292,7 +291,8 @@ static int read_set(struct reader *r, const struct regex_node **ret)
 
 /* ---- atoms ---- */
 
-static int new_assertion(struct reader *r, enum regex_assertion assertion, const struct regex_node **ret)
+static int new_assertion(struct reader *r, enum regex_assertion assertion,
+                         const struct regex_node **ret)
 {
     struct regex_node *node = node_new(r, REGEX_ASSERT);
     if (node == NULL) {
@@ -306,12 +306,12 @@ static int new_assertion(struct reader *r, enum regex_assertion assertion, const
 static int read_escaped(struct reader *r, const struct regex_node **ret)
 {
     static const struct {
-        const char *name;         /* follows the backslash */
+        const char *name; /* follows the backslash */
         enum regex_assertion assertion;
     } assertions[] = {{"A", REGEX_TEXT_BEGIN},
-                  {"z", REGEX_TEXT_END},
-                  {"b", REGEX_WORD_BOUNDARY},
-                  {"B", REGEX_NO_WORD_BOUNDARY}};
+                      {"z", REGEX_TEXT_END},
+                      {"b", REGEX_WORD_BOUNDARY},
+                      {"B", REGEX_NO_WORD_BOUNDARY}};
     struct ranges set = {.count = 0};
     uint32_t c = 0;
     for (size_t i = 0; i < sizeof assertions / sizeof assertions[0]; i++) {
@@ -477,8 +477,7 @@ static int read_repeat(struct reader *r, const struct regex_node **ret)
     if (r->rest.len > 0 && strchr("*+?", r->rest.ptr[0]) != NULL) {
         return reject(r, "invalid nested repetition operator");
     }
-    if (min > REGEX_REPEAT_MAX || max > REGEX_REPEAT_MAX ||
-        (max != REGEX_UNBOUNDED && max < min)) {
+    if (min > REGEX_REPEAT_MAX || max > REGEX_REPEAT_MAX || (max != REGEX_UNBOUNDED && max < min)) {
         return reject(r, "invalid repeat count");
     }
     struct regex_node *node = node_new(r, REGEX_REPEAT);
@@ -535,7 +534,7 @@ static int read_alternation(struct reader *r, const struct regex_node **ret)
 }
 
 int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
-                  struct tt_err *err)
+                struct tt_err *err)
 {
     struct reader r = {.arena = arena, .rest = text, .err = err};
     int code = read_alternation(&r, ret_root);

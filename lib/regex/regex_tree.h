@@ -10,12 +10,12 @@
 #include "base/str.h"
 
 enum regex_kind {
-    REGEX_EMPTY,  /* matches the empty string */
-    REGEX_SET,    /* one character of a set */
-    REGEX_CONCAT,   /* left, then right */
+    REGEX_EMPTY,     /* matches the empty string */
+    REGEX_SET,       /* one character of a set */
+    REGEX_CONCAT,    /* left, then right */
     REGEX_ALTERNATE, /* left or right */
-    REGEX_REPEAT, /* left, min to max times */
-    REGEX_ASSERT,  /* a zero-width assertion */
+    REGEX_REPEAT,    /* left, min to max times */
+    REGEX_ASSERT,    /* a zero-width assertion */
 };
 enum regex_assertion {
     REGEX_TEXT_BEGIN,
@@ -33,16 +33,16 @@ struct regex_range {
 struct regex_set {
     const struct regex_range *ranges; /* in any order */
     uint32_t count;
-    bool is_negated;                    /* matches all characters except these */
+    bool is_negated; /* matches all characters except these */
 };
 struct regex_node {
     enum regex_kind kind;                  /* determines which members below are used */
     const struct regex_node *left, *right; /* children */
     struct regex_set set;                  /* SET */
-    int min, max;                            /* REPEAT; max may be REGEX_UNBOUNDED */
-    enum regex_assertion assertion;                /* ASSERT */
+    int min, max;                          /* REPEAT; max may be REGEX_UNBOUNDED */
+    enum regex_assertion assertion;        /* ASSERT */
 };
 int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
-                  struct tt_err *err) TT_MUST_USE;
+                struct tt_err *err) TT_MUST_USE;
 
 #endif

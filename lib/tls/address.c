@@ -12,7 +12,8 @@
 
 /* Both address families store the port at the same offset. */
 enum { PORT_AT = offsetof(struct sockaddr_in, sin_port) };
-_Static_assert((size_t)PORT_AT == offsetof(struct sockaddr_in6, sin6_port), "the port must have the same offset in both families");
+_Static_assert((size_t)PORT_AT == offsetof(struct sockaddr_in6, sin6_port),
+               "the port must have the same offset in both families");
 
 bool tt_address_parse(const char *numeric_host, uint16_t port, struct sockaddr_storage *ret)
 {

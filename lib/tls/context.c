@@ -37,8 +37,8 @@ enum {
 
 struct file_stamp {
     struct timespec mtime;
-    off_t size;            /* bytes */
-    ino_t inode;           /* changes when the file is replaced by a rename */
+    off_t size;  /* bytes */
+    ino_t inode; /* changes when the file is replaced by a rename */
 };
 
 struct material {
@@ -47,13 +47,13 @@ struct material {
 };
 
 struct revoked {
-    char id[TT_REVOCATION_ID_SIZE];  /* revocation ID, zero-padded */
+    char id[TT_REVOCATION_ID_SIZE]; /* revocation ID, zero-padded */
     uint64_t revision;
     char store_id[TT_STORE_ID_SIZE];
 };
 
 struct tt_tls_context {
-    CRYPTO_RWLOCK *lock;                 /* guards the mutable members below */
+    CRYPTO_RWLOCK *lock; /* guards the mutable members below */
     int ref_count;
     char *paths[FILE_COUNT];             /* cert, key, CA; owned, NULL if not given */
     bool server;                         /* fixed */
@@ -65,10 +65,10 @@ struct tt_tls_context {
     unsigned alpn_size;                  /* bytes; 0: no ALPN */
     BIO_METHOD *bio_method;              /* owned, fixed */
     struct material material;            /* most recently loaded */
-    bool has_revocations;                  /* revocations are loaded or not required */
+    bool has_revocations;                /* revocations are loaded or not required */
     struct revoked *revoked;             /* owned, sorted by id */
     size_t revoked_count;
-    char store_id[TT_STORE_ID_SIZE];     /* ID of the current store */
+    char store_id[TT_STORE_ID_SIZE]; /* ID of the current store */
 };
 
 static int revoked_cmp(const void *a, const void *b)
@@ -166,8 +166,8 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
         int error = X509_STORE_CTX_get_error(store);
         TT_IGNORE(tls_verify_explain(store, context->pinned, &err));
         return reject_peer(store, &err, /* OpenSSL checks times after signatures */
-                      error == X509_V_ERR_CERT_HAS_EXPIRED ||
-                          error == X509_V_ERR_CERT_NOT_YET_VALID);
+                           error == X509_V_ERR_CERT_HAS_EXPIRED ||
+                               error == X509_V_ERR_CERT_NOT_YET_VALID);
     }
     if (tls_verify_identity(store, context->domain, &identity, &err) != TT_OK) {
         return reject_peer(store, &err, true);
@@ -175,7 +175,8 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     if (!has_revocations(context)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
-                          "cannot accept %s yet: no revocation list received; check that this node can reach the servers",
+                          "cannot accept %s yet: no revocation list received; check that this node "
+                          "can reach the servers",
                           identity.uri));
         return reject_peer(store, &err, true);
     }
@@ -183,7 +184,8 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
         tt_tls_context_is_revoked(context, &identity)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
-                          "%s is revoked: only a certificate issued after the revocation is valid (docs/ops/joining.md, \"Renewing and revoking\")",
+                          "%s is revoked: only a certificate issued after the revocation is valid "
+                          "(docs/ops/joining.md, \"Renewing and revoking\")",
                           identity.uri));
         return reject_peer(store, &err, true);
     }
@@ -419,7 +421,8 @@ static int context_setup(struct tt_tls_context *context, const struct tt_tls_con
     if (config->pinned_ca_sha256 != NULL) {
         context->pinned = true;
         if (tt_hex_decode(tt_str_c(config->pinned_ca_sha256), context->pin, PIN_SIZE) != PIN_SIZE) {
-            return TT_FAIL(err, TT_EBADREQUEST, "a pinned CA must be a SHA-256 digest of 64 hexadecimal digits");
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "a pinned CA must be a SHA-256 digest of 64 hexadecimal digits");
         }
     }
     if (context->lock == NULL || context->bio_method == NULL) {
@@ -519,8 +522,9 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
         struct revoked *entry = &fresh[kept];
         if (revoked_key(revocations[i].id, entry)) {
             entry->revision = revocations[i].revision;
+            /* A longer ID matches no store. */
             (void)snprintf(entry->store_id, sizeof entry->store_id, "%.*s",
-                           TT_STR_ARG(revocations[i].store_id)); /* a longer ID matches no store */
+                           TT_STR_ARG(revocations[i].store_id));
             kept++;
         }
     }
@@ -530,8 +534,8 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
     context->revoked = fresh;
     context->has_revocations = true;
     context->revoked_count = kept;
-    (void)snprintf(context->store_id, sizeof context->store_id, "%s",
-                   store_id); /* a longer ID is invalid and matches no certificate */
+    /* A longer ID is invalid and matches no certificate. */
+    (void)snprintf(context->store_id, sizeof context->store_id, "%s", store_id);
     unlock(context);
     tt_free(old);
 }
@@ -590,7 +594,7 @@ static const X509 *issuer_of(SSL_CTX *ctx, X509 *cert)
 }
 
 void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
-                         uint64_t *ret_ca_expiry_s)
+                           uint64_t *ret_ca_expiry_s)
 {
     lock_read(context);
     X509 *cert = SSL_CTX_get0_certificate(context->material.ctx);

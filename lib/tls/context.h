@@ -28,7 +28,8 @@ struct tt_tls_config {
     const char *cert_path; /* PEM chain; all paths are copied */
     const char *key_path;  /* PEM private key for cert_path */
     const char *ca_path;   /* PEM, one or more CAs; NULL only with pinned_ca_sha256 */
-    const char *alpn; /* comma-separated, in order of preference, e.g. "h2,http/1.1" or "tutti-raft/1" */
+    /* comma-separated, in order of preference, e.g. "h2,http/1.1" or "tutti-raft/1". */
+    const char *alpn;
     enum tt_tls_client_auth client_auth; /* server contexts only */
     bool server;                         /* false for a client context */
     bool needs_revocations; /* reject all peers until the first call of tt_tls_context_revoke */
@@ -53,7 +54,7 @@ bool tt_tls_context_is_revoked(struct tt_tls_context *context,
 /* Returns the expiry of the current certificate and of its issuing CA, in Unix seconds. Both are 0
  * if the context has no certificate. */
 void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
-                         uint64_t *ret_ca_expiry_s);
+                           uint64_t *ret_ca_expiry_s);
 /* Creates an SSL from the newest files, or returns NULL on failure. The caller frees it with
  * SSL_free and must hold a reference on the context until then, because verification reads the
  * context's revocations. */

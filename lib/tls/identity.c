@@ -249,7 +249,8 @@ void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t
     bool known = revision > 0 && store_id != NULL && store_id[0] != '\0';
     char intended[32] = "";
     if (intended_s > 0) {
-        (void)snprintf(intended, sizeof intended, "/%llu", (unsigned long long)intended_s); /* 20 digits */
+        /* 20 digits. */
+        (void)snprintf(intended, sizeof intended, "/%llu", (unsigned long long)intended_s);
     }
     int size =
         snprintf(out, TT_IDENTITY_ISSUED_SIZE, "1/%s/%llu/%llu%s", known ? store_id : "-",
@@ -300,7 +301,8 @@ static int groups_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_er
         struct tt_str group =
             tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
         if (out->group_count == TT_GROUPS_MAX || !group_is_canonical(group)) {
-            return TT_FAIL(err, TT_EUNAUTHORIZED, "the certificate has too many groups or an invalid group name");
+            return TT_FAIL(err, TT_EUNAUTHORIZED,
+                           "the certificate has too many groups or an invalid group name");
         }
         part_copy(group, out->groups[out->group_count++], TT_GROUP_SIZE);
     }

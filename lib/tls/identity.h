@@ -35,15 +35,17 @@ enum { TT_GROUPS_MAX = 8, TT_GROUP_SIZE = 64, TT_CLUSTER_NAME_SIZE = 64, TT_STOR
 struct tt_peer_identity {
     enum tt_role role;                  /* the URI's first path segment */
     char cluster[TT_CLUSTER_NAME_SIZE]; /* the URI's trust domain */
-    char name[128];           /* the URI's last path segment */
-    char uri[256];            /* full SAN URI; the actor in audit and RBAC */
-    char serial[64];          /* lower-case hex; used in revocations */
-    uint64_t not_after_ms;    /* Unix time */
-    uint64_t issued_ms;       /* Unix time; notBefore if there is no dnQualifier */
-    uint64_t intended_s;         /* intended lifetime if shortened, otherwise 0 */
+    char name[128];                     /* the URI's last path segment */
+    char uri[256];                      /* full SAN URI; the actor in audit and RBAC */
+    char serial[64];                    /* lower-case hex; used in revocations */
+    uint64_t not_after_ms;              /* Unix time */
+    uint64_t issued_ms;                 /* Unix time; notBefore if there is no dnQualifier */
+    uint64_t intended_s;                /* intended lifetime if shortened, otherwise 0 */
     uint64_t issued_revision; /* store revision at issue; 0 if issued outside the cluster */
     char issued_store_id[TT_STORE_ID_SIZE]; /* store of issued_revision; "" if that is 0 */
-    uint32_t group_count; /* users only: the subject's organizations (O), as in Kubernetes; canonical characters and ':' */
+    /* Users only: the subject's organizations (O), as in Kubernetes; canonical characters and
+     * ':'. */
+    uint32_t group_count;
     char groups[TT_GROUPS_MAX][TT_GROUP_SIZE]; /* [0, group_count), NUL-terminated */
 };
 int tt_identity_from_cert(X509 *cert, struct tt_peer_identity *ret_identity,

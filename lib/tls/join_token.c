@@ -75,8 +75,9 @@ int tt_join_token_new(enum tt_role role, const char *ca_sha256, struct tt_join_t
 {
     uint8_t id[ID_BYTES];
     if (!role_may_join(role) || !is_hex(tt_str_c(ca_sha256), TT_JOIN_HASH_SIZE - 1)) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "a join token requires the role server, agent or site, and a CA fingerprint");
+        return TT_FAIL(
+            err, TT_EINVALID,
+            "a join token requires the role server, agent or site, and a CA fingerprint");
     }
     memset(ret_token, 0, sizeof *ret_token);
     ret_token->role = role;

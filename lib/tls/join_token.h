@@ -39,7 +39,7 @@ struct tt_join_token_stored {
     char secret_hash[TT_JOIN_HASH_SIZE]; /* SHA-256 of the secret, hex */
     uint64_t expires_ms;                 /* Unix time */
     char name[128];                      /* the only name allowed; "" = any */
-    bool with_keys; /* also grants the cluster's keys; named servers only */
+    bool with_keys;                      /* also grants the cluster's keys; named servers only */
 };
 
 int tt_join_token_new(enum tt_role role, const char *ca_sha256, struct tt_join_token *ret_token,

@@ -109,9 +109,10 @@ int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt
     if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
         long verify_result = SSL_get_verify_result(pipe->ssl);
         drain(pipe, send); /* send the alert to the peer */
-        return verify_result == X509_V_OK ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
-                                   : TT_FAIL(err, TT_ETLS, "failed to verify certificate: %s",
-                                             X509_verify_cert_error_string(verify_result));
+        return verify_result == X509_V_OK
+                   ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
+                   : TT_FAIL(err, TT_ETLS, "failed to verify certificate: %s",
+                             X509_verify_cert_error_string(verify_result));
     }
     if (r == 1 && pipe->request.len > 0) {
         r = SSL_write(pipe->ssl, pipe->request.ptr, (int)pipe->request.len);

@@ -12,9 +12,10 @@
 
 struct tt_tls_pipe;
 struct tt_tls_pipe_config {
-    struct tt_str request;   /* sent after the handshake */
-    const char *server_name; /* required name or address in the certificate; NULL: no verification */
-    struct tt_str ca_pem;    /* trusted CAs; "": the system's CAs */
+    struct tt_str request; /* sent after the handshake */
+    /* Required name or address in the certificate; NULL: no verification. */
+    const char *server_name;
+    struct tt_str ca_pem; /* trusted CAs; "": the system's CAs */
 };
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err) TT_MUST_USE;

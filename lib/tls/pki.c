@@ -41,7 +41,8 @@ int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
     struct tt_pki_ca *ca = TT_NEW(struct tt_pki_ca);
     ca->key = TT_TAKE(key);
     ca->cert = cert;
-    (void)snprintf(ca->cluster, sizeof ca->cluster, "%s", cluster); /* length checked by tt_pki_build_ca */
+    /* Length checked by tt_pki_build_ca. */
+    (void)snprintf(ca->cluster, sizeof ca->cluster, "%s", cluster);
     *ret_ca = ca;
     return 0;
 }
@@ -351,11 +352,12 @@ uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity)
 {
     /* Round up: certificates expire on whole seconds, and the lifetime must not shrink with each
      * renewal. */
-    uint64_t life_s = identity->intended_s > 0 ? identity->intended_s : (lifetime_ms(identity) + 999) / 1000;
+    uint64_t life_s =
+        identity->intended_s > 0 ? identity->intended_s : (lifetime_ms(identity) + 999) / 1000;
     /* The site agent runs as a user, so a user certificate must survive as long an outage as a
      * site's. */
     uint64_t max_s = identity->role == TT_IDENTITY_USER ? TT_PKI_SITE_VALIDITY_S
-                                                         : pki_validity_s_max(identity->role);
+                                                        : pki_validity_s_max(identity->role);
     return tt_u64_max(1, tt_u64_min(max_s, life_s));
 }
 

@@ -53,9 +53,10 @@ int tt_pki_ca_load(const char *cert_path, const char *key_path, struct tt_pki_ca
 
 /* The subject of a certificate. All strings are borrowed. */
 struct tt_pki_subject {
-    enum tt_role role;   /* determines key usages, hosts and groups */
-    const char *name;    /* [A-Za-z0-9._-], at most 127 */
-    const char *hosts;   /* comma-separated DNS names and IP addresses; NULL or "" = none; servers and agents only */
+    enum tt_role role; /* determines key usages, hosts and groups */
+    const char *name;  /* [A-Za-z0-9._-], at most 127 */
+    /* comma-separated DNS names and IP addresses; NULL or "" = none; servers and agents only. */
+    const char *hosts;
     const char *groups;  /* comma-separated; NULL or "" = none; users only */
     uint64_t validity_s; /* 0 = the role's default; capped at the CA's expiry */
     /* The store's ID and revision at the time of issue (revocation.h). NULL and 0 if the CA key is
@@ -91,7 +92,7 @@ struct tt_pki_info {
     struct tt_peer_identity identity; /* from the SPIFFE URI; a CA has none and is rejected */
     uint64_t not_before_ms;           /* Unix time */
     uint64_t not_after_ms;            /* Unix time; equals identity.not_after_ms */
-    char hosts[1024]; /* comma-separated DNS and IP SANs, reused at renewal */
+    char hosts[1024];                 /* comma-separated DNS and IP SANs, reused at renewal */
 };
 int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
                      struct tt_err *err) TT_MUST_USE;

@@ -252,7 +252,8 @@ static int fill_ca(X509 *cert, const char *cluster, EVP_PKEY *key, struct tt_err
     char suffix[2 * sizeof random + 1];
     tt_random_bytes(random, sizeof random); /* CAs in a rotation need distinct subjects */
     (void)tt_hex_encode(random, sizeof random, suffix);
-    (void)snprintf(uri, sizeof uri, "spiffe://%s", cluster); /* both fit: cluster has at most 63 characters */
+    /* Both fit: cluster has at most 63 characters. */
+    (void)snprintf(uri, sizeof uri, "spiffe://%s", cluster);
     (void)snprintf(name, sizeof name, "tutti CA %.40s %s", cluster, suffix);
     int r = add_subject_part(cert, "CN", tt_str_c(name), err);
     if (r == 0) {
@@ -405,8 +406,7 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
         return TT_WRAP(err, r, "certificate for %s %s", tt_role_name(subject->role), subject->name);
     }
     struct tt_peer_identity identity;
-    r = tt_identity_from_cert(cert, &identity,
-                              err); /* also rejects groups that do not parse */
+    r = tt_identity_from_cert(cert, &identity, err); /* also rejects groups that do not parse */
     if (r != 0) {
         return TT_WRAP(err, TT_EINVALID, "certificate for %s", subject->name);
     }

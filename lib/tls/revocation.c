@@ -55,7 +55,8 @@ int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_
             tt_err_init(err);
         }
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "\"%.*s\" is not an identity: specify user/NAME, agent/NAME, server/NAME, site/NAME or the full spiffe:// URI",
+                       "\"%.*s\" is not an identity: specify user/NAME, agent/NAME, server/NAME, "
+                       "site/NAME or the full spiffe:// URI",
                        TT_STR_ARG(text));
     }
     int size =

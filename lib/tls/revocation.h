@@ -26,8 +26,8 @@ enum {
 };
 
 struct tt_revocation {
-    struct tt_str id;  /* lower-case hex serial (has no '.'), or "<role>.<name>" */
-    uint64_t revision; /* row revision; used only for identities */
+    struct tt_str id;       /* lower-case hex serial (has no '.'), or "<role>.<name>" */
+    uint64_t revision;      /* row revision; used only for identities */
     struct tt_str store_id; /* store of that revision; "": the current store */
 };
 

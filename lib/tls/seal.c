@@ -54,8 +54,9 @@ struct root_key {
 struct tt_seal_ring {
     struct root_key keys[TT_SEAL_RING_KEYS_MAX]; /* in the order added; all are used to decrypt */
     size_t count;
-    size_t active;                               /* index, valid when count > 0 */
-    EVP_CIPHER *cipher; /* owned; cached because a fetch costs as much as decrypting a small value */
+    size_t active; /* index, valid when count > 0 */
+    /* Owned; cached because a fetch costs as much as decrypting a small value. */
+    EVP_CIPHER *cipher;
 };
 
 /* ---- root keys ----------------------------------------------------------------------------- */

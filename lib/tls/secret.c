@@ -93,7 +93,8 @@ static void *crypto_resize(void *p, size_t size, const char *file, int line)
 int tt_process_harden(struct tt_err *err)
 {
     struct rlimit none = {0, 0};
-    (void)CRYPTO_set_mem_functions(crypto_alloc, crypto_resize, crypto_release); /* a repeated call sets the same functions */
+    /* A repeated call sets the same functions. */
+    (void)CRYPTO_set_mem_functions(crypto_alloc, crypto_resize, crypto_release);
     if (prctl(PR_SET_DUMPABLE, 0) != 0) {
         return TT_FAIL_ERRNO(err, errno, "make the process not dumpable");
     }

@@ -17,7 +17,7 @@ struct tt_signing_key {
     EVP_PKEY *key;                    /* owned; private, on P-256 */
     uint8_t x[TT_SIGNING_POINT_SIZE]; /* public key coordinate */
     uint8_t y[TT_SIGNING_POINT_SIZE];
-    char id[TT_SIGNING_ID_SIZE];      /* thumbprint of the public key */
+    char id[TT_SIGNING_ID_SIZE]; /* thumbprint of the public key */
 };
 
 static bool read_coordinate(const EVP_PKEY *key, const char *name,
@@ -58,10 +58,10 @@ static int adopt(EVP_PKEY *pkey, struct tt_signing_key **ret_key, struct tt_err 
     uint8_t signature[TT_SIGNATURE_SIZE];
     key->key = pkey;
     bool is_valid = tt_pki_key_is_p256(pkey) &&
-                read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_X, key->x) &&
-                read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_Y, key->y) &&
-                tt_signing_key_sign(key, TT_STR("probe"), signature, NULL) == TT_OK &&
-                tt_signing_key_verify(key, TT_STR("probe"), signature);
+                    read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_X, key->x) &&
+                    read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_Y, key->y) &&
+                    tt_signing_key_sign(key, TT_STR("probe"), signature, NULL) == TT_OK &&
+                    tt_signing_key_verify(key, TT_STR("probe"), signature);
     if (!is_valid) {
         tt_signing_key_free(key);
         return TT_FAIL_SSL(err, TT_EINVALID, "a signing key must be a private P-256 key");

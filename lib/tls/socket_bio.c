@@ -53,8 +53,7 @@ static int bio_write(BIO *bio, const char *data, size_t size, size_t *ret_size)
 
 static long bio_ctrl(BIO *bio, int command, long number, void *pointer)
 {
-    (void)
-        bio; /* unbuffered, so a flush always succeeds; other commands are unsupported */
+    (void)bio; /* unbuffered, so a flush always succeeds; other commands are unsupported */
     (void)number;
     (void)pointer;
     return command == BIO_CTRL_FLUSH ? 1 : 0;

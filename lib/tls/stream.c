@@ -143,15 +143,15 @@ void tt_stream_finish(struct tt_tls_stream *stream)
     bool resolving = state_of(stream) == STREAM_RESOLVING;
     tt_sm_move(&stream->sm, STREAM_CLOSED);
     if (resolving && stream->pending > 1) {
-        (void)uv_cancel((uv_req_t *)&stream->resolve); /* may be too late; the callback checks the state */
+        /* May be too late; the callback checks the state. */
+        (void)uv_cancel((uv_req_t *)&stream->resolve);
     }
     if (stream->poll_open) {
         stream->poll_open = false;
         uv_close((uv_handle_t *)&stream->poll, on_poll_closed);
     }
     if (stream->fd >= 0) {
-        (void)close(
-            stream->fd); /* allowed right after uv_close; errors no longer matter */
+        (void)close(stream->fd); /* allowed right after uv_close; errors no longer matter */
         stream->fd = -1;
     }
     tt_timer_close(&stream->timer, on_timer_closed);
@@ -238,7 +238,8 @@ static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *wh
         (void)TT_FAIL_ERRNO(&stream->err, errno_value, "%s %s", what, stream->remote);
     } else if (is_eof) {
         ERR_clear_error();
-        (void)TT_FAIL(&stream->err, TT_ECLOSED, "%s %s: the peer disconnected", what, stream->remote);
+        (void)TT_FAIL(&stream->err, TT_ECLOSED, "%s %s: the peer disconnected", what,
+                      stream->remote);
     } else {
         (void)TT_FAIL_SSL(&stream->err, TT_ETLS, "%s %s", what, stream->remote);
     }
@@ -394,7 +395,8 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream)
         fail(stream, false);
         return;
     }
-    (void)SSL_set_app_data(stream->ssl, &stream->err); /* receives the reason for a rejection; cannot fail */
+    /* Receives the reason for a rejection; cannot fail. */
+    (void)SSL_set_app_data(stream->ssl, &stream->err);
     if (tt_tls_context_is_server(stream->tls)) {
         SSL_set_accept_state(stream->ssl);
     } else {

@@ -19,44 +19,46 @@
 struct tt_tls_stream;
 struct tt_tls_stream_events {
     void (*opened)(void *ctx, struct tt_tls_stream *stream); /* handshake done */
-    void (*data)(void *ctx, struct tt_tls_stream *stream,
-                 struct tt_str bytes); /* borrowed until return */
-    void (*writable)(
-        void *ctx,
-        struct tt_tls_stream *stream); /* the queue fell below half its maximum; may be NULL */
-    void (*closed)(void *ctx, struct tt_tls_stream *stream,
-                   const struct tt_err *err); /* last callback; err is NULL for a clean close */
+    /* Borrowed until return. */
+    void (*data)(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes);
+    /* The queue fell below half its maximum; may be NULL. */
+    void (*writable)(void *ctx, struct tt_tls_stream *stream);
+    /* Last callback; err is NULL for a clean close. */
+    void (*closed)(void *ctx, struct tt_tls_stream *stream, const struct tt_err *err);
 };
 struct tt_tls_stream_config {
     struct tt_loop *loop;       /* borrowed */
     struct tt_tls_context *tls; /* the stream takes a reference */
-    const char *server_name;    /* clients: expected SPIFFE URI, DNS name or IP address of the server; NULL = any certificate of the CA; copied */
-    const char *alpn;           /* clients: the only protocol to offer; NULL: the context's list; borrowed */
-    size_t write_queue_max;     /* bytes; tt_tls_stream_write rejects more */
-    struct tt_unauth_conn *unauth;  /* servers: rate-limits the handshake; borrowed; may be NULL */
+    /* Clients: expected SPIFFE URI, DNS name or IP address of the server; NULL = any certificate of
+     * the CA; copied. */
+    const char *server_name;
+    const char *alpn; /* clients: the only protocol to offer; NULL: the context's list; borrowed */
+    size_t write_queue_max;        /* bytes; tt_tls_stream_write rejects more */
+    struct tt_unauth_conn *unauth; /* servers: rate-limits the handshake; borrowed; may be NULL */
     uint64_t handshake_timeout_ms; /* 0 = 10 s */
     uint32_t user_timeout_ms;      /* TCP_USER_TIMEOUT; 0 = kernel default */
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };
+/* Always takes ownership of fd. */
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
-                         struct tt_tls_stream **ret_stream,
-                         struct tt_err *err) TT_MUST_USE; /* always takes ownership of fd */
+                         struct tt_tls_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
+/* Numeric host or name. */
 int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char *host,
                           uint16_t port, struct tt_tls_stream **ret_stream,
-                          struct tt_err *err) TT_MUST_USE; /* numeric host or name */
+                          struct tt_err *err) TT_MUST_USE;
 void tt_tls_stream_set_ctx(struct tt_tls_stream *stream, void *ctx);
 /* Copies bytes into the write queue. Returns TT_EBUSY, and queues nothing, if they do not fit. */
 int tt_tls_stream_write(struct tt_tls_stream *stream, struct tt_str bytes) TT_MUST_USE;
 size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
-void tt_tls_stream_pause(struct tt_tls_stream *stream,
-                         bool paused); /* stops reading, for back-pressure */
-void tt_tls_stream_close(
-    struct tt_tls_stream *stream); /* idempotent; flushes what it can, sends close_notify, then calls `closed` */
+/* Stops reading, for back-pressure. */
+void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);
+/* Idempotent; flushes what it can, sends close_notify, then calls `closed`. */
+void tt_tls_stream_close(struct tt_tls_stream *stream);
 void tt_tls_stream_abort(struct tt_tls_stream *stream); /* sends RST immediately */
-const struct tt_peer_identity *
-tt_tls_stream_peer(const struct tt_tls_stream *stream); /* NULL without a certificate */
+/* NULL without a certificate. */
+const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream);
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream);
 /* Reports whether every address refused the connection, which means that no process listens there.
  * Unreachable hosts and timeouts yield false. Call it in the `closed` callback of a client
@@ -71,8 +73,9 @@ struct tt_tls_listener_config {
     const char *host;     /* numeric address */
     uint16_t port;        /* 0 = any free port */
     bool shared; /* SO_REUSEPORT: several loops share the port; call tt_tls_port_check first */
-    void (*accepted)(void *ctx, int fd, const char *remote); /* takes ownership of fd; remote is borrowed */
-    void *ctx;                                               /* borrowed */
+    /* Takes ownership of fd; remote is borrowed. */
+    void (*accepted)(void *ctx, int fd, const char *remote);
+    void *ctx; /* borrowed */
 };
 int tt_tls_listener_new(const struct tt_tls_listener_config *config,
                         struct tt_tls_listener **ret_listener, struct tt_err *err) TT_MUST_USE;
@@ -80,7 +83,7 @@ int tt_tls_listener_new(const struct tt_tls_listener_config *config,
  * the port and receive some of the first one's connections. */
 int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener);
-void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx),
-                           void *ctx); /* the listener frees itself after `closed` */
+/* The listener frees itself after `closed`. */
+void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx), void *ctx);
 
 #endif

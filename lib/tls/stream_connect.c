@@ -119,7 +119,8 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         tt_sm_move(&stream->sm, STREAM_CONNECTING);
         if (status != 0 || addresses == NULL) {
             tt_err_init(&stream->err);
-            (void)TT_FAIL_UV(&stream->err, status != 0 ? status : UV_EAI_NODATA, "resolve a host name");
+            (void)TT_FAIL_UV(&stream->err, status != 0 ? status : UV_EAI_NODATA,
+                             "resolve a host name");
             stream->failed = true;
         }
         stream->address_next = addresses;

@@ -33,30 +33,30 @@ struct tt_tls_stream {
     int fd;                             /* owned; -1: none */
     uv_poll_t poll;                     /* on fd, while poll_open */
     int poll_mask;                      /* currently polled events */
-    struct tt_timer timer; /* handshake timeout, read resumption or drain timeout */
-    uint32_t pending;      /* open handles and requests; freed at 0 once closed */
-    bool poll_open;        /* poll is initialised and not closing */
-    bool paused;           /* the owner has paused reading */
-    bool write_blocked;    /* OpenSSL waits for a writable socket */
-    bool was_high;         /* the queue exceeded half its maximum; `writable` is due */
-    bool notified_end;     /* close_notify was sent */
-    bool is_overdue;       /* one drain timeout passed without progress */
-    bool failed;           /* err is set and is passed to `closed` */
-    bool refused;          /* every address tried refused the connection */
+    struct tt_timer timer;              /* handshake timeout, read resumption or drain timeout */
+    uint32_t pending;                   /* open handles and requests; freed at 0 once closed */
+    bool poll_open;                     /* poll is initialised and not closing */
+    bool paused;                        /* the owner has paused reading */
+    bool write_blocked;                 /* OpenSSL waits for a writable socket */
+    bool was_high;                      /* the queue exceeded half its maximum; `writable` is due */
+    bool notified_end;                  /* close_notify was sent */
+    bool is_overdue;                    /* one drain timeout passed without progress */
+    bool failed;                        /* err is set and is passed to `closed` */
+    bool refused;                       /* every address tried refused the connection */
     bool has_peer;
-    struct tt_ring ring;   /* bytes not yet given to OpenSSL */
-    char *server_name;     /* owned; NULL: any server of the CA */
-    const char *alpn;      /* borrowed; NULL: the context's list */
-    struct tt_unauth_conn *stranger;  /* borrowed; NULL: no handshake rate limit */
-    uint64_t handshake_timeout_ms; /* never 0: the default is applied */
-    uint32_t user_timeout_ms;      /* 0: kernel default */
-    struct tt_peer_identity peer;  /* valid when has_peer */
-    char remote[TT_REMOTE_SIZE];   /* "" before an address is known */
-    uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */
-    struct addrinfo *addresses;    /* owned, allocated by libuv; NULL for numeric hosts */
-    struct addrinfo *address_next; /* next address to try; points into `addresses` */
-    uint16_t port;                 /* clients: destination port */
-    struct tt_err err;             /* valid when failed */
+    struct tt_ring ring;             /* bytes not yet given to OpenSSL */
+    char *server_name;               /* owned; NULL: any server of the CA */
+    const char *alpn;                /* borrowed; NULL: the context's list */
+    struct tt_unauth_conn *stranger; /* borrowed; NULL: no handshake rate limit */
+    uint64_t handshake_timeout_ms;   /* never 0: the default is applied */
+    uint32_t user_timeout_ms;        /* 0: kernel default */
+    struct tt_peer_identity peer;    /* valid when has_peer */
+    char remote[TT_REMOTE_SIZE];     /* "" before an address is known */
+    uv_getaddrinfo_t resolve;        /* running in STREAM_RESOLVING */
+    struct addrinfo *addresses;      /* owned, allocated by libuv; NULL for numeric hosts */
+    struct addrinfo *address_next;   /* next address to try; points into `addresses` */
+    uint16_t port;                   /* clients: destination port */
+    struct tt_err err;               /* valid when failed */
 };
 
 struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,

@@ -14,12 +14,12 @@ struct bucket {
     uint32_t count;   /* connections from this network; freed at 0 */
 };
 struct tt_unauth_set {
-    struct tt_list list;   /* least recent progress first */
+    struct tt_list list;    /* least recent progress first */
     struct tt_map *buckets; /* network → struct bucket; owned */
     uint32_t count;
-    uint32_t count_max;    /* at this limit, each addition evicts a connection */
-    uint64_t step_ms;      /* the millisecond that step_count refers to */
-    uint32_t step_count;   /* steps requested in step_ms */
+    uint32_t count_max;  /* at this limit, each addition evicts a connection */
+    uint64_t step_ms;    /* the millisecond that step_count refers to */
+    uint32_t step_count; /* steps requested in step_ms */
 };
 
 static struct tt_str key_of(const struct bucket *bucket)
@@ -64,7 +64,7 @@ static struct bucket *bucket_join(struct tt_unauth_set *set, const char *remote)
 static bool evicts_before(const struct tt_unauth_conn *one, const struct tt_unauth_conn *other)
 {
     return one->has_sent_data != other->has_sent_data ? !one->has_sent_data
-                                                : one->bucket->count > other->bucket->count;
+                                                      : one->bucket->count > other->bucket->count;
 }
 
 /* Selects the connection to evict from the half that made progress least recently. The other half
@@ -84,7 +84,7 @@ static struct tt_unauth_conn *find_victim(const struct tt_unauth_set *set)
 }
 
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
-                                     const char *remote)
+                                         const char *remote)
 {
     TT_ASSERT(!conn->set);
     struct tt_unauth_conn *victim = NULL;

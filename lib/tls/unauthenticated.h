@@ -19,10 +19,10 @@
 
 struct tt_unauth_set;
 struct tt_unauth_conn {
-    struct tt_list link;      /* in the set's list */
+    struct tt_list link;       /* in the set's list */
     struct tt_unauth_set *set; /* borrowed; NULL: not in a set */
-    struct bucket *bucket;      /* its network's counter; valid while `set` is not NULL */
-    bool has_sent_data;          /* handshake data has arrived */
+    struct bucket *bucket;     /* its network's counter; valid while `set` is not NULL */
+    bool has_sent_data;        /* handshake data has arrived */
 };
 
 struct tt_unauth_set *tt_unauth_set_new(uint32_t count_max);
@@ -31,7 +31,7 @@ uint32_t tt_unauth_set_count(const struct tt_unauth_set *set);
 /* Adds a connection; `remote` is its address and port as text. Returns the connection that was
  * evicted from the set, which the caller must close, or NULL. */
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
-                                     const char *remote);
+                                         const char *remote);
 /* Records that the connection made progress (it opened or received a response). Does nothing if the
  * connection is not in a set. */
 void tt_unauth_conn_progress(struct tt_unauth_conn *conn);

@@ -32,12 +32,14 @@ int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
     }
     if (strcmp(identity.cluster, issuer) != 0) {
         return reject(store, TT_FAIL(err, TT_ETLS,
-                                     "%s was issued by a CA of the cluster \"%s\", which cannot issue identities for another cluster",
+                                     "%s was issued by a CA of the cluster \"%s\", which cannot "
+                                     "issue identities for another cluster",
                                      identity.uri, issuer));
     }
     if (domain[0] != '\0' && strcmp(identity.cluster, domain) != 0) {
         return reject(store, TT_FAIL(err, TT_ETLS,
-                                     "%s belongs to another cluster: only identities of the cluster \"%s\" are valid here",
+                                     "%s belongs to another cluster: only identities of the "
+                                     "cluster \"%s\" are valid here",
                                      identity.uri, domain));
     }
     *ret_identity = identity;
@@ -62,30 +64,32 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
     int error = X509_STORE_CTX_get_error(store);
     X509 *leaf = X509_STORE_CTX_get0_cert(store);
     X509 *at = X509_STORE_CTX_get_current_cert(store);
-    const char *subject = tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
+    const char *subject =
+        tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
     const char *of = at == NULL || at == leaf ? "" : "the CA of ";
     at = at != NULL ? at : leaf;
     ERR_clear_error(); /* errors from parsing the identity */
     if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
         time_text(X509_get0_notAfter(at), when);
-        return TT_FAIL(
-            err, TT_ETLS,
-            "the certificate of %s%s expired at %s: issue a new one (docs/ops/joining.md, \"When a certificate has expired\")",
-            of, subject, when);
+        return TT_FAIL(err, TT_ETLS,
+                       "the certificate of %s%s expired at %s: issue a new one "
+                       "(docs/ops/joining.md, \"When a certificate has expired\")",
+                       of, subject, when);
     }
     if (error == X509_V_ERR_CERT_NOT_YET_VALID) {
         time_text(X509_get0_notBefore(at), when);
         return TT_FAIL(err, TT_ETLS,
-                       "the certificate of %s%s is not valid before %s: check the clock here and on the issuer",
+                       "the certificate of %s%s is not valid before %s: check the clock here and "
+                       "on the issuer",
                        of, subject, when);
     }
     if (is_pinned) {
-        return TT_FAIL(
-            err, TT_ETLS,
-            "the server does not belong to the cluster that issued the token: check the address, or create a new token if the cluster's CA has changed");
+        return TT_FAIL(err, TT_ETLS,
+                       "the server does not belong to the cluster that issued the token: check the "
+                       "address, or create a new token if the cluster's CA has changed");
     }
-    return TT_FAIL(err, TT_ETLS, "the certificate of %s is not signed by a CA in ca.crt: %s", subject,
-                   X509_verify_cert_error_string(error));
+    return TT_FAIL(err, TT_ETLS, "the certificate of %s is not signed by a CA in ca.crt: %s",
+                   subject, X509_verify_cert_error_string(error));
 }
 
 int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_SIZE],

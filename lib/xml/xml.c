@@ -3,14 +3,14 @@
 #include <expat.h>
 
 struct reader {
-    struct tt_arena *arena;               /* holds the tree */
+    struct tt_arena *arena; /* holds the tree */
     XML_Parser parser;
     struct xml_node *root;                /* NULL before the first tag */
     struct xml_node *open[XML_DEPTH_MAX]; /* open elements, root first */
     struct xml_node *last[XML_DEPTH_MAX]; /* last child of each open element */
     size_t depth;                         /* number of open elements */
     struct tt_buf text;                   /* since the last tag */
-    const char *rejection;                  /* why parsing was aborted; static; NULL: no error */
+    const char *rejection;                /* why parsing was aborted; static; NULL: no error */
 };
 
 static void reject(struct reader *in, const char *reason)

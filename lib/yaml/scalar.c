@@ -53,7 +53,8 @@ static bool is_ambiguous_number(struct tt_str s)
         return all_in(tt_str_skip(digits, 2), "01_");
     }
     if (tt_str_starts(digits, TT_STR("0x")) || tt_str_starts(digits, TT_STR("0o"))) {
-        return (is_signed || has_underscore) && all_in(tt_str_skip(digits, 2), "0123456789abcdefABCDEF_");
+        return (is_signed || has_underscore) &&
+               all_in(tt_str_skip(digits, 2), "0123456789abcdefABCDEF_");
     }
     return (has_underscore && all_in(digits, "0123456789_.eE+-")) ||
            (is_signed && is_based && all_in(digits, "01234567"));
@@ -140,7 +141,7 @@ enum yaml_scalar yaml_scalar_read(struct tt_str s, char ret_number[YAML_SCALAR_N
         return to_double(s, &number, &is_whole) ? YAML_SCALAR_JSON_NUMBER : YAML_SCALAR_AMBIGUOUS;
     }
     return based_number(s, ret_number) || non_json_number(s, ret_number) ? YAML_SCALAR_NUMBER
-                                                                    : YAML_SCALAR_TEXT;
+                                                                         : YAML_SCALAR_TEXT;
 }
 
 /* Reports whether `s` is a number in canonical form (8, -8, 0.25) and short enough for every parser

@@ -15,8 +15,8 @@ enum yaml_scalar {
     YAML_SCALAR_BOOL,        /* true or false; the first letter decides */
     YAML_SCALAR_JSON_NUMBER, /* already a valid JSON number */
     YAML_SCALAR_NUMBER,      /* needs conversion for JSON: 0644, .5, +1 */
-    YAML_SCALAR_AMBIGUOUS,    /* yes, y, 1_000, 0b1, -017: parsers disagree */
-    YAML_SCALAR_NON_FINITE,     /* .inf, .nan */
+    YAML_SCALAR_AMBIGUOUS,   /* yes, y, 1_000, 0b1, -017: parsers disagree */
+    YAML_SCALAR_NON_FINITE,  /* .inf, .nan */
 };
 enum { YAML_SCALAR_NUMBER_SIZE = 64 };
 

@@ -19,9 +19,9 @@ struct tt_yaml {
     struct tt_yaml_mark *marks; /* grows in the arena */
     size_t mark_count;          /* in the current document */
     size_t mark_capacity;
-    size_t value_count;         /* in the current document */
-    size_t anchor_count;        /* in the current document */
-    unsigned line;              /* line of the node being copied */
+    size_t value_count;  /* in the current document */
+    size_t anchor_count; /* in the current document */
+    unsigned line;       /* line of the node being copied */
 };
 
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
@@ -34,9 +34,9 @@ struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
     yaml->diag = fy_diag_create(&diag_config);
     TT_ASSERT(yaml->diag != NULL);
     fy_diag_set_collect_errors(yaml->diag, true);
-    const struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG |
-                                                 FYPCF_ALLOW_DUPLICATE_KEYS, /* copy_member reports duplicates */
-                                        .diag = yaml->diag};
+    /* copy_member reports duplicates. */
+    const struct fy_parse_cfg config = {
+        .flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG | FYPCF_ALLOW_DUPLICATE_KEYS, .diag = yaml->diag};
     yaml->parser = fy_parser_create(&config);
     TT_ASSERT(yaml->parser != NULL);
     int r = fy_parser_set_string(yaml->parser, text.ptr, text.len);
@@ -96,8 +96,9 @@ static int fail_ambiguous(const struct tt_yaml *yaml, struct tt_str s, struct tt
 {
     return TT_FAIL(err, TT_EBADREQUEST, "%u: %.*s is %s: %s, or quote it", yaml->line,
                    TT_STR_ARG(tt_str_head(s, 60)),
-                   yaml_scalar_is_bool_word(s) ? "a boolean to some YAML parsers and a string to others"
-                                          : "a different number, or a string, to other YAML parsers",
+                   yaml_scalar_is_bool_word(s)
+                       ? "a boolean to some YAML parsers and a string to others"
+                       : "a different number, or a string, to other YAML parsers",
                    yaml_scalar_is_bool_word(s) ? "write true or false" : "write it in decimal");
 }
 
@@ -191,8 +192,8 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
     }
     if (is_plain && !yaml_scalar_is_key(text)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%u: other YAML parsers read the key %.*s differently: quote it",
-                       yaml->line, TT_STR_ARG(tt_str_head(text, 60)));
+                       "%u: other YAML parsers read the key %.*s differently: quote it", yaml->line,
+                       TT_STR_ARG(tt_str_head(text, 60)));
     }
     if (text.len > KEY_SIZE_MAX || memchr(text.ptr, '\0', text.len) != NULL ||
         !tt_utf8_valid(text)) {

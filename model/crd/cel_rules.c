@@ -47,9 +47,10 @@ static yyjson_mut_val *find_schema(yyjson_mut_val *schema, const struct tt_str *
     for (size_t i = 0; schema != NULL && i < count; i++) {
         yyjson_mut_val *own = tt_json_member(keyword(schema, "properties"), names[i]);
         yyjson_mut_val *others = keyword(schema, "additionalProperties");
-        bool is_open = yyjson_mut_get_bool(keyword(schema, "x-kubernetes-preserve-unknown-fields")) ||
-                       yyjson_mut_get_bool(keyword(schema, "x-kubernetes-embedded-resource")) ||
-                       yyjson_mut_get_bool(others);
+        bool is_open =
+            yyjson_mut_get_bool(keyword(schema, "x-kubernetes-preserve-unknown-fields")) ||
+            yyjson_mut_get_bool(keyword(schema, "x-kubernetes-embedded-resource")) ||
+            yyjson_mut_get_bool(others);
         if (own == NULL && is_open) {
             return schema; /* any field is allowed here */
         }
@@ -81,7 +82,7 @@ static bool cut_step(struct tt_str *path, struct tt_str *ret_name)
 
 /* Calls visit for each direct child schema, properties first. */
 static void each_child(yyjson_mut_val *schema, void (*visit)(void *ctx, yyjson_mut_val *part),
-                      void *ctx)
+                       void *ctx)
 {
     static const char *const parts[] = {"items", "additionalProperties"};
     size_t i, n;
@@ -113,7 +114,8 @@ struct compiler {
 
 /* Compiles one rule. A rule that does not compile is left unenforced: it was stored before rules
  * were validated, or it uses an unsupported function. */
-static void compile_rule(struct tt_arena *arena, yyjson_mut_val *source, struct schema_rule *ret_rule)
+static void compile_rule(struct tt_arena *arena, yyjson_mut_val *source,
+                         struct schema_rule *ret_rule)
 {
     struct tt_str message = tt_json_mut_get_text(source, "messageExpression");
     *ret_rule = (struct schema_rule){.source = source};
@@ -155,7 +157,7 @@ static int by_schema(const void *left, const void *right)
 }
 
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
-                       struct schema_rules *ret_rules)
+                          struct schema_rules *ret_rules)
 {
     struct compiler compiler = {.arena = arena, .rules = ret_rules};
     size_t count = 0;
@@ -179,11 +181,11 @@ struct evaluation {
     struct tt_issues *causes;         /* borrowed; its arena holds the results */
     const struct schema_rules *rules; /* borrowed */
     uint64_t *work;                   /* remaining cost budget, in steps */
-    bool is_over_budget;                     /* budget exhausted; skip remaining rules */
+    bool is_over_budget;              /* budget exhausted; skip remaining rules */
 };
 
 static void walk(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                  yyjson_mut_val *old, const struct tt_field_path *path);
+                 yyjson_mut_val *old, const struct tt_field_path *path);
 
 static int evaluate(const struct evaluation *ctx, const struct tt_cel *cel,
                     const struct tt_cel_value *values, struct tt_cel_value *ret_value,
@@ -237,10 +239,10 @@ static void reject(const struct evaluation *ctx, const struct schema_rule *rule,
                    yyjson_mut_val *schema, const struct tt_field_path *path, struct tt_str why)
 {
     static const struct {
-        const char *reason;      /* the rule's `reason` */
+        const char *reason; /* the rule's `reason` */
         enum tt_issue_kind kind;
-        const char *text;        /* message prefix */
-        bool shows_type;         /* the value's type follows the prefix */
+        const char *text; /* message prefix */
+        bool shows_type;  /* the value's type follows the prefix */
     } reasons[] = {{"FieldValueInvalid", TT_ISSUE_INVALID, "Invalid value: ", true},
                    {"FieldValueForbidden", TT_ISSUE_FORBIDDEN, "Forbidden: ", false},
                    {"FieldValueRequired", TT_ISSUE_REQUIRED, "Required value: ", false},
@@ -257,8 +259,9 @@ static void reject(const struct evaluation *ctx, const struct schema_rule *rule,
                   TT_STR_ARG(why));
 }
 
-static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule, yyjson_mut_val *schema,
-                       const struct tt_cel_value *values, const struct tt_field_path *path)
+static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule,
+                          yyjson_mut_val *schema, const struct tt_cel_value *values,
+                          const struct tt_field_path *path)
 {
     struct tt_cel_value value;
     struct tt_err err;
@@ -280,8 +283,9 @@ static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule
     }
 }
 
-static void evaluate_rule_set(struct evaluation *ctx, const struct schema_rule_set *set, yyjson_mut_val *val,
-                        yyjson_mut_val *old, const struct tt_field_path *path)
+static void evaluate_rule_set(struct evaluation *ctx, const struct schema_rule_set *set,
+                              yyjson_mut_val *val, yyjson_mut_val *old,
+                              const struct tt_field_path *path)
 {
     bool is_same = old != NULL && tt_json_equal(val, old);
     const struct tt_cel_value before = tt_cel_json(old);
@@ -321,7 +325,7 @@ static yyjson_mut_val *find_old_field(struct evaluation *ctx, yyjson_mut_obj_ite
 }
 
 static void walk_fields(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                         yyjson_mut_val *old, const struct tt_field_path *path)
+                        yyjson_mut_val *old, const struct tt_field_path *path)
 {
     yyjson_mut_val *others = keyword(schema, "additionalProperties"), *key, *item;
     yyjson_mut_obj_iter at = {.max = 0};
@@ -357,8 +361,8 @@ static bool has_keys_of(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *ke
 
 /* Finds the old list item with the same keys. The search starts after the previous match, where the
  * item usually is. */
-static yyjson_mut_val *find_old(struct evaluation *ctx, yyjson_mut_arr_iter *at, yyjson_mut_val *old,
-                                yyjson_mut_val *item, yyjson_mut_val *keys)
+static yyjson_mut_val *find_old(struct evaluation *ctx, yyjson_mut_arr_iter *at,
+                                yyjson_mut_val *old, yyjson_mut_val *item, yyjson_mut_val *keys)
 {
     for (size_t left = yyjson_mut_arr_size(old); left > 0 && *ctx->work > 0; left--) {
         yyjson_mut_val *next = yyjson_mut_arr_iter_next(at);
@@ -375,7 +379,7 @@ static yyjson_mut_val *find_old(struct evaluation *ctx, yyjson_mut_arr_iter *at,
 }
 
 static void walk_items(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                        yyjson_mut_val *old, const struct tt_field_path *path)
+                       yyjson_mut_val *old, const struct tt_field_path *path)
 {
     bool is_map = tt_str_eq_c(tt_json_mut_get_text(schema, "x-kubernetes-list-type"), "map");
     yyjson_mut_val *keys = keyword(schema, "x-kubernetes-list-map-keys"), *item;
@@ -391,7 +395,7 @@ static void walk_items(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mu
 }
 
 static void walk(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                  yyjson_mut_val *old, const struct tt_field_path *path)
+                 yyjson_mut_val *old, const struct tt_field_path *path)
 {
     const struct schema_rule_set probe = {.schema = schema};
     if (ctx->is_over_budget || val == NULL || yyjson_mut_is_null(val)) {
@@ -413,15 +417,16 @@ static void walk(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val 
 }
 
 void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *rules,
-                        yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
-                        uint64_t *work)
+                           yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
+                           uint64_t *work)
 {
     struct evaluation ctx = {.causes = causes, .rules = rules, .work = work};
     if (rules->count == 0) {
         return;
     }
     walk(&ctx, schema, val, old, NULL);
-    if (*work == 0 && !ctx.is_over_budget) { /* the search for an old value may have been cut short */
+    /* The search for an old value may have been cut short. */
+    if (*work == 0 && !ctx.is_over_budget) {
         tt_issues_add(causes, TT_ISSUE_TOO_MANY, TT_STR("<nil>"),
                       "Too many: the validation rules exceed the cost budget of one object");
     }
@@ -455,8 +460,9 @@ static bool check_field_defined(void *ctx, const struct tt_str *names, size_t co
 
 /* Compiles and type-checks an expression. Returns an error message in the arena, or "" if it is
  * valid. An unsupported function is not an error; schema_rules_unenforced reports it. */
-static const char *check_expression(struct tt_arena *arena, struct field_check *field_check, struct tt_str text,
-                              enum tt_cel_type expected, struct tt_cel **ret_cel)
+static const char *check_expression(struct tt_arena *arena, struct field_check *field_check,
+                                    struct tt_str text, enum tt_cel_type expected,
+                                    struct tt_cel **ret_cel)
 {
     struct tt_err err;
     const char *error = "";
@@ -487,8 +493,8 @@ static bool is_field_path(yyjson_mut_val *schema, struct tt_str path)
     return schema != NULL;
 }
 
-static void check_rule_fields(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *source,
-                        const struct tt_field_path *path)
+static void check_rule_fields(struct rule_check *ctx, yyjson_mut_val *schema,
+                              yyjson_mut_val *source, const struct tt_field_path *path)
 {
     struct tt_str message = tt_str_trim(tt_json_mut_get_text(source, "message"));
     struct tt_str field = tt_json_mut_get_text(source, "fieldPath");
@@ -513,12 +519,12 @@ static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mu
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
     const struct tt_field_path *at = path->parent->parent; /* path of the schema node */
-    struct field_check field_check = {.schema = schema,
-                              .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
+    struct field_check field_check = {
+        .schema = schema, .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
     struct tt_str message = tt_json_mut_get_text(source, "messageExpression");
     struct tt_cel *rule, *unused;
-    const char *error =
-        check_expression(arena, &field_check, tt_json_mut_get_text(source, "rule"), TT_CEL_BOOL, &rule);
+    const char *error = check_expression(arena, &field_check, tt_json_mut_get_text(source, "rule"),
+                                         TT_CEL_BOOL, &rule);
     bool is_transition = rule != NULL && uses_old(rule);
     if (error[0] != '\0') {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "rule", "Invalid value: %s: %s",
@@ -533,7 +539,8 @@ static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mu
                    "Invalid value: %s: may not be set if oldSelf is not used in rule",
                    rule_format_value(ctx, keyword(source, "optionalOldSelf")));
     }
-    error = message.len > 0 ? check_expression(arena, &field_check, message, TT_CEL_STRING, &unused) : "";
+    error = message.len > 0 ? check_expression(arena, &field_check, message, TT_CEL_STRING, &unused)
+                            : "";
     if (error[0] != '\0') {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "messageExpression", "Invalid value: %s: %s",
                    rule_format_value(ctx, keyword(source, "messageExpression")), error);

@@ -14,7 +14,7 @@
 #include "model/schema/validation.h"
 
 struct schema_rule {
-    yyjson_mut_val *source;   /* the rule as written in the schema */
+    yyjson_mut_val *source; /* the rule as written in the schema */
     struct tt_cel *rule;    /* NULL: uses an unsupported function; not enforced */
     struct tt_cel *message; /* messageExpression; NULL: use `source` */
     bool is_transition;     /* uses oldSelf */
@@ -26,7 +26,7 @@ struct schema_rule_set {
 };
 struct schema_rules {
     struct schema_rule_set *items; /* sorted by schema address */
-    size_t count;               /* 0: the kind has no rules */
+    size_t count;                  /* 0: the kind has no rules */
 };
 /* A custom resource kind and its compiled rules. crd.c embeds every kind that has a schema in this
  * struct. */
@@ -42,12 +42,12 @@ static inline const struct schema_rules *schema_rules_of(const struct tt_kind *k
 
 /* Compiles all rules in a schema. Returns false if the arena is full. */
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
-                       struct schema_rules *ret_rules);
+                          struct schema_rules *ret_rules);
 /* Evaluates the rules against val, which must already match the schema, and adds a cause for each
  * failure. old is the previous value, or NULL on create. Deducts the steps used from *work. */
 void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *rules,
-                        yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
-                        uint64_t *work);
+                           yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
+                           uint64_t *work);
 
 /* Validates the rules of one schema node, not those of its children. is_correlatable is whether a
  * value at this node can be matched with its old value, which oldSelf requires. */

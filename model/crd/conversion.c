@@ -1,6 +1,7 @@
 #include "model/crd/conversion.h"
 
-static const char *const client_metadata[] = {"labels", "annotations"}; /* metadata that a conversion may change */
+/* Metadata that a conversion may change. */
+static const char *const client_metadata[] = {"labels", "annotations"};
 
 static bool is_head(yyjson_mut_val *key)
 {

@@ -88,8 +88,8 @@ static int define_default(struct definer *d, yyjson_mut_val *fallback, struct tt
     }
     tt_buf_init(&text, UNIT_SIZE_MAX);
     tt_json_mut_write(&text, fallback);
-    int r =
-        tt_buf_ok(&text) ? tt_json_read(d->unit->arena, tt_buf_view(&text), &doc, d->err) : fail_too_large(d);
+    int r = tt_buf_ok(&text) ? tt_json_read(d->unit->arena, tt_buf_view(&text), &doc, d->err)
+                             : fail_too_large(d);
     field->default_value = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
@@ -428,7 +428,8 @@ static int define_versions(struct definer *d)
             return fail_too_large(d);
         }
         r = define_kind(d, version, &whole->kind);
-        if (r == TT_OK && !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
+        if (r == TT_OK &&
+            !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
             r = fail_too_large(d);
         }
         d->unit->kinds[d->unit->kind_count++] = &whole->kind;

@@ -13,9 +13,7 @@
 
 #define TT_DEFINITION_GROUP    "apiextensions.k8s.io"
 #define TT_DEFINITION_RESOURCE "customresourcedefinitions"
-#define TT_DEFINITIONS_PREFIX                                                                      \
-    "o/" TT_DEFINITION_GROUP "/" TT_DEFINITION_RESOURCE                                            \
-    "/"
+#define TT_DEFINITIONS_PREFIX  "o/" TT_DEFINITION_GROUP "/" TT_DEFINITION_RESOURCE "/"
 /* Keeps a deleted CRD until all of its objects are deleted. */
 #define TT_DEFINITION_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
 

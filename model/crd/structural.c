@@ -11,7 +11,7 @@ struct checker {
     struct rule_check rule; /* causes and arena */
     uint64_t work;          /* remaining budget for validating defaults */
     bool is_junctor;        /* inside allOf, anyOf, oneOf or not */
-    bool is_uncorrelatable;      /* inside a list that has no map keys */
+    bool is_uncorrelatable; /* inside a list that has no map keys */
 };
 
 static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
@@ -37,11 +37,11 @@ static void forbid(struct checker *ctx, yyjson_mut_val *schema, const struct tt_
 /* Rejects keywords that a structural schema cannot have, or that are not allowed inside a
  * junctor. */
 static void check_keywords(struct checker *ctx, yyjson_mut_val *schema,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     static const char *const unsupported[] = {"$ref",           "$schema",      "id",
-                                        "definitions",    "dependencies", "patternProperties",
-                                        "additionalItems"};
+                                              "definitions",    "dependencies", "patternProperties",
+                                              "additionalItems"};
     static const char *const outside[] = {"default",
                                           "nullable",
                                           "additionalProperties",
@@ -168,7 +168,7 @@ static void check_members(struct checker *ctx, yyjson_mut_val *schemas, struct t
 }
 
 static void check_child(struct checker *ctx, yyjson_mut_val *schema, const char *name,
-                       const struct tt_field_path *path)
+                        const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = tt_str_c(name)};
     yyjson_mut_val *part = keyword(schema, name);
@@ -230,10 +230,11 @@ void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path)
 {
     struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
-                           .work = SCHEMA_WORK_MAX};
+                          .work = SCHEMA_WORK_MAX};
     if (!tt_str_eq_c(tt_json_mut_str_of(keyword(schema, "type")), "object")) {
         rule_cause(&ctx.rule, TT_ISSUE_INVALID, path, "type",
-                   "Invalid value: %s: must be object at the root", rule_format_value(&ctx.rule, schema));
+                   "Invalid value: %s: must be object at the root",
+                   rule_format_value(&ctx.rule, schema));
         return;
     }
     check(&ctx, schema, path);

@@ -45,7 +45,7 @@ static bool invalid(struct checker *ctx, yyjson_mut_val *val, const struct tt_fi
 
 /* Formats a message around a value from the schema. Strings are unquoted, as in Kubernetes. */
 static const char *format_message(struct checker *ctx, const char *before, yyjson_mut_val *limit,
-                       const char *after)
+                                  const char *after)
 {
     struct tt_str text = tt_json_mut_str_of(limit);
     char *whole = NULL;
@@ -53,8 +53,8 @@ static const char *format_message(struct checker *ctx, const char *before, yyjso
         whole = tt_arena_printf(ctx->rule.arena, "%s%.*s%s", before,
                                 TT_STR_ARG(tt_str_head(text, SHOWN_SIZE_MAX)), after);
     } else if (!ctx->is_quiet) {
-        whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before, rule_format_value(&ctx->rule, limit),
-                                after);
+        whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before,
+                                rule_format_value(&ctx->rule, limit), after);
     }
     return whole != NULL ? whole : before;
 }
@@ -121,9 +121,9 @@ static bool check_type(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
         return yyjson_mut_is_str(val) || is_integer(val) ||
                invalid(ctx, val, path, "must be of type integer or string");
     }
-    return has_type(val, type) ||
-           invalid(ctx, val, path,
-                   format_message(ctx, "must be of type ", keyword(schema, "type"), found_type(val)));
+    return has_type(val, type) || invalid(ctx, val, path,
+                                          format_message(ctx, "must be of type ",
+                                                         keyword(schema, "type"), found_type(val)));
 }
 
 static uint64_t weight(yyjson_mut_val *val)
@@ -162,8 +162,8 @@ static bool check_enum(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
     }
     if (!ctx->is_quiet) {
         rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "",
-                   "Unsupported value: %s: supported values: %.*s", rule_format_value(&ctx->rule, val),
-                   TT_STR_ARG(tt_buf_view(&list)));
+                   "Unsupported value: %s: supported values: %.*s",
+                   rule_format_value(&ctx->rule, val), TT_STR_ARG(tt_buf_view(&list)));
     }
     return false;
 }
@@ -185,14 +185,16 @@ static bool check_number(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
         ok = (open ? number > limit : number >= limit) ||
              invalid(ctx, val, path,
                      format_message(ctx,
-                         open ? "should be greater than " : "should be greater than or equal to ",
-                         min, ""));
+                                    open ? "should be greater than "
+                                         : "should be greater than or equal to ",
+                                    min, ""));
     }
     if (ok && tt_json_to_double(max, &limit)) {
         bool open = is_on(schema, "exclusiveMaximum");
         ok = (open ? number < limit : number <= limit) ||
              invalid(ctx, val, path,
-                     format_message(ctx, open ? "should be less than " : "should be less than or equal to ",
+                     format_message(
+                         ctx, open ? "should be less than " : "should be less than or equal to ",
                          max, ""));
     }
     if (ok && tt_json_to_double(factor, &limit) && limit > 0) {
@@ -225,12 +227,14 @@ static bool check_bounds(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut
 {
     int64_t limit;
     if (tt_json_mut_to_i64(keyword(schema, bounds->min), &limit) && (int64_t)count < limit) {
-        return invalid(ctx, val, path,
-                       format_message(ctx, bounds->few, keyword(schema, bounds->min), bounds->unit));
+        return invalid(
+            ctx, val, path,
+            format_message(ctx, bounds->few, keyword(schema, bounds->min), bounds->unit));
     }
     if (tt_json_mut_to_i64(keyword(schema, bounds->max), &limit) && (int64_t)count > limit) {
-        return invalid(ctx, val, path,
-                       format_message(ctx, bounds->many, keyword(schema, bounds->max), bounds->unit));
+        return invalid(
+            ctx, val, path,
+            format_message(ctx, bounds->many, keyword(schema, bounds->max), bounds->unit));
     }
     return true;
 }
@@ -248,7 +252,8 @@ static bool check_pattern(struct checker *ctx, yyjson_mut_val *schema, yyjson_mu
         return invalid(ctx, val, path, "cannot be matched: the schema's pattern is invalid");
     }
     return tt_regex_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
-           invalid(ctx, val, path, format_message(ctx, "should match '", keyword(schema, "pattern"), "'"));
+           invalid(ctx, val, path,
+                   format_message(ctx, "should match '", keyword(schema, "pattern"), "'"));
 }
 
 static bool check_text(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -264,7 +269,8 @@ static bool check_text(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
         return false;
     }
     return format.ptr == NULL || schema_format_check(format, text) ||
-           invalid(ctx, val, path, format_message(ctx, "must be of type ", keyword(schema, "format"), ""));
+           invalid(ctx, val, path,
+                   format_message(ctx, "must be of type ", keyword(schema, "format"), ""));
 }
 
 /* ---- lists ---- */
@@ -490,7 +496,7 @@ bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson
                         const struct tt_field_path *path, uint64_t *work)
 {
     struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = val},
-                           .work = *work};
+                          .work = *work};
     bool ok = check(&ctx, schema, val, path);
     *work = ctx.work;
     if (ctx.work == 0) {

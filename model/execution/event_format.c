@@ -22,7 +22,7 @@ static yyjson_mut_val *text_of(yyjson_mut_doc *doc, yyjson_val *value)
 
 /* Adds a member such as "inputDetails": {"truncated": false}. */
 static bool add_truncated_flag(yyjson_mut_doc *doc, yyjson_mut_val *details, const char *name,
-                          bool is_truncated)
+                               bool is_truncated)
 {
     return tt_json_put(doc, details, tt_str_c(name),
                        TT_JSON_BUILD(doc, "{truncated: %}", TT_IN(is_truncated)));
@@ -52,7 +52,8 @@ static bool add_payload(yyjson_mut_doc *doc, yyjson_mut_val *details, struct tt_
     return tt_json_put(doc, details, name, text_of(doc, value)) &&
            (tt_str_eq_c(name, "parameters") ||
             add_truncated_flag(doc, details,
-                          tt_str_eq_c(name, "input") ? "inputDetails" : "outputDetails", false));
+                               tt_str_eq_c(name, "input") ? "inputDetails" : "outputDetails",
+                               false));
 }
 
 yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event, bool has_data)
@@ -76,7 +77,7 @@ yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event,
                         tt_str_ends(type, TT_STR("Started")) ||
                         tt_str_ends(type, TT_STR("Scheduled"));
         ok = ok &&
-                  add_truncated_flag(doc, details, is_input ? "inputDetails" : "outputDetails", true);
+             add_truncated_flag(doc, details, is_input ? "inputDetails" : "outputDetails", true);
     }
     if (tt_str_eq_c(type, "TaskScheduled")) {
         ok = ok && tt_json_put_str(doc, details, TT_STR("region"), TT_STR("us-east-1"));

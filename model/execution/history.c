@@ -74,7 +74,8 @@ static void write_event(struct tt_buf *buf, const struct tt_asl_event *event, bo
 
 /* Appends an event to the row. Returns false and leaves the row unchanged if the event does not
  * fit. */
-static bool add_event(struct tt_journal *journal, const struct tt_asl_event *event, bool is_truncated)
+static bool add_event(struct tt_journal *journal, const struct tt_asl_event *event,
+                      bool is_truncated)
 {
     struct tt_buf *all = &journal->history;
     size_t before = all->len, limit = is_truncated ? ROW_SIZE_MAX - 2 : PAYLOADS_SIZE_MAX;
@@ -148,13 +149,13 @@ static struct tt_str key_of(struct tt_str type, char out[KEY_SIZE_MAX])
 }
 
 static void expand_details(struct tt_json_writer *w, yyjson_val *event, struct tt_str type,
-                         yyjson_val *input)
+                           yyjson_val *input)
 {
     yyjson_val *details = yyjson_obj_get(event, "details"), *key, *value;
     uint64_t id = (uint64_t)tt_json_get_i64(event, "id", 0);
     size_t i, count;
     bool is_omitted = has_first_input(id, type) && yyjson_obj_get(details, "input") == NULL &&
-                       yyjson_obj_get(event, "truncated") == NULL;
+                      yyjson_obj_get(event, "truncated") == NULL;
     tt_json_object(w, "details");
     yyjson_obj_foreach(details, i, count, key, value)
     {
@@ -210,7 +211,7 @@ static bool add_to_page(struct tt_journal_page *page, const struct tt_buf *out, 
 }
 
 int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
-                    struct tt_journal_page *page, struct tt_arena *scratch, struct tt_err *err)
+                      struct tt_journal_page *page, struct tt_arena *scratch, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
     size_t i, count;
@@ -234,7 +235,7 @@ int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *executi
             tt_buf_char(out, ',');
         }
         expand_event(out, all[i], tt_json_get_i64(root, "timeMs", 0),
-                   tt_json_get(execution, "spec.input"));
+                     tt_json_get(execution, "spec.input"));
     }
     return TT_OK;
 }

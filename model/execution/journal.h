@@ -31,7 +31,7 @@ void tt_journal_close(struct tt_journal *journal);
 /* Sets a status timestamp with millisecond precision, as Step Functions clients expect. Timestamps
  * written by older servers have whole seconds. */
 bool tt_journal_set_time(const struct tt_object *execution, const char *field,
-                     uint64_t wall_ms) TT_MUST_USE;
+                         uint64_t wall_ms) TT_MUST_USE;
 /* Sets status.startTime, unless the creator was already given one, and status.machineRevision,
  * unless machine_revision is 0. Call before the first step. */
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
@@ -59,8 +59,8 @@ struct tt_journal_page {
  * omits. execution is the row's Execution. If page is NULL, appends all events. The caller resets
  * scratch. Returns TT_ECORRUPT for a malformed row. */
 int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
-                    struct tt_journal_page *page, struct tt_arena *scratch,
-                    struct tt_err *err) TT_MUST_USE;
+                      struct tt_journal_page *page, struct tt_arena *scratch,
+                      struct tt_err *err) TT_MUST_USE;
 
 /* Converts the details of an event from tt_journal_expand to the Step Functions format. Omits
  * inputs, outputs and variables unless has_data is set. Returns NULL if out of memory. */
@@ -98,7 +98,7 @@ struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_obj
  * If so, sets status.observedGeneration and status.wakeTime, and the controller skips it until
  * then. Otherwise removes both. */
 bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
-                     bool is_idle) TT_MUST_USE;
+                         bool is_idle) TT_MUST_USE;
 /* Adds or removes the finalizer that prevents the execution's rows from outliving it. */
 bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) TT_MUST_USE;
 
@@ -107,6 +107,7 @@ bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) T
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
 /* Returns the execution's data for the context object. Strings are allocated in the object's
  * arena. */
-struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution, yyjson_val *machine);
+struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution,
+                                                yyjson_val *machine);
 
 #endif

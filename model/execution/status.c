@@ -25,7 +25,8 @@ enum {
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine)
 {
     int64_t requested = tt_json_get_i64(machine, "spec.maxPayloadBytes", PAYLOAD_SIZE_MAX);
-    size_t payload = requested > 0 && requested < PAYLOAD_SIZE_MAX ? (size_t)requested : PAYLOAD_SIZE_MAX;
+    size_t payload =
+        requested > 0 && requested < PAYLOAD_SIZE_MAX ? (size_t)requested : PAYLOAD_SIZE_MAX;
     bool is_inline = tt_str_eq_c(tt_json_get_str(machine, "kind"), "Execution");
     size_t state = STEP_SIZE_MAX - 3 * payload - (is_inline ? TT_JOURNAL_INLINE_SIZE_MAX : 0);
     return (struct tt_asl_limits){.payload_size_max = payload,
@@ -65,8 +66,9 @@ bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *ou
     return (state.ptr == NULL ||
             tt_json_set_str(object->doc, object->root, "status.state", state)) &&
            (outcome->event_count == 0 ||
-            tt_json_set(object->doc, object->root, "status.eventCount",
-                        yyjson_mut_uint(object->doc, outcome->events[outcome->event_count - 1].id)));
+            tt_json_set(
+                object->doc, object->root, "status.eventCount",
+                yyjson_mut_uint(object->doc, outcome->events[outcome->event_count - 1].id)));
 }
 
 static const char *phase_of(enum tt_asl_status status)
@@ -81,7 +83,8 @@ static bool set_result(const struct tt_journal *journal, const struct tt_asl_out
     yyjson_mut_doc *doc = object->doc;
     bool succeeded = outcome->status == TT_ASL_SUCCEEDED;
     struct tt_str error = outcome->error.ptr != NULL ? outcome->error : TT_STR("");
-    struct tt_str cause = tt_str_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
+    struct tt_str cause =
+        tt_str_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
     const struct tt_condition complete = {.type = "Complete",
                                           .status = succeeded ? "True" : "False",
                                           .reason = phase_of(outcome->status),
@@ -119,7 +122,8 @@ static uint64_t expiry_of(const struct tt_object *execution)
     return ttl_s >= 0 && tt_time_parse(end, &end_ms) ? end_ms + (uint64_t)ttl_s * 1000 : 0;
 }
 
-bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome, bool is_idle)
+bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
+                         bool is_idle)
 {
     bool has_ended = outcome->status != TT_ASL_RUNNING;
     uint64_t wake_ms = has_ended ? expiry_of(object) : outcome->wake_ms;
@@ -231,7 +235,8 @@ struct tt_str tt_journal_task_prefix(const struct tt_object *execution)
     return tt_str_c(text != NULL ? text : "");
 }
 
-struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution, yyjson_val *machine)
+struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution,
+                                                yyjson_val *machine)
 {
     struct tt_arena *arena = execution->arena;
     struct tt_str title = tt_json_mut_get_str(execution->root, "spec.title");
@@ -239,11 +244,12 @@ struct tt_asl_execution_info tt_journal_context(const struct tt_object *executio
     struct tt_str machine_name = tt_workflow_title(machine);
     int64_t redrives = tt_json_mut_get_i64(execution->root, "status.redriveCount", 0);
     return (struct tt_asl_execution_info){.id = tt_execution_arn(arena, machine_name, name),
-                                 .name = tt_workflow_execution_name(name),
-                                 .role = tt_json_get_str(machine, "spec.roleArn"),
-                                 .machine_id = tt_workflow_arn(arena, "stateMachine", machine_name),
-                                 .machine_name = machine_name,
-                                 .task_prefix = tt_journal_task_prefix(execution),
-                                 .input = input_of(execution),
-                                 .redrive_count = redrives > 0 ? (uint64_t)redrives : 0};
+                                          .name = tt_workflow_execution_name(name),
+                                          .role = tt_json_get_str(machine, "spec.roleArn"),
+                                          .machine_id =
+                                              tt_workflow_arn(arena, "stateMachine", machine_name),
+                                          .machine_name = machine_name,
+                                          .task_prefix = tt_journal_task_prefix(execution),
+                                          .input = input_of(execution),
+                                          .redrive_count = redrives > 0 ? (uint64_t)redrives : 0};
 }

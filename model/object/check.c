@@ -106,7 +106,8 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
     return copy != NULL ? tt_str(copy, buf.len) : TT_STR("the object is invalid");
 }
 
-static int finish_validation(const struct tt_object *object, struct tt_issues *causes, struct tt_err *err)
+static int finish_validation(const struct tt_object *object, struct tt_issues *causes,
+                             struct tt_err *err)
 {
     if (tt_issues_total(causes) == 0) {
         return TT_OK;
@@ -126,7 +127,8 @@ static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bo
     kinds_validate(causes, kind->type, object->root, old, is_status);
     if (kind->schema != NULL &&
         schema_value_check(causes, kind->schema, object->root, NULL, &work)) {
-        schema_rules_evaluate(causes, schema_rules_of(kind), kind->schema, object->root, old, &work);
+        schema_rules_evaluate(causes, schema_rules_of(kind), kind->schema, object->root, old,
+                              &work);
     }
 }
 
@@ -181,7 +183,7 @@ static void check_finalizers(const struct tt_object *object, const struct tt_obj
 }
 
 void tt_object_check_immutable(const struct tt_object *object, const struct tt_object *old,
-                           struct tt_issues *ret_causes)
+                               struct tt_issues *ret_causes)
 {
     check_immutable_paths(object, old, ret_causes);
     kinds_validate_update(ret_causes, object->kind->type, object->root, old->root);

@@ -24,8 +24,8 @@ enum tt_propagation {
     TT_PROPAGATE_ORPHAN,     /* dependents lose their owner reference */
 };
 struct tt_deletion_options {
-    uint64_t now_ms;       /* wall clock */
-    int64_t grace_seconds; /* < 0: the object's default */
+    uint64_t now_ms;                 /* wall clock */
+    int64_t grace_seconds;           /* < 0: the object's default */
     enum tt_propagation propagation; /* selects one of the finalizers above */
 };
 enum tt_deletion {

@@ -77,14 +77,15 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
 /* Converts an object from a storage alias to its stored kind and validates it again, because an
  * alias can carry fields that its own validation does not cover. */
 static int convert_to_stored(const struct tt_object *object, struct tt_object *ret_stored,
-                      struct tt_err *err)
+                             struct tt_err *err)
 {
     struct tt_object stored = {
         .kind = object->kind->stored, .arena = object->arena, .doc = object->doc};
     struct tt_issues issues;
     tt_issues_init(&issues, object->arena);
     stored.root = tt_json_copy(object->doc, object->root);
-    if (stored.root == NULL || !tt_storage_alias_to_stored(object->kind->alias, stored.doc, stored.root)) {
+    if (stored.root == NULL ||
+        !tt_storage_alias_to_stored(object->kind->alias, stored.doc, stored.root)) {
         return TT_TOO_LARGE(err, "the object");
     }
     int r = tt_object_adopt(&stored, TT_FIELDS_IGNORE, &issues, err);
@@ -161,7 +162,7 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
  * defaults that were added to the CRD since the write. Returns "" and leaves *splice unchanged if
  * the arena is full. */
 static struct tt_str convert_stored(const struct tt_kind *kind, struct tt_arena *arena,
-                               struct tt_str stored, bool needs_defaults, uint32_t *splice)
+                                    struct tt_str stored, bool needs_defaults, uint32_t *splice)
 {
     TT_AUTO_BUF struct tt_buf text;
     struct tt_object object;
@@ -185,8 +186,9 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
 {
     struct tt_str head = kind->head;
     bool needs_defaults = revision < kind->defined_at && kind->type->has_defaults;
+    /* Never for a storage alias. */
     struct tt_str defaulted =
-        needs_defaults ? convert_stored(kind, arena, stored, true, splice) : TT_STR(""); /* never for a storage alias */
+        needs_defaults ? convert_stored(kind, arena, stored, true, splice) : TT_STR("");
     if (defaulted.len > 0) { /* otherwise serve it without the new defaults */
         return defaulted;
     }

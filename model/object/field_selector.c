@@ -159,8 +159,8 @@ int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selec
 }
 
 int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_selector *selector,
-                             const char *path, struct tt_str value,
-                             const struct tt_field_selector **ret_selector)
+                              const char *path, struct tt_str value,
+                              const struct tt_field_selector **ret_selector)
 {
     struct tt_field_selector *out = tt_arena_alloc(arena, sizeof *out);
     struct field_term *items = tt_arena_alloc(arena, (selector->count + 1) * sizeof *items);

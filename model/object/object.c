@@ -23,7 +23,7 @@ static const char *const server_fields[] = {"uid", "creationTimestamp", "deletio
 bool tt_field_validation_parse(struct tt_str text, enum tt_field_validation *ret)
 {
     static const struct {
-        const char *name;               /* value of ?fieldValidation= */
+        const char *name; /* value of ?fieldValidation= */
         enum tt_field_validation value;
     } names[] = {{"", TT_FIELDS_WARN},
                  {"Warn", TT_FIELDS_WARN},
@@ -49,7 +49,8 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
     tt_buf_init(&buf, 64 << 10);
     tt_buf_c(&buf, "strict decoding error: ");
     const size_t start = buf.len;
-    for (int duplicates = 0; duplicates < 2; duplicates++) { /* clients expect unknown fields before duplicates */
+    /* Clients expect unknown fields before duplicates. */
+    for (int duplicates = 0; duplicates < 2; duplicates++) {
         for (size_t i = 0; i < issues->count; i++) {
             if ((issues->items[i].kind == TT_ISSUE_DUPLICATE_FIELD) == (duplicates == 1)) {
                 tt_buf_printf(&buf, "%s%.*s", buf.len > start ? ", " : "",
@@ -119,7 +120,8 @@ static int adopt(struct tt_object *object, enum tt_field_validation validation,
     const struct tt_kind *kind = object->kind;
     struct decode ctx = {.doc = object->doc, .arena = object->arena, .err = err};
     if (kind->schema != NULL) {
-        (void)yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER); /* clients may not set it */
+        /* Clients may not set it. */
+        (void)yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER);
     }
     tt_renames_convert_as(kind, object->root);
     int r = decode_tree(&ctx, kind->type, object->root, validation, issues);
@@ -192,10 +194,12 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
         return no_memory(err);
     }
     bool may_be_converted = kind->schema != NULL || kind->alias != NULL;
-    if (kind->alias != NULL && !tt_storage_alias_from_stored(kind->alias, object.doc, object.root)) {
+    if (kind->alias != NULL &&
+        !tt_storage_alias_from_stored(kind->alias, object.doc, object.root)) {
         return no_memory(err);
     }
-    if (may_be_converted && /* may be stored as another version; for custom resources, only apiVersion differs */
+    /* May be stored as another version; for custom resources, only apiVersion differs. */
+    if (may_be_converted &&
         !tt_json_put_str(object.doc, object.root, TT_STR("apiVersion"), kind->api_version)) {
         return no_memory(err);
     }
@@ -345,7 +349,8 @@ static bool copy_server_fields(struct tt_object *object, const struct tt_object 
             return false;
         }
     }
-    yyjson_mut_val *managed = yyjson_mut_obj_get(was, "managedFields"); /* updated by server-side apply */
+    /* Updated by server-side apply. */
+    yyjson_mut_val *managed = yyjson_mut_obj_get(was, "managedFields");
     return managed == NULL || tt_json_put(object->doc, metadata, TT_STR("managedFields"),
                                           tt_json_copy(object->doc, managed));
 }

@@ -105,7 +105,7 @@ int tt_object_validate_update(const struct tt_object *object, const struct tt_ob
                               struct tt_err *err) TT_MUST_USE;
 /* Adds only the causes that are specific to an update: changes to immutable fields. */
 void tt_object_check_immutable(const struct tt_object *object, const struct tt_object *old,
-                           struct tt_issues *ret_causes);
+                               struct tt_issues *ret_causes);
 /* Formats the message of a 422 response from its causes, in the arena. */
 struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_str name,
                                         const struct tt_issues *causes, struct tt_arena *arena);

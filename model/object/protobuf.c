@@ -198,7 +198,7 @@ static int new_duration(struct conversion *c, struct tt_str message, yyjson_mut_
 }
 
 static int new_object(struct conversion *c, const struct tt_type *type, struct tt_str message,
-                       unsigned depth, yyjson_mut_val **ret)
+                      unsigned depth, yyjson_mut_val **ret)
 {
     if (depth >= TT_JSON_DEPTH_MAX) {
         return malformed(c->err, "messages are nested too deeply");
@@ -234,7 +234,7 @@ static bool wire_fits(const struct tt_type *type, enum wire wire)
 }
 
 static int new_number(struct conversion *c, const struct tt_type *type, uint64_t value,
-                       yyjson_mut_val **ret)
+                      yyjson_mut_val **ret)
 {
     double real;
     memcpy(&real, &value, sizeof real);
@@ -292,8 +292,8 @@ static int convert_value(struct conversion *c, const struct tt_type *type, const
     case TT_TYPE_NUMBER:
         return new_number(c, type, item->value, ret);
     case TT_TYPE_QUANTITY:
-        return new_string(c, find_field(item->bytes, 1, WIRE_BYTES, &inner) ? inner.bytes : TT_STR("0"),
-                         ret);
+        return new_string(
+            c, find_field(item->bytes, 1, WIRE_BYTES, &inner) ? inner.bytes : TT_STR("0"), ret);
     case TT_TYPE_INT_OR_STRING:
         return new_int_or_string(c, item->bytes, ret);
     case TT_TYPE_TIME:
@@ -357,7 +357,8 @@ static int convert_entry(struct conversion *c, const struct tt_field *field,
     if (!is_complete(item->bytes)) {
         return malformed(c->err, "a map entry is truncated");
     }
-    int r = new_string(c, find_field(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""), &key);
+    int r = new_string(c, find_field(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""),
+                       &key);
     (void)find_field(item->bytes, 2, WIRE_BYTES, &value); /* absent means the zero value */
     if (r == TT_OK) {
         r = convert_value(c, field->type->item, &value, depth + 1, &val);
@@ -379,21 +380,22 @@ static bool is_zero(yyjson_mut_val *val)
 /* Converts a JSONSchemaPropsOrBool {1 allows, 2 schema} to true, false or a schema. The schema has
  * the type of the enclosing message. */
 static int convert_schema_or_bool(struct conversion *c, const struct tt_type *type,
-                          const struct tt_field *field, struct tt_str message, yyjson_mut_val *out,
-                          unsigned depth)
+                                  const struct tt_field *field, struct tt_str message,
+                                  yyjson_mut_val *out, unsigned depth)
 {
     struct item schema;
     yyjson_mut_val *val = yyjson_mut_bool(c->doc, find_int(message, 1) != 0);
-    int r = find_field(message, 2, WIRE_BYTES, &schema) ? new_object(c, type, schema.bytes, depth, &val)
-                                                  : TT_OK;
+    int r = find_field(message, 2, WIRE_BYTES, &schema)
+                ? new_object(c, type, schema.bytes, depth, &val)
+                : TT_OK;
     return r == TT_OK && !tt_json_put(c->doc, out, field->name, val) ? no_memory(c) : r;
 }
 
 static bool is_schema_or_bool(const struct tt_field *field, const struct item *item)
 {
     struct item allows;
-    return field->type->kind == TT_TYPE_ANY && item->wire == WIRE_BYTES && is_complete(item->bytes) &&
-           find_field(item->bytes, 1, WIRE_VARINT, &allows);
+    return field->type->kind == TT_TYPE_ANY && item->wire == WIRE_BYTES &&
+           is_complete(item->bytes) && find_field(item->bytes, 1, WIRE_VARINT, &allows);
 }
 
 static int convert_field(struct conversion *c, const struct tt_field *field,
@@ -529,5 +531,6 @@ int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, stru
     }
     tt_json_mut_write(buf, yyjson_mut_doc_get_root(c.doc));
     return tt_buf_ok(buf) ? TT_OK
-                          : TT_FAIL(err, TT_ETOOLARGE, "the body exceeds the size limit when converted to JSON");
+                          : TT_FAIL(err, TT_ETOOLARGE,
+                                    "the body exceeds the size limit when converted to JSON");
 }

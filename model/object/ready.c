@@ -8,7 +8,7 @@
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
     bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) >=
-                   tt_json_get_i64(root, "metadata.generation", 0);
+                       tt_json_get_i64(root, "metadata.generation", 0);
     (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* cannot truncate */
                    is_observed ? "" : "the latest change has not been observed yet");
     return is_observed;

@@ -332,7 +332,8 @@ bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_v
     bool match = !selector->nothing;
     for (size_t i = 0; match && i < selector->count; i++) {
         const struct requirement *item = &selector->items[i];
-        match = is_satisfied(item, tt_json_str_of(yyjson_obj_getn(labels, item->key.ptr, item->key.len)));
+        match = is_satisfied(item,
+                             tt_json_str_of(yyjson_obj_getn(labels, item->key.ptr, item->key.len)));
     }
     return match;
 }

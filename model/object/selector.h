@@ -43,8 +43,8 @@ int tt_field_selector_check(const struct tt_field_selector *selector, const stru
 /* Creates a copy of selector with the additional term path=value. path must be static, and value
  * must live as long as the arena. Returns TT_ETOOLARGE if the arena is full. */
 int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_selector *selector,
-                             const char *path, struct tt_str value,
-                             const struct tt_field_selector **ret_selector) TT_MUST_USE;
+                              const char *path, struct tt_str value,
+                              const struct tt_field_selector **ret_selector) TT_MUST_USE;
 /* Converts a selector on a storage alias to the paths of the stored kind. */
 int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selector *selector,
                              const struct tt_storage_alias *alias,

@@ -1,7 +1,8 @@
 /* Renames members in place and calls the conversion functions of the alias. */
 #include "model/object/storage_alias.h"
 
-static void rename_members(const struct tt_storage_alias *alias, yyjson_mut_val *root, bool to_stored)
+static void rename_members(const struct tt_storage_alias *alias, yyjson_mut_val *root,
+                           bool to_stored)
 {
     size_t i, n;
     yyjson_mut_val *key, *value;
@@ -18,20 +19,23 @@ static void rename_members(const struct tt_storage_alias *alias, yyjson_mut_val 
     }
 }
 
-bool tt_storage_alias_to_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc, yyjson_mut_val *root)
+bool tt_storage_alias_to_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
+                                yyjson_mut_val *root)
 {
     rename_members(alias, root, true);
     return (alias->to_stored == NULL || alias->to_stored(doc, root)) &&
            tt_json_put_str(doc, root, TT_STR("apiVersion"), alias->stored_version);
 }
 
-bool tt_storage_alias_from_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc, yyjson_mut_val *root)
+bool tt_storage_alias_from_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
+                                  yyjson_mut_val *root)
 {
     rename_members(alias, root, false);
     return alias->from_stored == NULL || alias->from_stored(doc, root);
 }
 
-const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena, struct tt_str path)
+const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena,
+                                  struct tt_str path)
 {
     struct tt_str rest = path, first;
     const struct tt_field_alias *field = alias->fields;
@@ -40,6 +44,6 @@ const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct t
         field++;
     }
     return field->alias != NULL ? tt_arena_printf(arena, "%s%.*s", field->stored,
-                                                TT_STR_ARG(tt_str_skip(path, first.len)))
-                              : tt_arena_strndup(arena, path.ptr, path.len);
+                                                  TT_STR_ARG(tt_str_skip(path, first.len)))
+                                : tt_arena_strndup(arena, path.ptr, path.len);
 }

@@ -15,18 +15,21 @@ struct tt_field_alias {
     const char *alias, *stored; /* a field's name in the alias and in storage */
 };
 struct tt_storage_alias {
-    struct tt_str version;        /* of the alias; kind and plural are the same */
-    struct tt_str stored_version; /* apiVersion of the stored kind */
+    struct tt_str version;               /* of the alias; kind and plural are the same */
+    struct tt_str stored_version;        /* apiVersion of the stored kind */
     const struct tt_field_alias *fields; /* top-level fields; ends with {NULL, NULL} */
-    bool (*to_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* further conversion; may be NULL */
-    bool (*from_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root); /* further conversion; may be NULL */
+    /* Further conversion; may be NULL. */
+    bool (*to_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root);
+    /* Further conversion; may be NULL. */
+    bool (*from_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root);
 };
 bool tt_storage_alias_to_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
-                   yyjson_mut_val *root) TT_MUST_USE;
+                                yyjson_mut_val *root) TT_MUST_USE;
 bool tt_storage_alias_from_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
-                   yyjson_mut_val *root) TT_MUST_USE;
+                                  yyjson_mut_val *root) TT_MUST_USE;
 /* Converts a dotted path of the alias to the path in stored objects, in the arena. Returns NULL if
  * the arena is full. */
-const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena, struct tt_str path);
+const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena,
+                                  struct tt_str path);
 
 #endif

@@ -15,14 +15,14 @@
 /* What a node's agent may do with objects of the kind; see api/auth/agent.c. */
 enum tt_agent_permission {
     TT_AGENT_NOTHING = 0,
-    TT_AGENT_NODE,    /* its own Node */
-    TT_AGENT_LEASE,   /* its own Lease */
-    TT_AGENT_PODS,    /* pods bound to its node */
-    TT_AGENT_REFERENCED,  /* read those that its existing pods reference */
-    TT_AGENT_TOKENS,  /* request tokens for its pods' accounts */
-    TT_AGENT_EVENTS,  /* Events about its node and its pods */
-    TT_AGENT_VOLUMES, /* read all; write status of those on its node */
-    TT_AGENT_READER,  /* read all */
+    TT_AGENT_NODE,       /* its own Node */
+    TT_AGENT_LEASE,      /* its own Lease */
+    TT_AGENT_PODS,       /* pods bound to its node */
+    TT_AGENT_REFERENCED, /* read those that its existing pods reference */
+    TT_AGENT_TOKENS,     /* request tokens for its pods' accounts */
+    TT_AGENT_EVENTS,     /* Events about its node and its pods */
+    TT_AGENT_VOLUMES,    /* read all; write status of those on its node */
+    TT_AGENT_READER,     /* read all */
     TT_AGENT_COUNT
 };
 
@@ -42,7 +42,7 @@ struct tt_strategy {
     /* Encrypted at rest, never shown to a server, and deleted last with its namespace, because
      * external cleanup may need it. */
     bool is_encrypted;
-    bool has_tags; /* changes to spec.tags keep the generation */
+    bool has_tags;                      /* changes to spec.tags keep the generation */
     const char *const *protected_names; /* undeletable names, NULL-terminated; may be NULL */
     /* Returns TT_ECONFLICT and the reason if the object is still needed and must not be deleted.
      * May be NULL. */

@@ -164,8 +164,8 @@ static void check_format(struct rule_check *ctx, const struct tt_field *field, y
     struct tt_str text = tt_json_mut_str_of(val);
     const char *why = text.len > 0 ? format_check(field->format, text) : NULL;
     if (why != NULL) {
-        rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s", rule_format_value(ctx, val),
-                   why);
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s",
+                   rule_format_value(ctx, val), why);
     }
 }
 

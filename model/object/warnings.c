@@ -5,7 +5,8 @@
 
 #include "model/kinds/area.h"
 
-#define BY_NODE    "the scheduler does not know which nodes have this profile; on other nodes the pod waits"
+#define BY_NODE                                                                                    \
+    "the scheduler does not know which nodes have this profile; on other nodes the pod waits"
 #define BY_SELINUX "not enforced on nodes without SELinux"
 
 /* Applies to Pods and to the pod template of any kind. */
@@ -68,7 +69,7 @@ struct matcher {
     struct tt_issues *issues;           /* borrowed; receives the warnings */
     struct tt_arena *arena;             /* the object's; holds field paths */
     const struct tt_field_warning *row; /* the row being matched */
-    enum tt_pod_security warn_level;        /* Pod Security level of the namespace */
+    enum tt_pod_security warn_level;    /* Pod Security level of the namespace */
 };
 
 static bool matches_value(yyjson_mut_val *val, const char *value)
@@ -88,10 +89,10 @@ static bool matches_value(yyjson_mut_val *val, const char *value)
 }
 
 static void match(struct matcher *ctx, yyjson_mut_val *val, struct tt_str rest,
-                 const struct tt_field_path *path);
+                  const struct tt_field_path *path);
 
 static void match_member(struct matcher *ctx, yyjson_mut_val *object, struct tt_str name,
-                           struct tt_str rest, const struct tt_field_path *path)
+                         struct tt_str rest, const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = name};
     yyjson_mut_val *val = yyjson_mut_obj_getn(object, name.ptr, name.len);
@@ -102,7 +103,7 @@ static void match_member(struct matcher *ctx, yyjson_mut_val *object, struct tt_
 
 /* Matches val, which is at path, against rest, the remainder of the current row's path. */
 static void match(struct matcher *ctx, yyjson_mut_val *val, struct tt_str rest,
-                 const struct tt_field_path *path)
+                  const struct tt_field_path *path)
 {
     struct tt_field_path item_at = {.parent = path};
     struct tt_str name;
@@ -132,7 +133,7 @@ static void match(struct matcher *ctx, yyjson_mut_val *val, struct tt_str rest,
 }
 
 static void match_table(struct matcher *ctx, const struct tt_field_warning *table,
-                         yyjson_mut_val *val, const struct tt_field_path *path)
+                        yyjson_mut_val *val, const struct tt_field_path *path)
 {
     if (table == NULL || val == NULL) {
         return;
@@ -144,7 +145,7 @@ static void match_table(struct matcher *ctx, const struct tt_field_warning *tabl
 
 /* Warns about amounts that Kubernetes accepts with a warning, such as fractional bytes. */
 static void warn_amounts(struct matcher *ctx, yyjson_mut_val *spec,
-                            const struct tt_field_path *path)
+                         const struct tt_field_path *path)
 {
     static const char *const lists[] = {"initContainers", "containers"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
@@ -155,15 +156,14 @@ static void warn_amounts(struct matcher *ctx, yyjson_mut_val *spec,
         yyjson_mut_val *container;
         yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[i]), here.index, count, container)
         {
-            kinds_warn_amounts(ctx->issues, yyjson_mut_obj_get(container, "resources"),
-                                 &resources);
+            kinds_warn_amounts(ctx->issues, yyjson_mut_obj_get(container, "resources"), &resources);
         }
     }
 }
 
 /* Warns about emptyDir.sizeLimit, which is enforced only for the Memory medium. */
 static void warn_size_limits(struct matcher *ctx, yyjson_mut_val *spec,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     static const struct tt_field_warning row = {"sizeLimit", NULL, TT_WARN_NO_LIMIT};
     const struct tt_field_path list = {.parent = path, .name = TT_STR("volumes")};
@@ -194,8 +194,7 @@ static void warn_security(struct matcher *ctx, yyjson_mut_val *spec)
     }
 }
 
-static void warn_pod(struct matcher *ctx, yyjson_mut_val *spec,
-                        const struct tt_field_path *path)
+static void warn_pod(struct matcher *ctx, yyjson_mut_val *spec, const struct tt_field_path *path)
 {
     warn_security(ctx, spec);
     match_table(ctx, pod_spec_warnings, spec, path);
@@ -228,7 +227,7 @@ static void warn_template(struct matcher *ctx, const struct tt_object *object)
 }
 
 void tt_object_warnings(const struct tt_object *object, enum tt_pod_security warn_level,
-                      struct tt_issues *ret_issues)
+                        struct tt_issues *ret_issues)
 {
     struct matcher ctx = {.issues = ret_issues, .arena = object->arena, .warn_level = warn_level};
     const struct tt_kind *kind = object->kind;

@@ -11,7 +11,7 @@ struct item {
 struct items {
     struct item *at; /* in the arena; NULL while count is 0 */
     size_t count;
-    size_t next;     /* start of the next search; order rarely changes */
+    size_t next; /* start of the next search; order rarely changes */
 };
 
 /* ---- schema positions ---- */
@@ -424,8 +424,8 @@ void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_
     {
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *current = tt_json_member(live, name);
-        yyjson_mut_val *result =
-            current != NULL ? merged(ctx, member_of(at, name), current, val) : tt_json_copy(ctx->doc, val);
+        yyjson_mut_val *result = current != NULL ? merged(ctx, member_of(at, name), current, val)
+                                                 : tt_json_copy(ctx->doc, val);
         if (result != current || result == NULL) {
             put(ctx, live, name, result);
         }

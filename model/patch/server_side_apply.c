@@ -10,7 +10,8 @@
 #include "model/patch/field_set.h"
 
 enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 64 };
-_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX, "all entries must fit");
+_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX,
+               "all entries must fit");
 
 #define FIRST_MANAGER  "before-first-apply"
 #define OTHER_MANAGERS "ancient-changes"
@@ -30,7 +31,7 @@ static const char *const unowned[] = {"f:name",
 
 /* The state for updating the managedFields of one object. */
 struct owners {
-    struct kinds_fields ctx;          /* allocates in the object's document */
+    struct kinds_fields ctx; /* allocates in the object's document */
     const struct tt_kind *kind;
     const struct tt_manager *manager; /* the writer */
     yyjson_mut_val *managed;          /* the entries; modified in place */
@@ -38,9 +39,8 @@ struct owners {
 
 static int too_large(struct tt_err *err)
 {
-    return TT_FAIL(
-        err, TT_ETOOLARGE,
-        "the object has too many fields to track in metadata.managedFields");
+    return TT_FAIL(err, TT_ETOOLARGE,
+                   "the object has too many fields to track in metadata.managedFields");
 }
 
 yyjson_mut_val *tt_managed_get(const struct tt_object *object)
@@ -228,7 +228,7 @@ static struct tt_str append_step(struct tt_arena *arena, struct tt_str path, str
 
 /* Adds one conflict for each changed field that the entry owns. */
 static void add_conflicts(struct tt_issues *conflicts, yyjson_mut_val *entry,
-                    yyjson_mut_val *const changed_owned[2], struct tt_str path)
+                          yyjson_mut_val *const changed_owned[2], struct tt_str path)
 {
     size_t i, n;
     yyjson_mut_val *key, *changed;
@@ -284,7 +284,7 @@ static struct tt_str conflict_message(const struct tt_issues *conflicts)
 }
 
 static int resolve_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_mut_val *changed,
-                            struct tt_issues *ret_conflicts, struct tt_err *err)
+                             struct tt_issues *ret_conflicts, struct tt_err *err)
 {
     size_t i, n;
     yyjson_mut_val *entry;
@@ -381,7 +381,7 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
     }
     kinds_fields_merge(&o.ctx, root_of(&o), object->root, config->root);
     r = resolve_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
-                         err);
+                          err);
     if (r < 0) {
         return r;
     }
@@ -437,7 +437,9 @@ static int check_claimed(yyjson_mut_val *claimed, struct tt_err *err)
     }
     return ok ? TT_OK
               : TT_FAIL(err, TT_EINVALID,
-                        "metadata.managedFields: Invalid value: must have at most %d entries, each with an operation (Apply or Update), a manager of at most %d bytes and fieldsV1",
+                        "metadata.managedFields: Invalid value: must have at most %d entries, each "
+                        "with an operation (Apply or Update), a manager of at most %d bytes and "
+                        "fieldsV1",
                         ENTRIES_MAX, TT_MANAGER_SIZE_MAX);
 }
 

@@ -182,9 +182,9 @@ static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_va
 
 /* A list element during reordering. */
 struct placed {
-    yyjson_mut_val *val; /* borrowed from the list */
-    ptrdiff_t order_index;    /* index in $setElementOrder; -1: not listed */
-    ptrdiff_t was;       /* index among the old elements; -1: new */
+    yyjson_mut_val *val;   /* borrowed from the list */
+    ptrdiff_t order_index; /* index in $setElementOrder; -1: not listed */
+    ptrdiff_t was;         /* index among the old elements; -1: new */
 };
 
 /* Appends the unlisted elements whose old index is before `was`, or all remaining ones if `was` is

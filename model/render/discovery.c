@@ -72,8 +72,10 @@ static bool starts_section(const struct tt_kinds *kinds, size_t index, bool vers
     if (index == 0) {
         return true;
     }
-    const struct tt_kind *current = tt_kinds_at(kinds, index), *previous = tt_kinds_at(kinds, index - 1);
-    return !tt_str_eq(current->group, previous->group) || (versions && !tt_str_eq(current->version, previous->version));
+    const struct tt_kind *current = tt_kinds_at(kinds, index),
+                         *previous = tt_kinds_at(kinds, index - 1);
+    return !tt_str_eq(current->group, previous->group) ||
+           (versions && !tt_str_eq(current->version, previous->version));
 }
 
 /* Closes the open version, and also its group if group_too is set. */

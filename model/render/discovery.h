@@ -16,9 +16,10 @@ void tt_discovery_aggregated(struct tt_buf *buf, const struct tt_kinds *kinds, b
                              const char *version);
 void tt_discovery_api_versions(struct tt_buf *buf, struct tt_str server_address); /* GET /api */
 void tt_discovery_group_list(struct tt_buf *buf, const struct tt_kinds *kinds);   /* GET /apis */
-bool tt_discovery_group(struct tt_buf *buf, const struct tt_kinds *kinds,
-                        struct tt_str group); /* GET /apis/G */
+/* GET /apis/G. */
+bool tt_discovery_group(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str group);
+/* GET /apis/G/V. */
 bool tt_discovery_resource_list(struct tt_buf *buf, const struct tt_kinds *kinds,
-                                struct tt_str group, struct tt_str version); /* GET /apis/G/V */
+                                struct tt_str group, struct tt_str version);
 
 #endif

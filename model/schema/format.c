@@ -309,7 +309,8 @@ static const char *format_network(struct tt_str text)
     uint32_t address;
     return tt_ipv4_parse(text, &address) || tt_cidr_parse(text, &network) || is_ipv6_network(text)
                ? NULL
-               : "must be an address or a network in canonical form (e.g. 10.9.8.7, 10.9.0.0/16 or 2001:db8::/32)";
+               : "must be an address or a network in canonical form (e.g. 10.9.8.7, 10.9.0.0/16 or "
+                 "2001:db8::/32)";
 }
 
 /* Accepts HOST:PORT or [V6]:PORT. */
@@ -323,11 +324,12 @@ static const char *format_host_port(struct tt_str text)
     struct tt_str host = tt_str_head(text, colon > 0 ? colon - 1 : 0);
     bool is_v6 = tt_str_starts(host, TT_STR("[")) && tt_str_ends(host, TT_STR("]"));
     bool is_valid = is_v6 ? format_ip(tt_str(host.ptr + 1, host.len - 2)) == NULL
-                      : host.len > 0 && host.len <= SUBDOMAIN_MAX;
+                          : host.len > 0 && host.len <= SUBDOMAIN_MAX;
     for (size_t i = 0; is_valid && !is_v6 && i < host.len; i++) {
         is_valid = is_name_char(host.ptr[i]);
     }
-    is_valid = is_valid && tt_str_to_u64(tt_str_skip(text, colon), &port) && port > 0 && port <= UINT16_MAX;
+    is_valid = is_valid && tt_str_to_u64(tt_str_skip(text, colon), &port) && port > 0 &&
+               port <= UINT16_MAX;
     return is_valid ? NULL : "must be HOST:PORT (e.g. 10.9.8.7:9999 or lb.example.com:9999)";
 }
 
@@ -349,10 +351,12 @@ static const char *format_http_endpoint(struct tt_str text)
     struct tt_str rest = tt_str_skip(text, scheme);
     bool is_valid = rest.len > 0 && is_alnum(rest.ptr[0]);
     for (size_t i = 0; is_valid && i < rest.len; i++) {
-        is_valid = is_name_char(rest.ptr[i]) || (rest.ptr[i] != '\0' && strchr(":/%$~", rest.ptr[i]));
+        is_valid =
+            is_name_char(rest.ptr[i]) || (rest.ptr[i] != '\0' && strchr(":/%$~", rest.ptr[i]));
     }
     return is_valid ? NULL
-                : "must be an http or https URL without credentials, query or fragment (e.g. https://functions.example.com:3001)";
+                    : "must be an http or https URL without credentials, query or fragment (e.g. "
+                      "https://functions.example.com:3001)";
 }
 
 static const struct {

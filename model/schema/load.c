@@ -88,7 +88,7 @@ static struct tt_str intern_member(struct loader *l, yyjson_val *obj, const char
 
 /* Copies an array of strings into the unit. Leaves the outputs unchanged if it is absent. */
 static int intern_list(struct loader *l, yyjson_val *obj, const char *name,
-                     const struct tt_str **ret_list, uint16_t *ret_count)
+                       const struct tt_str **ret_list, uint16_t *ret_count)
 {
     yyjson_val *list = yyjson_obj_get(obj, name);
     size_t count = yyjson_arr_size(list), i, n;
@@ -401,7 +401,7 @@ static int fill_kind_lists(struct loader *l, struct tt_kind *kind, yyjson_val *r
     }
     if (r == TT_OK) {
         r = intern_list(l, root, "fieldSelectors", &kind->field_selectors,
-                      &kind->field_selector_count);
+                        &kind->field_selector_count);
     }
     if (r == TT_OK) {
         r = intern_list(l, root, "immutable", &kind->immutable_paths, &kind->immutable_count);

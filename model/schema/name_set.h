@@ -15,7 +15,7 @@ struct name_set {
     struct tt_str *slots; /* a NULL ptr is a free slot; NULL: arena was full */
     size_t mask;          /* slot count (a power of two) minus one */
     size_t count;
-    size_t count_max;     /* capacity; at most half of the slots */
+    size_t count_max; /* capacity; at most half of the slots */
 };
 void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_max);
 /* Adds a name. Returns false if it was already present. */

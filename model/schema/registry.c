@@ -38,10 +38,10 @@ struct tt_kinds {
     uint32_t refs;                /* one per reader, plus one while current */
     uint64_t generation;          /* starts at 1; incremented on publication */
     size_t count;
-    struct kinds_unit *builtin;   /* holds one reference */
-    struct defined *defined;      /* owned; in the given order */
+    struct kinds_unit *builtin; /* holds one reference */
+    struct defined *defined;    /* owned; in the given order */
     size_t defined_count;
-    struct entry entries[];       /* sorted by group, version, plural */
+    struct entry entries[]; /* sorted by group, version, plural */
 };
 struct tt_registry {
     pthread_mutex_t lock;        /* guards current and all reference counts */
@@ -303,8 +303,8 @@ static void accept(struct tt_kinds *next, struct defined *defined)
     }
     if (conflict != NULL) {
         (void)snprintf(defined->problem, sizeof defined->problem,
-                       "one of its names is already in use by %.*s.%.*s", TT_STR_ARG(conflict->plural),
-                       TT_STR_ARG(conflict->group));
+                       "one of its names is already in use by %.*s.%.*s",
+                       TT_STR_ARG(conflict->plural), TT_STR_ARG(conflict->group));
         return;
     }
     for (size_t i = 0; i < unit->kind_count; i++) {
@@ -347,8 +347,8 @@ static struct defined *define_all(struct tt_registry *registry,
         all[i] = (struct defined){.name = tt_str_xdup(definitions[i].name),
                                   .revision = definitions[i].revision};
         (void)snprintf(all[i].problem, sizeof all[i].problem,
-                       "a cluster can have at most %d definitions with a total of %d MiB", TT_DEFINITIONS_MAX,
-                       TT_DEFINITIONS_SIZE_MAX >> 20);
+                       "a cluster can have at most %d definitions with a total of %d MiB",
+                       TT_DEFINITIONS_MAX, TT_DEFINITIONS_SIZE_MAX >> 20);
     }
     return all;
 }

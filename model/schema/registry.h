@@ -43,8 +43,9 @@ uint64_t tt_registry_generation(const struct tt_registry *registry);
 struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds);
 void tt_kinds_unref(struct tt_kinds *kinds); /* accepts NULL */
 void tt_kinds_free(struct tt_kinds *kinds);  /* tt_kinds_unref, for TT_AUTO */
+/* Increases with each change. */
 TT_DEFINE_AUTO(tt_kinds)
-uint64_t tt_kinds_generation(const struct tt_kinds *kinds); /* increases with each change */
+uint64_t tt_kinds_generation(const struct tt_kinds *kinds);
 
 /* Reports whether the snapshot has a definition of this name. If so, *ret_problem is the reason why
  * it is not served, or "". */

@@ -54,15 +54,15 @@ struct tt_field {
     uint32_t proto;                 /* protobuf field number; 0: not in the wire format */
     uint32_t proto_inline;          /* number of its embedding message; 0: none */
     uint16_t enum_count, list_key_count;
-    uint8_t patch_strategy;              /* enum tt_patch_strategy flags */
-    uint8_t list_type;                   /* enum tt_list_type */
+    uint8_t patch_strategy; /* enum tt_patch_strategy flags */
+    uint8_t list_type;      /* enum tt_list_type */
     /* nullable: null is preserved instead of treated as absent. atomic_map: server-side apply
      * treats the map as one value. */
     uint8_t required : 1, has_min : 1, has_max : 1, nullable : 1, atomic_map : 1;
     uint8_t pointer : 1; /* zero ("", 0, false) is distinct from unset */
 };
 struct tt_type {
-    enum tt_type_kind kind;        /* selects the valid members */
+    enum tt_type_kind kind; /* selects the valid members */
     uint32_t field_count;
     struct tt_str name;            /* objects: "io.k8s.api.core.v1.PodSpec"; empty otherwise */
     struct tt_str doc;             /* description; may be empty */
@@ -72,9 +72,9 @@ struct tt_type {
     uint32_t slot_mask;            /* table size minus 1; at most half full */
     uint32_t rule_count;
     const struct tt_rule *const *rules; /* defaulting and validation (validation.h) */
-    bool has_defaults;  /* this type or a nested one has a default or a rule */
-    bool keeps_unknown; /* unknown fields are preserved and not reported */
-    bool is_atomic;     /* server-side apply treats it as one value */
+    bool has_defaults;                  /* this type or a nested one has a default or a rule */
+    bool keeps_unknown;                 /* unknown fields are preserved and not reported */
+    bool is_atomic;                     /* server-side apply treats it as one value */
     /* For custom resources: a type mismatch is reported with the other schema violations instead of
      * aborting decoding. */
     bool by_schema;
@@ -109,15 +109,14 @@ struct tt_kind {
     struct tt_str verbs;       /* comma-separated, alphabetical */
     /* Arrays, NULL if empty. field_selectors and immutable_paths hold dotted paths. */
     const struct tt_str *short_names, *categories, *field_selectors, *immutable_paths;
-    const struct tt_column *columns;           /* NAME first; empty: NAME and AGE */
+    const struct tt_column *columns; /* NAME first; empty: NAME and AGE */
     const struct tt_subresource *subresources;
-    const struct tt_type *type;                /* of the whole object */
-    yyjson_mut_val
-        *schema;        /* validation schema of a custom resource, or NULL */
-    struct tt_str head; /* prefix of a stored custom resource, or "" */
+    const struct tt_type *type;  /* of the whole object */
+    yyjson_mut_val *schema;      /* validation schema of a custom resource, or NULL */
+    struct tt_str head;          /* prefix of a stored custom resource, or "" */
     struct tt_scale_paths scale; /* for the scale subresource */
-    uint64_t defined_at; /* revision of the CRD; 0: built in or being deleted */
-    uint64_t fingerprint; /* hash of its source; equal for equal documents */
+    uint64_t defined_at;         /* revision of the CRD; 0: built in or being deleted */
+    uint64_t fingerprint;        /* hash of its source; equal for equal documents */
     uint16_t short_name_count, category_count, field_selector_count, immutable_count, column_count,
         subresource_count;
     bool namespaced;     /* otherwise cluster-scoped */

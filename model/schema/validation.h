@@ -53,6 +53,6 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
 /* Warns about fractional bytes in a container's resources, which are at `path`. */
 void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
-                          const struct tt_field_path *path);
+                        const struct tt_field_path *path);
 
 #endif

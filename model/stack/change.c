@@ -52,7 +52,8 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
                       struct tt_err *err)
 {
     const struct tt_stack_world *world = ctx;
-    const struct tt_stack_resource *resource = world->planned ? tt_graph_find_object(world->graph, ref) : NULL;
+    const struct tt_stack_resource *resource =
+        world->planned ? tt_graph_find_object(world->graph, ref) : NULL;
     const struct tt_item *item;
     if (resource != NULL && world->planned[resource - world->graph->resources] != NULL) {
         *ret_root = world->planned[resource - world->graph->resources];
@@ -62,7 +63,8 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
         return tt_world_get(world, ref, &item, ret_root, err);
     }
     int r = tt_world_may_read(world, ref, err);
-    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err) : r;
+    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err)
+                   : r;
     return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
@@ -103,8 +105,9 @@ static bool is_unknown(yyjson_mut_val *val)
  * unknown. */
 static bool fold_unknown(const struct tt_object *desired)
 {
-    yyjson_mut_val *texts =
-        tt_kind_holds_secrets(desired->kind) ? yyjson_mut_obj_get(desired->root, "stringData") : NULL;
+    yyjson_mut_val *texts = tt_kind_holds_secrets(desired->kind)
+                                ? yyjson_mut_obj_get(desired->root, "stringData")
+                                : NULL;
     yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(texts);
     bool ok = true;
     for (yyjson_mut_val *key; ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
@@ -116,30 +119,33 @@ static bool fold_unknown(const struct tt_object *desired)
             data = yyjson_mut_obj(desired->doc);
             ok = tt_json_put(desired->doc, desired->root, TT_STR("data"), data);
         }
-        ok =
-            ok && tt_json_put(desired->doc, data, tt_json_mut_str_of(key),
-                              tt_json_copy_values(desired->doc, yyjson_mut_obj_iter_remove(&members)));
+        ok = ok &&
+             tt_json_put(desired->doc, data, tt_json_mut_str_of(key),
+                         tt_json_copy_values(desired->doc, yyjson_mut_obj_iter_remove(&members)));
     }
     return ok;
 }
 
 /* Builds the desired object, including its last-applied annotation. */
-static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
+static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change,
+                         struct tt_err *err)
 {
     struct tt_object *desired = &change->desired;
     struct tt_interpolate interp = {.graph = world->graph,
-                           .doc = tt_json_new(world->arena),
-                           .is_literal = is_plain(world),
-                           .find = find_value,
-                           .ctx = (void *)(uintptr_t)world};
+                                    .doc = tt_json_new(world->arena),
+                                    .is_literal = is_plain(world),
+                                    .find = find_value,
+                                    .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("object")};
     *desired = (struct tt_object){
         .kind = change->resource->kind, .arena = world->arena, .doc = interp.doc, .root = NULL};
-    int r = interp.doc != NULL ? tt_interpolate_resource(&interp, change->resource, &path, &desired->root, err)
-                             : TT_TOO_LARGE(err, "the stack");
+    int r = interp.doc != NULL
+                ? tt_interpolate_resource(&interp, change->resource, &path, &desired->root, err)
+                : TT_TOO_LARGE(err, "the stack");
     change->unknown_count = interp.unknown_count;
     change->unknown = interp.unknown;
-    if (r == TT_OK && !is_plain(world) && !mark(world, change->resource, desired->doc, desired->root)) {
+    if (r == TT_OK && !is_plain(world) &&
+        !mark(world, change->resource, desired->doc, desired->root)) {
         r = TT_TOO_LARGE(err, "the stack");
     }
     if (r == TT_OK) {
@@ -182,20 +188,21 @@ static bool name_successor(const struct tt_stack_world *world, struct tt_stack_c
     } while (next.ref.name.len > 0 && tt_world_item(world, &next.ref) != NULL &&
              ++tries < SUCCESSORS_MAX);
     change->successor = next.ref.name;
-    return change->successor.len > 0 &&
-           tt_json_set_str(change->desired.doc, change->desired.root, "metadata.name", change->successor);
+    return change->successor.len > 0 && tt_json_set_str(change->desired.doc, change->desired.root,
+                                                        "metadata.name", change->successor);
 }
 
 /* Returns why the object cannot be replaced, or NULL if it can. `fields` lists the changed
  * immutable fields. */
-static const char *why_not_replace(const struct tt_stack_world *world, const struct tt_stack_change *change,
-                                   const char *fields)
+static const char *why_not_replace(const struct tt_stack_world *world,
+                                   const struct tt_stack_change *change, const char *fields)
 {
     const char *before = "", *after = NULL;
     if (is_plain(world)) {
         after = " cannot be changed: delete the object first";
     } else if (change->is_adoption) {
-        after = " cannot be changed, and adoption never deletes an object: match the existing value, or delete the object first";
+        after = " cannot be changed, and adoption never deletes an object: match the existing "
+                "value, or delete the object first";
     } else if (change->resource->is_protected) {
         before = "the resource is protected, and changing ";
         after = " would replace it: revert the change, or set protect: false first";
@@ -219,12 +226,12 @@ static int replace_for(const struct tt_stack_world *world, struct tt_stack_chang
         change->why = rejection;
     }
     return change->why != NULL && name_successor(world, change) ? TT_OK
-                                                            : TT_TOO_LARGE(err, "the stack");
+                                                                : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Handles an invalid update: the object is replaced if it would be valid as a new object. */
 static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack_change *change,
-                         const struct tt_issues *causes, struct tt_err *err)
+                             const struct tt_issues *causes, struct tt_err *err)
 {
     struct tt_issues alone;
     struct tt_err cause;
@@ -243,7 +250,8 @@ static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack
     return replace_for(world, change, tt_buf_view(&text), err);
 }
 
-static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
+static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change,
+                     struct tt_err *err)
 {
     struct tt_issues causes;
     struct tt_err cause;
@@ -252,7 +260,8 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
     int r = change->unknown_count == 0
                 ? tt_object_adopt(&change->desired, TT_FIELDS_STRICT, &causes, &cause)
                 : TT_OK;
-    r = r == TT_OK ? tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause) : r;
+    r = r == TT_OK ? tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause)
+                   : r;
     if (r == TT_ETOOLARGE) {
         return TT_TOO_LARGE(err, "the stack");
     }
@@ -266,9 +275,9 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         return TT_OK;
     }
     change->kind = TT_STACK_UPDATE;
-    r = change->unknown_count == 0
-            ? tt_object_validate_update(&change->desired, &change->old, TT_PART_MAIN, &causes, &cause)
-            : TT_OK;
+    r = change->unknown_count == 0 ? tt_object_validate_update(&change->desired, &change->old,
+                                                               TT_PART_MAIN, &causes, &cause)
+                                   : TT_OK;
     return r == TT_OK ? TT_OK : replace_or_reject(world, change, &causes, err);
 }
 
@@ -289,8 +298,8 @@ static bool start_from_old(struct tt_stack_change *change)
 }
 
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
-static int compare(const struct tt_stack_world *world, struct tt_stack_change *change, bool may_trim,
-                   struct tt_err *err)
+static int compare(const struct tt_stack_world *world, struct tt_stack_change *change,
+                   bool may_trim, struct tt_err *err)
 {
     const struct tt_kind *kind = change->resource->kind;
     const struct tt_type *type = kind->has_strategic ? kind->type : NULL;
@@ -299,11 +308,14 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     struct tt_str now = tt_json_mut_str_of(tt_json_member(
         tt_json_mut_get(desired.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
-    change->is_drift = !change->is_adoption && tt_str_eq(before, now); /* an adopted object may have an old annotation */
-    int r = may_trim ? tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err) : TT_OK;
+    /* An adopted object may have an old annotation. */
+    change->is_drift = !change->is_adoption && tt_str_eq(before, now);
+    int r =
+        may_trim ? tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err) : TT_OK;
     change->is_trimmed = change->old.root != NULL;
     if (r == TT_OK && !change->is_trimmed) {
-        if (change->is_drift && change->unknown_count == 0 && tt_json_within(desired.root, change->stored)) {
+        if (change->is_drift && change->unknown_count == 0 &&
+            tt_json_within(desired.root, change->stored)) {
             return TT_OK;
         }
         r = tt_object_parsed(kind, world->arena, change->stored, 0, &change->old, err);
@@ -342,13 +354,15 @@ static void reject_unowned(const struct tt_stack_world *world, struct tt_stack_c
                         TT_STR_ARG(change->resource->ref.name));
     struct tt_str owner = tt_stack_mark(change->stored);
     change->kind = TT_STACK_REJECTED;
-    change->why = is_owned(world, change->stored)
-                    ? tt_arena_printf(world->arena,
-                                      "%s belongs to the stack %.*s: remove it from that stack first (deletionPolicy: Retain keeps the object)",
-                                      kind, TT_STR_ARG(owner))
-                    : tt_arena_printf(world->arena,
-                                      "%s already exists and belongs to no stack: set adopt: true to adopt it",
-                                      kind);
+    change->why =
+        is_owned(world, change->stored)
+            ? tt_arena_printf(world->arena,
+                              "%s belongs to the stack %.*s: remove it from that stack first "
+                              "(deletionPolicy: Retain keeps the object)",
+                              kind, TT_STR_ARG(owner))
+            : tt_arena_printf(
+                  world->arena,
+                  "%s already exists and belongs to no stack: set adopt: true to adopt it", kind);
     if (change->why == NULL) {
         change->why = "the object is not owned by this stack";
     }
@@ -360,8 +374,8 @@ static bool is_bad_value(int r)
     return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
 }
 
-static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource, bool may_trim,
-                     struct tt_stack_change *change, struct tt_err *err)
+static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
+                       bool may_trim, struct tt_stack_change *change, struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
@@ -397,14 +411,16 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
     return compare(world, change, may_trim, err);
 }
 
-int tt_stack_change_find(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
-                 struct tt_stack_change *ret_change, struct tt_err *err)
+int tt_stack_change_find(const struct tt_stack_world *world,
+                         const struct tt_stack_resource *resource,
+                         struct tt_stack_change *ret_change, struct tt_err *err)
 {
     return find_change(world, resource, false, ret_change, err);
 }
 
-int tt_stack_change_find_trimmed(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
-                       struct tt_stack_change *ret_change, struct tt_err *err)
+int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
+                                 const struct tt_stack_resource *resource,
+                                 struct tt_stack_change *ret_change, struct tt_err *err)
 {
     return find_change(world, resource, tt_kind_is_stack(resource->kind), ret_change, err);
 }
@@ -460,8 +476,8 @@ static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
 /* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
  * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
  * recursion. */
-static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
-                                 bool *ret_is_full)
+static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val,
+                                       yyjson_mut_val *was, bool *ret_is_full)
 {
     if (is_unknown(val) && was == NULL) {
         return NULL;
@@ -486,7 +502,8 @@ static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val,
     }
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        yyjson_mut_val *next = with_old_values(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
+        yyjson_mut_val *next =
+            with_old_values(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
         *ret_is_full |= next != NULL && !yyjson_mut_arr_append(copy, next);
     }
     return copy;
@@ -495,7 +512,7 @@ static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val,
 /* Appends the changed immutable fields to `text`; with `only_unknown`, only those that depend on
  * unknown values. */
 static void list_immutable(const struct tt_object *object, const struct tt_object *old,
-                       bool only_unknown, struct tt_buf *text)
+                           bool only_unknown, struct tt_buf *text)
 {
     struct tt_issues causes;
     tt_issues_init(&causes, object->arena);
@@ -508,7 +525,8 @@ static void list_immutable(const struct tt_object *object, const struct tt_objec
     }
 }
 
-int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
+int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change,
+                            struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf fields;
     struct tt_object known = change->desired;
@@ -535,7 +553,8 @@ int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_
         return TT_OK;
     }
     if (why_not_replace(world, change, "") != NULL) {
-        tt_buf_c(&fields, " cannot be changed, and replacement is not allowed: this fails if the value known after apply differs");
+        tt_buf_c(&fields, " cannot be changed, and replacement is not allowed: this fails if the "
+                          "value known after apply differs");
         change->why = copy_message(world, tt_buf_view(&fields));
         return TT_OK;
     }
@@ -549,16 +568,16 @@ bool tt_stack_change_writes(const struct tt_stack_change *change)
            change->kind == TT_STACK_REPLACE;
 }
 
-int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready, struct tt_stack_change *change,
-                          struct tt_err *err)
+int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready,
+                                  struct tt_stack_change *change, struct tt_err *err)
 {
     struct tt_inventory_entry entry;
     TT_ASSERT(change->kind == TT_STACK_CREATE);
-    int r = tt_inventory_get(world->version, world->arena, &world->stack, change->resource->name, &entry,
-                           err);
+    int r = tt_inventory_get(world->version, world->arena, &world->stack, change->resource->name,
+                             &entry, err);
     change->is_drift = r == TT_OK && was_ready && entry.item != NULL &&
-                     tt_is_same_object(&entry.ref, &change->resource->ref) &&
-                     !(entry.flags & TT_INVENTORY_REPLACED);
+                       tt_is_same_object(&entry.ref, &change->resource->ref) &&
+                       !(entry.flags & TT_INVENTORY_REPLACED);
     return r;
 }
 

@@ -16,28 +16,28 @@
 #include "model/stack/planned_state.h"
 
 enum tt_stack_change_kind {
-    TT_STACK_UNCHANGED,    /* up to date */
-    TT_STACK_CREATE,  /* the object does not exist */
-    TT_STACK_UPDATE,  /* some fields differ */
-    TT_STACK_REPLACE, /* immutable fields differ: delete and recreate */
-    TT_STACK_DELETING,   /* being deleted; recreated afterwards */
-    TT_STACK_REJECTED, /* see `why` for the cause and remedy */
+    TT_STACK_UNCHANGED, /* up to date */
+    TT_STACK_CREATE,    /* the object does not exist */
+    TT_STACK_UPDATE,    /* some fields differ */
+    TT_STACK_REPLACE,   /* immutable fields differ: delete and recreate */
+    TT_STACK_DELETING,  /* being deleted; recreated afterwards */
+    TT_STACK_REJECTED,  /* see `why` for the cause and remedy */
 };
 struct tt_stack_change {
     const struct tt_stack_resource *resource; /* borrowed */
     enum tt_stack_change_kind kind;
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
-    bool is_trimmed;              /* old and desired omit unchanged resources (edit.h) */
-    struct tt_str kept;    /* if trimmed: the one unchanged resource kept, or "" */
-    size_t unknown_count;  /* values known after apply; the change must wait */
-    struct tt_str unknown; /* the first unknown reference */
-    const char *why;       /* REJECTED, REPLACE: a message; in the arena */
+    bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */
+    struct tt_str kept;         /* if trimmed: the one unchanged resource kept, or "" */
+    size_t unknown_count;       /* values known after apply; the change must wait */
+    struct tt_str unknown;      /* the first unknown reference */
+    const char *why;            /* REJECTED, REPLACE: a message; in the arena */
     struct tt_str successor;    /* REPLACE: name of the object created first, or "" */
     const struct tt_item *item; /* the stored item, or NULL */
     yyjson_val *stored;         /* the parsed item, or NULL */
     struct tt_object old;       /* UPDATE, REPLACE: a copy of the stored object */
-    struct tt_object desired;    /* CREATE, REPLACE: as specified; UPDATE: merged */
+    struct tt_object desired;   /* CREATE, REPLACE: as specified; UPDATE: merged */
 };
 struct tt_stack_world {
     struct tt_version *version;    /* borrowed */
@@ -45,7 +45,7 @@ struct tt_stack_world {
     struct tt_arena *stored_arena; /* optional longer-lived arena for `stored` */
     const struct tt_graph *graph;  /* borrowed */
     struct tt_stack_id stack;      /* borrowed; empty name: objects outside any Stack */
-    bool is_rollback; /* this Stack or a parent Stack is rolling back */
+    bool is_rollback;              /* this Stack or a parent Stack is rolling back */
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption
      * fails. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -57,27 +57,31 @@ struct tt_stack_world {
     /* For plans: the planned objects by resource index, to which references resolve. NULL means the
      * stored object. */
     yyjson_val **planned;
-    struct tt_planned_state *planned_state; /* planned objects outside the Stack; borrowed; may be NULL */
+    /* Planned objects outside the Stack; borrowed; may be NULL. */
+    struct tt_planned_state *planned_state;
 };
-int tt_stack_change_find(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
-                 struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;
+int tt_stack_change_find(const struct tt_stack_world *world,
+                         const struct tt_stack_resource *resource,
+                         struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;
 /* Computes the change for reporting only. For an existing Stack, the cost is proportional to the
  * edit. A trimmed change has `old` and must not be written. */
-int tt_stack_change_find_trimmed(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
-                       struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;
+int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
+                                 const struct tt_stack_resource *resource,
+                                 struct tt_stack_change *ret_change,
+                                 struct tt_err *err) TT_MUST_USE;
 /* Reports whether a trimmed change must be recomputed with all resources, because an error needs
  * its index in the full list or the full Stack may be too large. */
 bool tt_stack_change_needs_full(const struct tt_stack_change *change);
 /* Turns an UPDATE with unknown values into a REPLACE if an immutable field differs or is unknown.
  * For plans. */
 int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change,
-                    struct tt_err *err) TT_MUST_USE;
+                            struct tt_err *err) TT_MUST_USE;
 bool tt_stack_change_writes(const struct tt_stack_change *change); /* `desired` is to be written */
 /* Sets is_drift on a CREATE if the object was deleted externally. `was_ready` means that the Stack
  * has been ready with this spec; during a rollout or rollback, missing objects are not drift and
  * are always created. */
-int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready, struct tt_stack_change *change,
-                          struct tt_err *err) TT_MUST_USE;
+int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready,
+                                  struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Returns TT_EFORBIDDEN if world->may_read denies access to the object. */
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err) TT_MUST_USE;

@@ -15,14 +15,14 @@ struct check {
     const struct tt_graph *graph; /* borrowed */
     struct tt_issues *issues;     /* borrowed */
     struct tt_arena *scratch;     /* owned; holds one object */
-    size_t *expanded;               /* borrowed; bytes so far, including parent Stacks */
+    size_t *expanded;             /* borrowed; bytes so far, including parent Stacks */
 };
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
                        struct tt_issues *issues, size_t *expanded, struct tt_err *err);
 
 static void copy_issues(struct check *check, const struct tt_issues *found,
-                      const struct tt_field_path *path)
+                        const struct tt_field_path *path)
 {
     struct tt_str prefix = tt_field_path_format(path, check->scratch);
     for (size_t i = 0; i < found->count; i++) {
@@ -35,8 +35,8 @@ static void copy_issues(struct check *check, const struct tt_issues *found,
     check->issues->dropped += found->dropped;
 }
 
-static int check_nested(struct check *check, const struct tt_stack_resource *resource, struct tt_issues *found,
-                       struct tt_err *err)
+static int check_nested(struct check *check, const struct tt_stack_resource *resource,
+                        struct tt_issues *found, struct tt_err *err)
 {
     const struct tt_graph_source source = {.arena = check->scratch,
                                            .kinds = check->graph->kinds,
@@ -64,7 +64,7 @@ static int check_object(struct tt_object *object, size_t unknown_count, struct t
 }
 
 static int check_resource(struct check *check, const struct tt_stack_resource *resource,
-                      const struct tt_field_path *path, struct tt_err *err)
+                          const struct tt_field_path *path, struct tt_err *err)
 {
     struct tt_interpolate interp = {
         .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
@@ -75,7 +75,7 @@ static int check_resource(struct check *check, const struct tt_stack_resource *r
     tt_issues_init(&found, check->scratch);
     size_t before = tt_issues_total(check->issues);
     int r = interp.doc != NULL ? tt_interpolate_resource(&interp, resource, path, &object.root, err)
-                             : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
+                               : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     if (r != TT_OK || tt_issues_total(check->issues) > before) {
         return r;
     }
@@ -101,8 +101,9 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
     struct tt_interpolate interp = {
         .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
     yyjson_mut_val *value = NULL;
-    return outputs == NULL || interp.doc == NULL ? TT_OK
-                                               : tt_interpolate(&interp, NULL, outputs, &path, &value, err);
+    return outputs == NULL || interp.doc == NULL
+               ? TT_OK
+               : tt_interpolate(&interp, NULL, outputs, &path, &value, err);
 }
 
 /* Adds the scratch arena's usage to the total and resets the arena. */
@@ -114,7 +115,8 @@ static int count_expanded(struct check *check, struct tt_err *err)
     return *check->expanded <= EXPANDED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,
-                         "spec: the stack exceeds %d MiB after parameter interpolation: split it into several stacks",
+                         "spec: the stack exceeds %d MiB after parameter interpolation: split it "
+                         "into several stacks",
                          EXPANDED_MAX >> 20);
 }
 
@@ -124,8 +126,8 @@ static int count_expanded(struct check *check, struct tt_err *err)
 static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint32_t at)
 {
     const struct tt_stack_resource *resource = &graph->resources[at];
-    bool may = is_edited == NULL || is_edited[at] || resource->has_parameters || resource->has_external_refs ||
-               tt_kind_is_stack(resource->kind);
+    bool may = is_edited == NULL || is_edited[at] || resource->has_parameters ||
+               resource->has_external_refs || tt_kind_is_stack(resource->kind);
     for (uint32_t n = 0; !may && n < resource->need_count; n++) {
         may = is_edited[resource->needs[n]];
     }

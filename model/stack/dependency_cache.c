@@ -2,7 +2,11 @@
  * arena would allocate fresh pages for thousands of objects. */
 #include "model/stack/dependency_cache.h"
 
-enum { CHUNK = 2 << 10, OBJECT_MAX = 64 << 20, CACHED_MAX = 2 << 20 /* may be exceeded by one object */ };
+enum {
+    CHUNK = 2 << 10,
+    OBJECT_MAX = 64 << 20,
+    CACHED_MAX = 2 << 20 /* may be exceeded by one object */
+};
 
 struct tt_dependency {
     uint32_t waiting_count; /* dependent resources and outputs not planned yet */
@@ -13,8 +17,10 @@ static int count_output(void *ctx, struct tt_str text, const struct tt_field_pat
 {
     const struct tt_dependency_cache *cache = ctx;
     struct tt_reference reference;
-    bool is_resource = tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_RESOURCE;
-    const struct tt_stack_resource *resource = is_resource ? tt_graph_find(cache->graph, reference.name) : NULL;
+    bool is_resource =
+        tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_RESOURCE;
+    const struct tt_stack_resource *resource =
+        is_resource ? tt_graph_find(cache->graph, reference.name) : NULL;
     (void)path;
     if (resource != NULL) {
         cache->needs[resource - cache->graph->resources].waiting_count++;
@@ -22,8 +28,8 @@ static int count_output(void *ctx, struct tt_str text, const struct tt_field_pat
     return 0;
 }
 
-bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph, yyjson_val *outputs,
-                    struct tt_arena *arena)
+bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph,
+                              yyjson_val *outputs, struct tt_arena *arena)
 {
     size_t count = graph->resource_count;
     yyjson_val **planned = tt_arena_alloc(arena, count * sizeof(yyjson_val *));
@@ -51,12 +57,14 @@ void tt_dependency_cache_fini(struct tt_dependency_cache *cache)
     }
 }
 
-bool tt_dependency_is_needed(const struct tt_dependency_cache *cache, const struct tt_stack_resource *resource)
+bool tt_dependency_is_needed(const struct tt_dependency_cache *cache,
+                             const struct tt_stack_resource *resource)
 {
     return cache->needs[resource - cache->graph->resources].waiting_count > 0;
 }
 
-struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache, const struct tt_stack_resource *resource)
+struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache,
+                                           const struct tt_stack_resource *resource)
 {
     struct tt_dependency *need = &cache->needs[resource - cache->graph->resources];
     TT_ASSERT(need->arena == NULL);
@@ -67,7 +75,8 @@ struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache, co
     return need->arena;
 }
 
-void tt_dependency_cache_done(struct tt_dependency_cache *cache, const struct tt_stack_resource *resource, yyjson_val *unchanged)
+void tt_dependency_cache_done(struct tt_dependency_cache *cache,
+                              const struct tt_stack_resource *resource, yyjson_val *unchanged)
 {
     struct tt_dependency *own = &cache->needs[resource - cache->graph->resources];
     if (own->arena != NULL && unchanged != NULL) {

@@ -16,21 +16,24 @@ struct tt_dependency;
 struct tt_dependency_cache {
     const struct tt_graph *graph; /* borrowed */
     yyjson_val **planned;         /* as in tt_stack_world; the planner sets entries too */
-    struct tt_dependency *needs;        /* by resource index */
+    struct tt_dependency *needs;  /* by resource index */
     size_t size;                  /* cached bytes */
 };
 /* Initializes the cache. Resources that the Stack's `outputs` (may be NULL) refer to are needed
  * until the end. */
-bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph, yyjson_val *outputs,
-                    struct tt_arena *arena) TT_MUST_USE;
+bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph,
+                              yyjson_val *outputs, struct tt_arena *arena) TT_MUST_USE;
 void tt_dependency_cache_fini(struct tt_dependency_cache *cache);
 /* Reports whether an output, or a resource that is not planned yet, depends on the resource. */
-bool tt_dependency_is_needed(const struct tt_dependency_cache *cache, const struct tt_stack_resource *resource);
+bool tt_dependency_is_needed(const struct tt_dependency_cache *cache,
+                             const struct tt_stack_resource *resource);
 /* Returns the arena into which to read the resource's stored object, or NULL if it will not be
  * cached. */
-struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache, const struct tt_stack_resource *resource);
+struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache,
+                                           const struct tt_stack_resource *resource);
 /* Marks the resource as planned; call it in graph order. `unchanged` is its stored object if the
  * plan does not change it, otherwise NULL. */
-void tt_dependency_cache_done(struct tt_dependency_cache *cache, const struct tt_stack_resource *resource, yyjson_val *unchanged);
+void tt_dependency_cache_done(struct tt_dependency_cache *cache,
+                              const struct tt_stack_resource *resource, yyjson_val *unchanged);
 
 #endif

@@ -221,8 +221,8 @@ static bool is_system_field(const struct tt_field_path *path)
             return true;
         }
     }
-    static const char *const annotations[] = {TT_LAST_APPLIED, TT_STACK_ANNOTATION, TT_STACK_ROLLBACK,
-                                              TT_STACK_RETAINED};
+    static const char *const annotations[] = {TT_LAST_APPLIED, TT_STACK_ANNOTATION,
+                                              TT_STACK_ROLLBACK, TT_STACK_RETAINED};
     for (size_t i = 0; i < sizeof annotations / sizeof annotations[0]; i++) {
         if (tt_str_eq_c(path->name, annotations[i])) {
             return true;
@@ -287,7 +287,8 @@ static void compare(struct walk *walk, const struct tt_type *type, struct both v
 static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1, "two hex digits per byte");
+    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1,
+                   "two hex digits per byte");
     if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
         return false;
     }

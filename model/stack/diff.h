@@ -16,12 +16,12 @@ enum { TT_DIFF_FIELDS_MAX = 2000 }; /* per object; further fields are only count
 enum { TT_DIFF_HASH_TEXT_SIZE = 65 };
 
 struct tt_diff {
-    const struct tt_kind *kind; /* borrowed */
-    yyjson_mut_val *before;     /* NULL for a new object */
-    yyjson_mut_val *after;      /* the planned object */
-    yyjson_mut_val *secrets;    /* its keys name the hidden spec.parameters; or NULL */
-    uint64_t revision;          /* of `before`; hashed in place of hidden values */
-    size_t count;               /* result: differing fields, listed or not */
+    const struct tt_kind *kind;             /* borrowed */
+    yyjson_mut_val *before;                 /* NULL for a new object */
+    yyjson_mut_val *after;                  /* the planned object */
+    yyjson_mut_val *secrets;                /* its keys name the hidden spec.parameters; or NULL */
+    uint64_t revision;                      /* of `before`; hashed in place of hidden values */
+    size_t count;                           /* result: differing fields, listed or not */
     char more_hash[TT_DIFF_HASH_TEXT_SIZE]; /* result: hash of the unlisted fields, or "" */
 };
 /* Appends {"path", "before", "after"} to `list`, which belongs to `doc`, for each differing field.

@@ -7,11 +7,11 @@
 
 /* A stored resource. */
 struct item {
-    yyjson_val *stored;     /* borrowed */
+    yyjson_val *stored;      /* borrowed */
     yyjson_mut_val *desired; /* its desired counterpart if trimmed, else NULL */
 };
 struct trimmer {
-    struct item *items;     /* in the arena, in list order */
+    struct item *items; /* in the arena, in list order */
     size_t count;
     size_t next;            /* cursor into items */
     struct tt_map *by_name; /* owned; name → item; built on demand */
@@ -33,8 +33,8 @@ static bool is_same(const struct tt_type *type, yyjson_mut_val *desired, yyjson_
     {
         yyjson_mut_val *given = tt_json_member(desired, tt_json_str_of(key));
         const struct tt_field *field = tt_type_field(type, tt_json_str_of(key));
-        if (field == NULL ||
-            !(given != NULL ? tt_json_same(given, val) : yyjson_equals(field->default_value, val))) {
+        if (field == NULL || !(given != NULL ? tt_json_same(given, val)
+                                             : yyjson_equals(field->default_value, val))) {
             return false;
         }
         given_count += given != NULL;
@@ -87,7 +87,7 @@ static bool pair_up(struct trimmer *trimmer, const struct tt_type *type, yyjson_
 /* Copies `object`, replacing the member `name` with `instead`. Returns NULL if the arena is full or
  * `instead` is NULL. */
 static yyjson_mut_val *copy_replacing(yyjson_mut_doc *doc, yyjson_val *object, const char *name,
-                                yyjson_mut_val *instead)
+                                      yyjson_mut_val *instead)
 {
     yyjson_mut_val *copy = yyjson_mut_obj(doc);
     yyjson_val *key, *val;
@@ -116,7 +116,7 @@ static yyjson_mut_val *trim_stored(const struct trimmer *trimmer, yyjson_mut_doc
         }
     }
     return copy_replacing(doc, stored, "spec",
-                    copy_replacing(doc, yyjson_obj_get(stored, "spec"), "resources", list));
+                          copy_replacing(doc, yyjson_obj_get(stored, "spec"), "resources", list));
 }
 
 /* Rotates the list once, dropping the trimmed resources, which appear in the order of `items`. */
@@ -170,8 +170,8 @@ int tt_edit_trim(const struct tt_object *desired, yyjson_val *stored, struct tt_
     trim_desired(&trimmer, list);
     *ret_kept = trimmer.kept;
     yyjson_mut_doc_set_root(doc, root);
-    *ret_old =
-        (struct tt_object){.kind = desired->kind, .arena = desired->arena, .doc = doc, .root = root};
+    *ret_old = (struct tt_object){
+        .kind = desired->kind, .arena = desired->arena, .doc = doc, .root = root};
     return TT_OK;
 }
 
@@ -188,7 +188,8 @@ const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *b
     yyjson_mut_arr_foreach(tt_json_mut_get(stack->root, "spec.resources"), i, n, resource)
     {
         struct tt_str name = tt_json_mut_get_str(resource, "name");
-        const struct tt_stack_resource *old = tt_graph_find(before, name), *current = tt_graph_find(after, name);
+        const struct tt_stack_resource *old = tt_graph_find(before, name),
+                                       *current = tt_graph_find(after, name);
         if (current == NULL) {
             return NULL;
         }

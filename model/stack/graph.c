@@ -14,8 +14,8 @@ struct reader {
     uint32_t *edges;            /* dependencies of the current resource */
     uint32_t *seen;             /* resource index → 1 + its latest dependent */
     uint32_t edge_count;
-    uint32_t index;              /* of the current resource */
-    bool is_full;               /* the arena is full */
+    uint32_t index; /* of the current resource */
+    bool is_full;   /* the arena is full */
 };
 
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
@@ -76,7 +76,7 @@ static uint32_t *object_slot_of(const struct tt_graph *graph, const struct tt_ob
 }
 
 const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
-                                       const struct tt_object_ref *ref)
+                                                     const struct tt_object_ref *ref)
 {
     uint32_t index = graph->resource_count > 0 ? *object_slot_of(graph, ref) : 0;
     return index > 0 ? &graph->resources[index - 1] : NULL;
@@ -89,10 +89,11 @@ int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
         const struct tt_stack_resource *resource = &graph->resources[i];
         uint32_t *slot = object_slot_of(graph, &resource->ref);
         if (*slot != 0) {
-            return TT_FAIL(err, TT_EINVALID,
-                           "the resources %.*s and %.*s are the same object, %.*s: rename one of them",
-                           TT_STR_ARG(graph->resources[*slot - 1].name), TT_STR_ARG(resource->name),
-                           TT_STR_ARG(resource->ref.name));
+            return TT_FAIL(
+                err, TT_EINVALID,
+                "the resources %.*s and %.*s are the same object, %.*s: rename one of them",
+                TT_STR_ARG(graph->resources[*slot - 1].name), TT_STR_ARG(resource->name),
+                TT_STR_ARG(resource->ref.name));
         }
         *slot = i + 1;
     }
@@ -122,14 +123,15 @@ static uint64_t number_of(const struct tt_stack_resource *resource, struct tt_st
     return is_later && number > 1 ? number : 0;
 }
 
-struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_stack_resource *resource,
-                                 struct tt_arena *arena)
+struct tt_str tt_graph_successor(const struct tt_graph *graph,
+                                 const struct tt_stack_resource *resource, struct tt_arena *arena)
 {
     struct tt_str first = tt_stack_resource_base_name(resource);
     struct tt_object_ref ref = resource->ref;
     uint64_t number = number_of(resource, ref.name);
     const struct tt_stack_resource *taken = resource;
-    for (uint32_t i = 0; taken != NULL && i <= graph->resource_count; i++) { /* at least one name is free */
+    /* At least one name is free. */
+    for (uint32_t i = 0; taken != NULL && i <= graph->resource_count; i++) {
         const char *name =
             tt_arena_printf(arena, "%.*s-%llu", TT_STR_ARG(first), (unsigned long long)++number);
         ref.name = name != NULL ? tt_str_c(name) : TT_STR("");
@@ -138,7 +140,8 @@ struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_s
     return ref.name;
 }
 
-void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref, struct tt_str first)
+void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref,
+                   struct tt_str first)
 {
     struct tt_str own = tt_stack_resource_base_name(resource);
     resource->ref.name = tt_str_eq(first, own) ? ref->name : own;
@@ -153,8 +156,7 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
     size_t count = tt_kinds_count(graph->kinds);
     for (size_t i = 0; i < count; i++) {
         const struct tt_kind *kind = tt_kinds_at(graph->kinds, i);
-        bool matches =
-            tt_str_eq_nocase(kind->kind, word) || tt_str_eq_nocase(kind->plural, word);
+        bool matches = tt_str_eq_nocase(kind->kind, word) || tt_str_eq_nocase(kind->plural, word);
         if (matches && !kind->is_other_version) {
             if (found != NULL) {
                 return NULL;
@@ -182,7 +184,7 @@ static const char *rejection_of(const struct tt_kind *kind)
 }
 
 static void resource_issue(struct reader *reader, enum tt_issue_kind kind, const char *field,
-                       const char *message, struct tt_str value)
+                           const char *message, struct tt_str value)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
@@ -205,32 +207,34 @@ static void set_object_ref(struct reader *reader, struct tt_stack_resource *reso
     struct tt_str ns = tt_json_get_str(resource->object, "metadata.namespace");
     if (has_references(name) || has_references(ns)) {
         resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
-                   "name and namespace cannot contain references", name);
+                       "name and namespace cannot contain references", name);
     }
     if (!resource->kind->namespaced && ns.len > 0) {
         resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
-                   "this kind is cluster-scoped", ns);
+                       "this kind is cluster-scoped", ns);
     }
-    resource->ref = (struct tt_object_ref){resource->kind->group, resource->kind->plural, TT_STR(""), name};
+    resource->ref =
+        (struct tt_object_ref){resource->kind->group, resource->kind->plural, TT_STR(""), name};
     if (resource->kind->namespaced) {
         resource->ref.ns = ns.len > 0 ? ns : reader->graph->ns;
     }
     uint32_t *slot = object_slot_of(reader->graph, &resource->ref);
     if (*slot != 0) {
         resource_issue(reader, TT_ISSUE_DUPLICATE, "object", "another resource is the same object",
-                   resource->ref.name);
+                       resource->ref.name);
     } else {
         *slot = reader->index + 1;
     }
 }
 
-static void read_resource(struct reader *reader, yyjson_val *val, struct tt_stack_resource *resource)
+static void read_resource(struct reader *reader, yyjson_val *val,
+                          struct tt_stack_resource *resource)
 {
     yyjson_val *object = yyjson_obj_get(val, "object");
     struct tt_str version = tt_json_get_str(object, "apiVersion");
     struct tt_str kind = tt_json_get_str(object, "kind");
     bool is_same_kind = reader->kind != NULL && tt_str_eq(reader->kind->kind, kind) &&
-                      tt_str_eq(reader->kind->api_version, version);
+                        tt_str_eq(reader->kind->api_version, version);
     *resource = (struct tt_stack_resource){
         .name = tt_json_get_str(val, "name"),
         .object = object,
@@ -242,10 +246,10 @@ static void read_resource(struct reader *reader, yyjson_val *val, struct tt_stac
     uint32_t *slot = slot_of(reader->graph, resource->name);
     if (resource->name.len == 0 || tt_str_eq_c(resource->name, "parameters")) {
         resource_issue(reader, TT_ISSUE_INVALID, "name", "must be a name other than \"parameters\"",
-                   resource->name);
+                       resource->name);
     } else if (*slot != 0) {
         resource_issue(reader, TT_ISSUE_DUPLICATE, "name", "another resource has this name",
-                   resource->name);
+                       resource->name);
     } else {
         *slot = reader->index + 1;
     }
@@ -333,7 +337,8 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
     struct tt_reference reference;
     if (!tt_reference_parse(text, &reference)) {
         issue_at(reader, path, text,
-                 "invalid reference: use NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; write $${ for a literal ${");
+                 "invalid reference: use NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; write $${ "
+                 "for a literal ${");
     } else if (reference.kind == TT_REFERENCE_PARAMETER &&
                yyjson_obj_getn(reader->graph->parameters, reference.name.ptr, reference.name.len) ==
                    NULL) {
@@ -365,7 +370,8 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_stack_r
     yyjson_val *name;
     size_t n;
     reader->edge_count = 0;
-    TT_IGNORE(tt_references_each(resource->kind, resource->object, &object, &visit)); /* always returns 0 */
+    /* Always returns 0. */
+    TT_IGNORE(tt_references_each(resource->kind, resource->object, &object, &visit));
     yyjson_arr_foreach(yyjson_obj_get(val, "dependsOn"), here.index, n, name)
     {
         const struct tt_stack_resource *needed = tt_graph_find(reader->graph, tt_json_str_of(name));
@@ -418,7 +424,8 @@ static void report_cycle(struct reader *reader, const uint32_t *left)
     do {
         uint32_t next = unsorted_need(graph, left, at);
         tt_buf_printf(&text, "%s%.*s depends on %.*s", at != first ? ", " : "",
-                      TT_STR_ARG(graph->resources[at].name), TT_STR_ARG(graph->resources[next].name));
+                      TT_STR_ARG(graph->resources[at].name),
+                      TT_STR_ARG(graph->resources[next].name));
         at = next;
     } while (at != first && ++shown < CYCLE_SHOWN_MAX);
     reader->index = first;
@@ -446,7 +453,7 @@ static bool reverse_edges(const struct tt_graph *graph, struct reversed *ret)
     }
     memset(all, 0, (3 * (size_t)count + 2 + edges) * sizeof *all);
     *ret = (struct reversed){all, all + count + 2, all + count + 2 + edges,
-                           all + 2 * (size_t)count + 2 + edges};
+                             all + 2 * (size_t)count + 2 + edges};
     for (uint32_t i = 0; i < count; i++) {
         ret->left[i] = graph->resources[i].need_count;
         for (uint32_t n = 0; n < graph->resources[i].need_count; n++) {
@@ -530,8 +537,8 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     struct reader reader = {.graph = &graph, .issues = issues};
     size_t count = yyjson_arr_size(list), i, n;
     if (count > TT_STACK_RESOURCES_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed", count,
-                       TT_STACK_RESOURCES_MAX);
+        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed",
+                       count, TT_STACK_RESOURCES_MAX);
     }
     if (!alloc_graph(&reader, (uint32_t)count)) {
         return TT_TOO_LARGE(err, "the stack");

@@ -23,21 +23,21 @@ enum { TT_STACK_RESOURCES_MAX = 10000 };
 
 /* A resource of a Stack. */
 struct tt_stack_resource {
-    struct tt_str name;         /* unique within the Stack */
-    yyjson_val *object;         /* the desired object, before interpolation */
+    struct tt_str name; /* unique within the Stack */
+    yyjson_val *object; /* the desired object, before interpolation */
     const struct tt_kind *kind;
-    struct tt_object_ref ref;   /* identifies its object */
-    const uint32_t *needs;      /* indexes of its dependencies, without duplicates */
+    struct tt_object_ref ref; /* identifies its object */
+    const uint32_t *needs;    /* indexes of its dependencies, without duplicates */
     uint32_t need_count;
-    bool is_protected;          /* never deleted or replaced */
-    bool is_retained;           /* its object is kept when the resource is removed */
-    bool may_adopt;             /* may adopt an existing object */
-    bool creates_first;         /* a replacement is created before the deletion */
-    bool has_external_refs;         /* contains ${KIND/NAME:PATH} */
-    bool has_parameters;        /* contains ${parameters.NAME} */
+    bool is_protected;      /* never deleted or replaced */
+    bool is_retained;       /* its object is kept when the resource is removed */
+    bool may_adopt;         /* may adopt an existing object */
+    bool creates_first;     /* a replacement is created before the deletion */
+    bool has_external_refs; /* contains ${KIND/NAME:PATH} */
+    bool has_parameters;    /* contains ${parameters.NAME} */
 };
 struct tt_graph {
-    struct tt_stack_resource *resources;        /* in spec order */
+    struct tt_stack_resource *resources; /* in spec order */
     uint32_t resource_count;
     const uint32_t *order;        /* resource indexes, dependencies first */
     yyjson_val *parameters;       /* an object or NULL */
@@ -53,8 +53,8 @@ struct tt_graph_source {
     const struct tt_kinds *kinds; /* borrowed */
     struct tt_str ns;             /* the Stack's namespace, the default for objects */
     yyjson_val *spec;
-    bool is_refs_only;          /* skips dependencies, order and reference checks */
-    yyjson_val *resources;        /* overrides spec.resources; may be NULL */
+    bool is_refs_only;     /* skips dependencies, order and reference checks */
+    yyjson_val *resources; /* overrides spec.resources; may be NULL */
 };
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
@@ -67,18 +67,19 @@ int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool
 const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, struct tt_str name);
 /* Returns the resource that manages this object, or NULL. */
 const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
-                                       const struct tt_object_ref *ref);
+                                                     const struct tt_object_ref *ref);
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b);
 /* Returns the object's name in the spec, without a successor's suffix. */
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource);
 /* Returns the next successor name after resource->ref (web, web-2, web-3, ...), for a replacement
  * that is created first. The name is in the arena, or "" if that is full. */
-struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_stack_resource *resource,
-                                 struct tt_arena *arena);
+struct tt_str tt_graph_successor(const struct tt_graph *graph,
+                                 const struct tt_stack_resource *resource, struct tt_arena *arena);
 /* tt_graph_bind points the resource at `ref` if its base name is still `first`, and otherwise at
  * the object in the spec. After binding all resources, call tt_graph_index to rebuild the index; it
  * returns TT_EINVALID if two resources are the same object. */
-void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref, struct tt_str first);
+void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref,
+                   struct tt_str first);
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err) TT_MUST_USE;
 /* Returns the kind named by a word such as "secret", "secrets" or "Secret", or NULL if it is
  * unknown or ambiguous. */

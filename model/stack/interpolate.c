@@ -57,28 +57,22 @@ static bool fits(const struct tt_type *from, const struct tt_type *to)
 
 static const char *type_name(const struct tt_type *type)
 {
-    static const char *const names[] = {[TT_TYPE_OBJECT] = "an object",
-                                        [TT_TYPE_LIST] = "a list",
-                                        [TT_TYPE_MAP] = "a map",
-                                        [TT_TYPE_STRING] = "a string",
-                                        [TT_TYPE_INT32] = "an integer",
-                                        [TT_TYPE_INT64] = "an integer",
-                                        [TT_TYPE_BOOL] = "a boolean",
-                                        [TT_TYPE_NUMBER] = "a number",
-                                        [TT_TYPE_QUANTITY] = "a quantity",
-                                        [TT_TYPE_INT_OR_STRING] = "an integer or string",
-                                        [TT_TYPE_TIME] = "a time",
-                                        [TT_TYPE_MICRO_TIME] = "a time",
-                                        [TT_TYPE_DURATION] = "a duration",
-                                        [TT_TYPE_BYTES] = "base64 bytes",
-                                        [TT_TYPE_ANY] = "any value"};
+    static const char *const names[] = {
+        [TT_TYPE_OBJECT] = "an object",    [TT_TYPE_LIST] = "a list",
+        [TT_TYPE_MAP] = "a map",           [TT_TYPE_STRING] = "a string",
+        [TT_TYPE_INT32] = "an integer",    [TT_TYPE_INT64] = "an integer",
+        [TT_TYPE_BOOL] = "a boolean",      [TT_TYPE_NUMBER] = "a number",
+        [TT_TYPE_QUANTITY] = "a quantity", [TT_TYPE_INT_OR_STRING] = "an integer or string",
+        [TT_TYPE_TIME] = "a time",         [TT_TYPE_MICRO_TIME] = "a time",
+        [TT_TYPE_DURATION] = "a duration", [TT_TYPE_BYTES] = "base64 bytes",
+        [TT_TYPE_ANY] = "any value"};
     return names[type->kind];
 }
 
 /* ---- resolving references ---- */
 
-static void issue(struct tt_interpolate *interp, const struct target *target, struct tt_str reference,
-                  const char *message, const char *more)
+static void issue(struct tt_interpolate *interp, const struct target *target,
+                  struct tt_str reference, const char *message, const char *more)
 {
     tt_issues_add(interp->issues, TT_ISSUE_INVALID,
                   tt_field_path_format(target->path, interp->issues->arena), "${%.*s}: %s%s",
@@ -184,8 +178,9 @@ static const char *leak_of(const struct source *source, const struct target *tar
         return NULL;
     }
     if (tt_kind_is_stack(source->kind)) {
-        return is_named && tt_str_eq_c(first, "status") ? NULL
-                                                        : "only the status of a Stack can be referenced";
+        return is_named && tt_str_eq_c(first, "status")
+                   ? NULL
+                   : "only the status of a Stack can be referenced";
     }
     if (!tt_kind_strategy(source->kind)->is_encrypted ||
         (target->kind != NULL && tt_kind_holds_secrets(target->kind))) {
@@ -227,7 +222,9 @@ static const struct tt_type *check_reference(struct tt_interpolate *interp, stru
         issue(interp, target, text, leak, "");
     }
     if (target->kind != NULL && tt_str_eq_c(target->kind->group, "rbac.authorization.k8s.io")) {
-        issue(interp, target, text, "RBAC objects cannot contain references, because their permissions must be checked", "");
+        issue(interp, target, text,
+              "RBAC objects cannot contain references, because their permissions must be checked",
+              "");
     }
     if (source.kind == NULL) {
         interp->unknown_count += has_reference(source.value);
@@ -277,7 +274,8 @@ static yyjson_mut_val *placeholder(yyjson_mut_doc *doc, const struct tt_type *ty
 
 /* Validates the references in a string. Returns false if its value depends only on known
  * parameters. */
-static bool check_text(struct tt_interpolate *interp, struct tt_str text, const struct target *target)
+static bool check_text(struct tt_interpolate *interp, struct tt_str text,
+                       const struct target *target)
 {
     size_t before = interp->unknown_count;
     struct tt_str segment, whole;
@@ -318,7 +316,8 @@ static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference
                   struct tt_err *err)
 {
     if (yyjson_is_ctn(value)) {
-        return TT_FAIL(err, TT_EINVALID, "${%.*s} is not a string or number and cannot be used inside a string",
+        return TT_FAIL(err, TT_EINVALID,
+                       "${%.*s} is not a string or number and cannot be used inside a string",
                        TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)));
     }
     if (yyjson_is_str(value)) {
@@ -329,8 +328,9 @@ static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference
     return TT_OK;
 }
 
-static int interpolate_whole(struct tt_interpolate *interp, struct tt_str reference, const struct target *target,
-                      yyjson_mut_val **ret_val, struct tt_err *err)
+static int interpolate_whole(struct tt_interpolate *interp, struct tt_str reference,
+                             const struct target *target, yyjson_mut_val **ret_val,
+                             struct tt_err *err)
 {
     yyjson_val *value = NULL;
     int r = resolve(interp, reference, &value, err);
@@ -351,8 +351,8 @@ static int interpolate_whole(struct tt_interpolate *interp, struct tt_str refere
     return TT_OK;
 }
 
-static int interpolate_segments(struct tt_interpolate *interp, struct tt_str text, yyjson_mut_val **ret_val,
-                       struct tt_err *err)
+static int interpolate_segments(struct tt_interpolate *interp, struct tt_str text,
+                                yyjson_mut_val **ret_val, struct tt_err *err)
 {
     struct tt_str rest = text, segment;
     enum tt_segment segment_type;
@@ -373,13 +373,15 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
             return r;
         }
     }
-    *ret_val =
-        tt_buf_ok(&buf) ? yyjson_mut_strncpy(interp->doc, buf.len > 0 ? buf.ptr : "", buf.len) : NULL;
+    *ret_val = tt_buf_ok(&buf)
+                   ? yyjson_mut_strncpy(interp->doc, buf.len > 0 ? buf.ptr : "", buf.len)
+                   : NULL;
     return TT_OK;
 }
 
-static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                     yyjson_mut_val **ret_val, struct tt_err *err)
+static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val,
+                              const struct target *target, yyjson_mut_val **ret_val,
+                              struct tt_err *err)
 {
     struct tt_str text = tt_json_str_of(val), reference;
     if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0) {
@@ -390,8 +392,9 @@ static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val, co
         *ret_val = placeholder(interp->doc, target->type);
         return TT_OK;
     }
-    return tt_is_reference(text, &reference) ? interpolate_whole(interp, reference, target, ret_val, err)
-                                             : interpolate_segments(interp, text, ret_val, err);
+    return tt_is_reference(text, &reference)
+               ? interpolate_whole(interp, reference, target, ret_val, err)
+               : interpolate_segments(interp, text, ret_val, err);
 }
 
 static const struct tt_type *type_of_member(const struct tt_type *type, struct tt_str name)
@@ -403,11 +406,13 @@ static const struct tt_type *type_of_member(const struct tt_type *type, struct t
     return field != NULL ? field->type : NULL;
 }
 
-static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                      yyjson_mut_val **ret_val, struct tt_err *err);
+static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val,
+                             const struct target *target, yyjson_mut_val **ret_val,
+                             struct tt_err *err);
 
-static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                       yyjson_mut_val *object, struct tt_err *err)
+static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val,
+                              const struct target *target, yyjson_mut_val *object,
+                              struct tt_err *err)
 {
     yyjson_val *key, *item;
     size_t i, n;
@@ -428,8 +433,8 @@ static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val, co
     return TT_OK;
 }
 
-static int interpolate_array(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                      yyjson_mut_val *array, struct tt_err *err)
+static int interpolate_array(struct tt_interpolate *interp, yyjson_val *val,
+                             const struct target *target, yyjson_mut_val *array, struct tt_err *err)
 {
     struct tt_field_path here = {.parent = target->path};
     bool is_list = target->type != NULL && target->type->kind == TT_TYPE_LIST;
@@ -450,8 +455,9 @@ static int interpolate_array(struct tt_interpolate *interp, yyjson_val *val, con
     return TT_OK;
 }
 
-static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                      yyjson_mut_val **ret_val, struct tt_err *err)
+static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val,
+                             const struct target *target, yyjson_mut_val **ret_val,
+                             struct tt_err *err)
 {
     int r = TT_OK;
     if (yyjson_is_str(val)) {
@@ -470,8 +476,9 @@ static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val, con
 
 /* Interpolates only a nested Stack's metadata and parameters; that Stack resolves its other
  * references itself. */
-static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
-                      yyjson_mut_val **ret_val, struct tt_err *err)
+static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val,
+                             const struct target *target, yyjson_mut_val **ret_val,
+                             struct tt_err *err)
 {
     static const char *const given[] = {"metadata", "spec.parameters"};
     struct tt_field_path spec = {.parent = target->path, .name = TT_STR("spec")};
@@ -494,8 +501,9 @@ static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val, con
     return TT_OK;
 }
 
-int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource, const struct tt_field_path *path,
-                 yyjson_mut_val **ret_object, struct tt_err *err)
+int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
+                            const struct tt_field_path *path, yyjson_mut_val **ret_object,
+                            struct tt_err *err)
 {
     int r = tt_interpolate(interp, resource->kind, resource->object, path, ret_object, err);
     if (r != TT_OK) {
@@ -508,9 +516,10 @@ int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack
 }
 
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
-            const struct tt_field_path *path, yyjson_mut_val **ret_val, struct tt_err *err)
+                   const struct tt_field_path *path, yyjson_mut_val **ret_val, struct tt_err *err)
 {
     const struct target target = {kind, kind != NULL ? kind->type : NULL, path};
-    return kind != NULL && tt_kind_is_stack(kind) ? interpolate_stack(interp, val, &target, ret_val, err)
-                                                  : interpolate_value(interp, val, &target, ret_val, err);
+    return kind != NULL && tt_kind_is_stack(kind)
+               ? interpolate_stack(interp, val, &target, ret_val, err)
+               : interpolate_value(interp, val, &target, ret_val, err);
 }

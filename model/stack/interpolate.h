@@ -31,10 +31,11 @@ struct tt_interpolate {
 };
 /* Interpolates `val`, which is an object of `kind`, or any value if `kind` is NULL. */
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
-            const struct tt_field_path *path, yyjson_mut_val **ret_val,
-            struct tt_err *err) TT_MUST_USE;
+                   const struct tt_field_path *path, yyjson_mut_val **ret_val,
+                   struct tt_err *err) TT_MUST_USE;
 /* Interpolates a resource's object and sets its name and namespace. */
-int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource, const struct tt_field_path *path,
-                 yyjson_mut_val **ret_object, struct tt_err *err) TT_MUST_USE;
+int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
+                            const struct tt_field_path *path, yyjson_mut_val **ret_object,
+                            struct tt_err *err) TT_MUST_USE;
 
 #endif

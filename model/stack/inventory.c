@@ -91,7 +91,8 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
         const struct tt_item *item = next_row(rows, scan);
         TT_ASSERT(item != NULL); /* versions are immutable */
         if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
-            return TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s", TT_STR_ARG(item->key));
+            return TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s",
+                           TT_STR_ARG(item->key));
         }
     }
     *ret_inventory = inventory;
@@ -121,8 +122,8 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
 }
 
 int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
-                   const struct tt_stack_id *stack, struct tt_str name,
-                   struct tt_inventory_entry *ret_entry, struct tt_err *err)
+                     const struct tt_stack_id *stack, struct tt_str name,
+                     struct tt_inventory_entry *ret_entry, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
@@ -134,11 +135,12 @@ int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
     *ret_entry = (struct tt_inventory_entry){0};
     return item == NULL || read_row(arena, item, prefix_size, ret_entry)
                ? TT_OK
-               : TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s", TT_STR_ARG(item->key));
+               : TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s",
+                         TT_STR_ARG(item->key));
 }
 
 int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
-                       const struct tt_stack_id *stack, struct tt_graph *graph, struct tt_err *err)
+                      const struct tt_stack_id *stack, struct tt_graph *graph, struct tt_err *err)
 {
     bool is_any = false;
     for (uint32_t i = 0; i < graph->resource_count; i++) {
@@ -158,8 +160,8 @@ int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
 }
 
 void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
-                      const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
-                      struct tt_buf *json)
+                        const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
+                        struct tt_buf *json)
 {
     struct tt_json_writer w;
     tt_buf_printf(id, "%.*s.%.*s.%.*s", TT_STR_ARG(stack->ns), TT_STR_ARG(stack->name),

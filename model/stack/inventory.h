@@ -24,17 +24,17 @@
 enum tt_inventory_flag {
     TT_INVENTORY_ADOPTED = 1,  /* it existed before the Stack managed it */
     TT_INVENTORY_REPLACED = 2, /* the Stack deleted it or is about to create it */
-    TT_INVENTORY_CREATED = 4,     /* just created; not stored, as it is the default */
+    TT_INVENTORY_CREATED = 4,  /* just created; not stored, as it is the default */
 };
 struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */
     struct tt_str id;           /* the row's ID */
     struct tt_str kind;         /* the object's kind */
     struct tt_object_ref ref;   /* identifies the object */
-    struct tt_str base_name;        /* its name in the spec, without a successor suffix */
+    struct tt_str base_name;    /* its name in the spec, without a successor suffix */
     yyjson_val *needs;          /* names of its dependencies; may be NULL */
     bool is_retained;           /* the object is kept when the resource is removed */
-    unsigned flags;              /* enum tt_inventory_flag bits */
+    unsigned flags;             /* enum tt_inventory_flag bits */
     bool is_protected;          /* only an explicit change may delete the object */
     const struct tt_item *item; /* the row; borrowed from the version */
 };
@@ -62,17 +62,17 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);
 /* Reads one resource's entry. ret_entry->item is NULL if there is none. */
 int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
-                   const struct tt_stack_id *stack, struct tt_str name,
-                   struct tt_inventory_entry *ret_entry, struct tt_err *err) TT_MUST_USE;
+                     const struct tt_stack_id *stack, struct tt_str name,
+                     struct tt_inventory_entry *ret_entry, struct tt_err *err) TT_MUST_USE;
 /* Binds CreateFirst and protected resources to the objects in their rows, which may be successors;
  * using the base name would replace such an object. Names are allocated in the arena. */
 int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
-                       const struct tt_stack_id *stack, struct tt_graph *graph,
-                       struct tt_err *err) TT_MUST_USE;
+                      const struct tt_stack_id *stack, struct tt_graph *graph,
+                      struct tt_err *err) TT_MUST_USE;
 /* Appends the ID and the JSON of the resource's row. `flags` holds enum tt_inventory_flag bits. */
 void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
-                      const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
-                      struct tt_buf *json);
+                        const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
+                        struct tt_buf *json);
 /* Returns the owning Stack from the object's annotation, as "<namespace>/<name>", or "". */
 struct tt_str tt_stack_mark(yyjson_val *object);
 /* Reports whether the Stack has the TT_STACK_ROLLBACK annotation. */

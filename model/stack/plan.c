@@ -14,13 +14,13 @@
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, DEPTH_MAX = 8 };
 
 struct planner {
-    const struct tt_plan_source *source; /* borrowed */
-    struct tt_plan_output output;               /* the output so far */
-    struct tt_arena *keep;               /* owned; lives for the whole plan */
-    struct tt_arena *scratch;            /* owned; holds one resource */
-    unsigned depth;                      /* Stack nesting depth */
-    struct tt_planned_state planned_state;             /* owned; the objects changed so far */
-    bool is_input; /* planning input objects, not stored Stacks */
+    const struct tt_plan_source *source;   /* borrowed */
+    struct tt_plan_output output;          /* the output so far */
+    struct tt_arena *keep;                 /* owned; lives for the whole plan */
+    struct tt_arena *scratch;              /* owned; holds one resource */
+    unsigned depth;                        /* Stack nesting depth */
+    struct tt_planned_state planned_state; /* owned; the objects changed so far */
+    bool is_input;                         /* planning input objects, not stored Stacks */
 };
 
 /* Resets the scratch arena and keeps it marked as secret, because the next object may be a
@@ -43,10 +43,12 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
                                    .text = source->text,
                                    .may_read = source->may_read,
                                    .ctx = source->ctx,
-                                   .planned_state = planner->is_input ? &planner->planned_state : NULL};
+                                   .planned_state =
+                                       planner->is_input ? &planner->planned_state : NULL};
 }
 
-static void reject(struct planner *planner, struct tt_stack_change *change, const struct tt_err *cause)
+static void reject(struct planner *planner, struct tt_stack_change *change,
+                   const struct tt_err *cause)
 {
     const char *why = tt_err_cause(cause);
     change->kind = TT_STACK_REJECTED;
@@ -56,7 +58,8 @@ static void reject(struct planner *planner, struct tt_stack_change *change, cons
 /* Rejects the change and returns true if the user may not read the object. The rejection does not
  * depend on what is stored. */
 static bool reject_unreadable(struct planner *planner, const struct tt_stack_world *world,
-                              const struct tt_stack_resource *resource, struct tt_stack_change *ret_change)
+                              const struct tt_stack_resource *resource,
+                              struct tt_stack_change *ret_change)
 {
     struct tt_err cause;
     tt_err_init(&cause);
@@ -70,8 +73,8 @@ static bool reject_unreadable(struct planner *planner, const struct tt_stack_wor
 
 /* Copies the planned object out of the scratch arena. Returns TT_EINVALID if it exceeds `size_max`
  * bytes. */
-static int read_desired(struct planner *planner, const struct tt_stack_change *change, size_t size_max,
-                       yyjson_val **ret_root, struct tt_err *err)
+static int read_desired(struct planner *planner, const struct tt_stack_change *change,
+                        size_t size_max, yyjson_val **ret_root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
@@ -81,9 +84,9 @@ static int read_desired(struct planner *planner, const struct tt_stack_change *c
     } else {
         tt_json_write(&text, change->stored);
     }
-    int r = tt_buf_ok(&text)
-                ? tt_json_read(planner->keep, tt_buf_view(&text), &doc, err)
-                : TT_FAIL(err, TT_EINVALID, "%.*s is too large", TT_STR_ARG(change->resource->ref.name));
+    int r = tt_buf_ok(&text) ? tt_json_read(planner->keep, tt_buf_view(&text), &doc, err)
+                             : TT_FAIL(err, TT_EINVALID, "%.*s is too large",
+                                       TT_STR_ARG(change->resource->ref.name));
     *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
@@ -119,10 +122,10 @@ static int check_new(struct planner *planner, struct tt_stack_change *change, st
 /* ---- pruning ---- */
 
 static int report_nested_pruned(struct planner *planner, const struct tt_inventory_entry *entry,
-                              struct tt_err *err);
+                                struct tt_err *err);
 
 static int report_pruned(struct planner *planner, const struct tt_stack_id *stack,
-                        const struct tt_listed *listed, bool retains_all, struct tt_err *err)
+                         const struct tt_listed *listed, bool retains_all, struct tt_err *err)
 {
     struct tt_inventory inventory;
     int r = tt_inventory_unlisted(planner->source->version, planner->keep, stack, listed,
@@ -130,11 +133,12 @@ static int report_pruned(struct planner *planner, const struct tt_stack_id *stac
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         bool is_retained = retains_all || entry->is_retained;
-        const struct tt_plan_line line = {.action = is_retained ? TT_ACTION_RELEASE : TT_ACTION_DELETE,
-                                     .stack = stack,
-                                     .resource = entry->name,
-                                     .kind = entry->kind,
-                                     .ref = &entry->ref};
+        const struct tt_plan_line line = {.action =
+                                              is_retained ? TT_ACTION_RELEASE : TT_ACTION_DELETE,
+                                          .stack = stack,
+                                          .resource = entry->name,
+                                          .kind = entry->kind,
+                                          .ref = &entry->ref};
         r = tt_plan_output_add(&planner->output, &line, err);
         if (r == TT_OK && !is_retained) {
             r = report_nested_pruned(planner, entry, err);
@@ -145,7 +149,7 @@ static int report_pruned(struct planner *planner, const struct tt_stack_id *stac
 
 /* Reports the objects of a deleted nested Stack, which are deleted with it or all retained. */
 static int report_nested_pruned(struct planner *planner, const struct tt_inventory_entry *entry,
-                              struct tt_err *err)
+                                struct tt_err *err)
 {
     static const struct tt_graph empty;
     const struct tt_stack_world world = world_of(planner, &empty);
@@ -170,11 +174,11 @@ static int report_nested_pruned(struct planner *planner, const struct tt_invento
 
 /* A Stack as planned. All members outlive the scratch arena. */
 struct stack {
-    struct tt_stack_id id;     /* borrowed */
-    yyjson_val *root;          /* may be trimmed; use graph for the resources */
-    struct tt_graph graph;     /* all resources */
-    struct tt_dependency_cache cache;   /* valid while its resources are planned */
-    struct tt_settled settled; /* valid while its resources are planned */
+    struct tt_stack_id id;            /* borrowed */
+    yyjson_val *root;                 /* may be trimmed; use graph for the resources */
+    struct tt_graph graph;            /* all resources */
+    struct tt_dependency_cache cache; /* valid while its resources are planned */
+    struct tt_settled settled;        /* valid while its resources are planned */
 };
 
 static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
@@ -199,16 +203,18 @@ static bool is_suspended(yyjson_val *stack)
     return yyjson_is_true(tt_json_get(stack, "spec.suspend"));
 }
 
-static int plan_nested(struct planner *planner, const struct tt_stack_change *change, yyjson_val *root,
-                      yyjson_val **ret_seen, struct tt_err *err)
+static int plan_nested(struct planner *planner, const struct tt_stack_change *change,
+                       yyjson_val *root, yyjson_val **ret_seen, struct tt_err *err)
 {
-    struct stack stack = {.id = {change->resource->ref.ns, change->resource->ref.name}, .root = root};
+    struct stack stack = {.id = {change->resource->ref.ns, change->resource->ref.name},
+                          .root = root};
     if (is_suspended(root)) {
         return TT_OK;
     }
-    int r = planner->depth < DEPTH_MAX
-                ? read_graph(planner, &stack, NULL, err)
-                : TT_FAIL(err, TT_EINVALID, "stacks are nested more than %d levels deep", DEPTH_MAX);
+    int r =
+        planner->depth < DEPTH_MAX
+            ? read_graph(planner, &stack, NULL, err)
+            : TT_FAIL(err, TT_EINVALID, "stacks are nested more than %d levels deep", DEPTH_MAX);
     if (r != TT_OK) {
         return r;
     }
@@ -227,7 +233,8 @@ static void clear_system_fields(struct tt_stack_change *change)
 }
 
 /* Records the planned object for later resources that reference it. */
-static int record_planned(struct planner *planner, struct tt_stack_change *change, struct tt_err *err)
+static int record_planned(struct planner *planner, struct tt_stack_change *change,
+                          struct tt_err *err)
 {
     struct tt_object_ref ref = change->resource->ref;
     ref.name = change->successor.len > 0 ? change->successor : ref.name;
@@ -247,7 +254,7 @@ static bool is_admitted(const struct planner *planner, const struct tt_stack_res
 
 /* Reports an unreadable resource. References to it resolve against an empty object. */
 static int report_unreadable(struct planner *planner, struct tt_stack_world *world,
-                           const struct tt_stack_change *change, struct tt_err *err)
+                             const struct tt_stack_change *change, struct tt_err *err)
 {
     yyjson_doc *empty = NULL;
     int r = tt_json_read(planner->keep, TT_STR("{}"), &empty, err);
@@ -258,7 +265,8 @@ static int report_unreadable(struct planner *planner, struct tt_stack_world *wor
 /* Drops a change that is drift that the Stack does not repair, because applying would not make it.
  * A plan of the stored Stack still reports such drift. */
 static int skip_unrepaired_drift(const struct planner *planner, const struct tt_stack_world *world,
-                       yyjson_val *stack, struct tt_stack_change *change, struct tt_err *err)
+                                 yyjson_val *stack, struct tt_stack_change *change,
+                                 struct tt_err *err)
 {
     if (!planner->is_input || !tt_stack_change_writes(change)) {
         return TT_OK;
@@ -268,11 +276,15 @@ static int skip_unrepaired_drift(const struct planner *planner, const struct tt_
         return TT_OK;
     }
     bool was_ready = tt_json_get_i64(stack, "status.lastReadyGeneration", 0) ==
-                   tt_json_get_i64(stack, "metadata.generation", -1);
-    int r = change->kind == TT_STACK_CREATE ? tt_stack_change_check_deleted(world, was_ready, change, err) : TT_OK;
+                     tt_json_get_i64(stack, "metadata.generation", -1);
+    int r = change->kind == TT_STACK_CREATE
+                ? tt_stack_change_check_deleted(world, was_ready, change, err)
+                : TT_OK;
     if (change->is_drift) {
-        *change = (struct tt_stack_change){
-            .resource = change->resource, .kind = TT_STACK_UNCHANGED, .item = change->item, .stored = change->stored};
+        *change = (struct tt_stack_change){.resource = change->resource,
+                                           .kind = TT_STACK_UNCHANGED,
+                                           .item = change->item,
+                                           .stored = change->stored};
     }
     return r;
 }
@@ -286,13 +298,14 @@ static bool is_stack_to_plan(const struct tt_stack_change *change)
 }
 
 /* Publishes a changed object for references to it, and plans a nested Stack's resources. */
-static int publish_and_descend(struct planner *planner, struct stack *stack, const struct tt_stack_change *change,
-                       struct tt_err *err)
+static int publish_and_descend(struct planner *planner, struct stack *stack,
+                               const struct tt_stack_change *change, struct tt_err *err)
 {
     yyjson_val **planned = &stack->cache.planned[change->resource - stack->graph.resources];
     yyjson_val *desired = NULL;
     bool is_stack = is_stack_to_plan(change);
-    if (!is_stack && !(tt_stack_change_writes(change) && tt_dependency_is_needed(&stack->cache, change->resource))) {
+    if (!is_stack && !(tt_stack_change_writes(change) &&
+                       tt_dependency_is_needed(&stack->cache, change->resource))) {
         return TT_OK;
     }
     int r = read_desired(planner, change, TT_JSON_SIZE_MAX, &desired, err);
@@ -312,14 +325,16 @@ static void warn_if_missed(const struct planner *planner, const struct tt_stack_
          tt_planned_state_was_missed(&planner->planned_state, &stack))) {
         const char *why = tt_arena_printf(
             planner->scratch,
-            "%s%san earlier stack may use this object and was planned without the change: list that stack after this one",
+            "%s%san earlier stack may use this object and was planned without the change: list "
+            "that stack after this one",
             change->why != NULL ? change->why : "", change->why != NULL ? "; " : "");
         change->why = why != NULL ? why : change->why;
     }
 }
 
-static int find_change(struct planner *planner, const struct tt_stack_world *world, struct stack *stack,
-                   const struct tt_stack_resource *resource, struct tt_stack_change *ret_change, struct tt_err *err)
+static int find_change(struct planner *planner, const struct tt_stack_world *world,
+                       struct stack *stack, const struct tt_stack_resource *resource,
+                       struct tt_stack_change *ret_change, struct tt_err *err)
 {
     struct tt_stack_world caching = *world;
     caching.stored_arena = tt_dependency_cache_arena(&stack->cache, resource);
@@ -331,7 +346,7 @@ static int find_change(struct planner *planner, const struct tt_stack_world *wor
 }
 
 static int plan_resource(struct planner *planner, struct tt_stack_world *world, struct stack *stack,
-                     const struct tt_stack_resource *resource, struct tt_err *err)
+                         const struct tt_stack_resource *resource, struct tt_err *err)
 {
     struct tt_stack_change change;
     if (!is_admitted(planner, resource) && reject_unreadable(planner, world, resource, &change)) {
@@ -345,7 +360,8 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
     r = r == TT_OK ? tt_plan_output_add_change(&planner->output, world, &change, err) : r;
     r = r == TT_OK ? record_planned(planner, &change, err) : r;
     r = r == TT_OK ? publish_and_descend(planner, stack, &change, err) : r;
-    tt_dependency_cache_done(&stack->cache, resource, tt_stack_change_writes(&change) ? NULL : change.stored);
+    tt_dependency_cache_done(&stack->cache, resource,
+                             tt_stack_change_writes(&change) ? NULL : change.stored);
     return r;
 }
 
@@ -394,7 +410,7 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     struct tt_stack_world world = world_of(planner, graph);
     world.stack = stack->id;
     if (!tt_dependency_cache_init(&stack->cache, graph, tt_json_get(stack->root, "spec.outputs"),
-                        planner->keep)) {
+                                  planner->keep)) {
         return TT_TOO_LARGE(err, "the plan");
     }
     world.planned = stack->cache.planned;
@@ -418,15 +434,16 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
     struct tt_str version = tt_json_get_str(object, "apiVersion");
     struct tt_str kind = tt_json_get_str(object, "kind");
     struct tt_str ns = tt_json_get_str(object, "metadata.namespace");
-    *ret_resource = (struct tt_stack_resource){.object = object,
-                                 .kind = tt_kinds_kind(planner->source->kinds, version, kind)};
+    *ret_resource = (struct tt_stack_resource){
+        .object = object, .kind = tt_kinds_kind(planner->source->kinds, version, kind)};
     if (ret_resource->kind == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: unknown kind \"%.*s\" in \"%.*s\"",
                        index, TT_STR_ARG(tt_str_head(kind, 64)),
                        TT_STR_ARG(tt_str_head(version, 64)));
     }
-    ret_resource->ref = (struct tt_object_ref){ret_resource->kind->group, ret_resource->kind->plural,
-                                           TT_STR(""), tt_json_get_str(object, "metadata.name")};
+    ret_resource->ref =
+        (struct tt_object_ref){ret_resource->kind->group, ret_resource->kind->plural, TT_STR(""),
+                               tt_json_get_str(object, "metadata.name")};
     if (ret_resource->kind->namespaced) {
         ret_resource->ref.ns = ns.len > 0 ? ns : planner->source->ns;
     }
@@ -437,7 +454,7 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
 
 /* Calls the admit callback. `stack` is NULL for other kinds. */
 static int call_admit(const struct planner *planner, struct tt_plan_write write,
-                     const struct stack *stack, struct tt_err *err)
+                      const struct stack *stack, struct tt_err *err)
 {
     const struct tt_plan_source *source = planner->source;
     struct tt_stack_edit edit = {0};
@@ -450,10 +467,11 @@ static int call_admit(const struct planner *planner, struct tt_plan_write write,
 }
 
 /* Reads the Stack and its graph once, for both admission and the plan. */
-static int read_stack(struct planner *planner, const struct tt_stack_change *change, struct stack *stack,
-                      struct tt_err *err)
+static int read_stack(struct planner *planner, const struct tt_stack_change *change,
+                      struct stack *stack, struct tt_err *err)
 {
-    yyjson_val *all = change->is_trimmed ? tt_json_get(change->resource->object, "spec.resources") : NULL;
+    yyjson_val *all =
+        change->is_trimmed ? tt_json_get(change->resource->object, "spec.resources") : NULL;
     stack->id = (struct tt_stack_id){change->resource->ref.ns, change->resource->ref.name};
     int r = read_desired(planner, change, TT_OBJECT_GROWN_MAX, &stack->root, err);
     return r == TT_OK ? read_graph(planner, stack, all, err) : r;
@@ -490,7 +508,8 @@ static int admit(struct planner *planner, struct tt_stack_change *change, struct
 }
 
 static int find_object_change(struct planner *planner, const struct tt_stack_world *world,
-                          const struct tt_stack_resource *resource, struct tt_stack_change *ret_change, struct tt_err *err)
+                              const struct tt_stack_resource *resource,
+                              struct tt_stack_change *ret_change, struct tt_err *err)
 {
     int r = tt_stack_change_find_trimmed(world, resource, ret_change, err);
     if (r == TT_OK && tt_stack_change_needs_full(ret_change)) {
@@ -503,7 +522,8 @@ static int find_object_change(struct planner *planner, const struct tt_stack_wor
     return r == TT_OK ? check_new(planner, ret_change, err) : r;
 }
 
-static int plan_object(struct planner *planner, const struct tt_stack_resource *resource, struct tt_err *err)
+static int plan_object(struct planner *planner, const struct tt_stack_resource *resource,
+                       struct tt_err *err)
 {
     const struct tt_graph empty = {.kinds = planner->source->kinds, .ns = planner->source->ns};
     const struct tt_stack_world world = world_of(planner, &empty);
@@ -563,30 +583,34 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
 }
 
 int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
-                 yyjson_mut_val **ret_plan, struct tt_err *err)
+                   yyjson_mut_val **ret_plan, struct tt_err *err)
 {
     TT_AUTO(tt_arena) keep = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct planner planner = {
-        .source = source,
-        .output = {.source = source, .doc = doc, .changes = yyjson_mut_arr(doc), .scratch = scratch},
-        .keep = keep,
-        .scratch = scratch,
-        .planned_state = {.arena = keep}};
+    struct planner planner = {.source = source,
+                              .output = {.source = source,
+                                         .doc = doc,
+                                         .changes = yyjson_mut_arr(doc),
+                                         .scratch = scratch},
+                              .keep = keep,
+                              .scratch = scratch,
+                              .planned_state = {.arena = keep}};
     yyjson_val *object;
     size_t i, n;
     int r = planner.output.changes != NULL ? TT_OK : TT_TOO_LARGE(err, "the plan");
     tt_arena_hold_secret(keep);
     tt_arena_hold_secret(scratch);
     if (yyjson_arr_size(source->objects) + yyjson_arr_size(source->stacks) > TT_PLAN_OBJECTS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a plan can have at most %d objects", TT_PLAN_OBJECTS_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST, "a plan can have at most %d objects",
+                       TT_PLAN_OBJECTS_MAX);
     }
     yyjson_arr_foreach(source->stacks, i, n, object)
     {
         struct tt_str name = tt_json_str_of(object);
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
     }
-    tt_planned_state_fini(&planner.planned_state); /* stored Stacks do not affect the input objects */
+    /* Stored Stacks do not affect the input objects. */
+    tt_planned_state_fini(&planner.planned_state);
     planner.is_input = true;
     yyjson_arr_foreach(source->objects, i, n, object)
     {

@@ -36,7 +36,7 @@ struct tt_plan_source {
     struct tt_str ns;             /* the default namespace */
     yyjson_val *objects;          /* array of desired objects; borrowed; may be NULL */
     yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
-    bool is_full;                /* also lists unchanged objects and dependencies */
+    bool is_full;                 /* also lists unchanged objects and dependencies */
     /* As in tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
@@ -48,10 +48,11 @@ struct tt_plan_source {
     void (*visit)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
     /* Called for each object to be created or updated, to add a preview of its effects to `line`.
      * May be NULL. */
-    int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_mut_val *line, struct tt_err *err);
+    int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_mut_val *line,
+                   struct tt_err *err);
     void *ctx; /* passed to all callbacks */
 };
 int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
-                 yyjson_mut_val **ret_plan, struct tt_err *err) TT_MUST_USE;
+                   yyjson_mut_val **ret_plan, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -9,7 +9,8 @@
 static const char *const action_names[TT_ACTION_COUNT] = {"create",  "update", "replace",  "delete",
                                                           "release", "refuse", "unchanged"};
 
-static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item, const struct tt_plan_line *line)
+static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
+                      const struct tt_plan_line *line)
 {
     char number[TT_U64_DIGITS_MAX], stack[TT_OBJECT_KEY_SIZE_MAX] = "";
     size_t digits = line->item != NULL ? tt_u64_digits(line->item->mod_revision, number) : 0;
@@ -39,8 +40,8 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item, const
 }
 
 /* Adds a line. Sets *ret_item to its JSON, unless the line is omitted. */
-static int add_line(struct tt_plan_output *output, const struct tt_plan_line *line, yyjson_mut_val **ret_item,
-                    struct tt_err *err)
+static int add_line(struct tt_plan_output *output, const struct tt_plan_line *line,
+                    yyjson_mut_val **ret_item, struct tt_err *err)
 {
     yyjson_mut_doc *doc = output->doc;
     yyjson_mut_val *item = yyjson_mut_obj(doc);
@@ -59,10 +60,11 @@ static int add_line(struct tt_plan_output *output, const struct tt_plan_line *li
                tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
     *ret_item = item;
     return ok && yyjson_mut_arr_append(output->changes, item) ? TT_OK
-                                                             : TT_TOO_LARGE(err, "the plan");
+                                                              : TT_TOO_LARGE(err, "the plan");
 }
 
-int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line, struct tt_err *err)
+int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
+                       struct tt_err *err)
 {
     yyjson_mut_val *item = NULL;
     return add_line(output, line, &item, err);
@@ -72,7 +74,7 @@ int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line 
 
 /* Copies a Stack without its objects, which have their own lines. Returns other kinds unchanged. */
 static yyjson_mut_val *without_objects(const struct tt_kind *kind, yyjson_mut_doc *doc,
-                                yyjson_mut_val *root)
+                                       yyjson_mut_val *root)
 {
     yyjson_mut_val *copy = root, *item;
     size_t i, n;
@@ -107,7 +109,8 @@ static int found_secret(void *ctx, struct tt_str text, const struct tt_field_pat
 
 /* Collects the secret parameters of `stack`, which may be NULL. Those passed to a nested Stack
  * count, because it may use them in Secrets. */
-static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack, struct secrets *secrets)
+static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
+                         struct secrets *secrets)
 {
     const struct tt_reference_visit visit = {found_secret, secrets};
     yyjson_val *item;
@@ -127,14 +130,15 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
     }
 }
 
-static int add_fields(struct tt_plan_output *output, const struct tt_stack_change *change, struct tt_plan_line *line,
-                      struct tt_err *err)
+static int add_fields(struct tt_plan_output *output, const struct tt_stack_change *change,
+                      struct tt_plan_line *line, struct tt_err *err)
 {
     const struct tt_kind *kind = change->resource->kind;
     yyjson_mut_val *after = without_objects(kind, change->desired.doc, change->desired.root);
     yyjson_mut_val *before =
         change->old.root != NULL ? without_objects(kind, change->old.doc, change->old.root) : NULL;
-    struct secrets secrets = {.doc = change->desired.doc, .names = yyjson_mut_obj(change->desired.doc)};
+    struct secrets secrets = {.doc = change->desired.doc,
+                              .names = yyjson_mut_obj(change->desired.doc)};
     line->fields = yyjson_mut_arr(output->doc);
     if (tt_kind_is_stack(kind)) {
         find_secrets(output, change->resource->object, &secrets);
@@ -177,7 +181,8 @@ static enum tt_action action_of(enum tt_stack_change_kind kind)
 }
 
 static int add_needs(struct tt_plan_output *output, const struct tt_graph *graph,
-                     const struct tt_stack_resource *resource, struct tt_plan_line *line, struct tt_err *err)
+                     const struct tt_stack_resource *resource, struct tt_plan_line *line,
+                     struct tt_err *err)
 {
     line->needs = yyjson_mut_arr(output->doc);
     for (uint32_t i = 0; line->needs != NULL && i < resource->need_count; i++) {
@@ -190,24 +195,24 @@ static int add_needs(struct tt_plan_output *output, const struct tt_graph *graph
 }
 
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
-                      const struct tt_stack_change *change, struct tt_err *err)
+                              const struct tt_stack_change *change, struct tt_err *err)
 {
     const struct tt_stack_resource *resource = change->resource;
     bool is_plain = world->stack.name.len == 0;
     struct tt_plan_line line = {.action = action_of(change->kind),
-                           .stack = is_plain ? NULL : &world->stack,
-                           .resource = resource->name,
-                           .api_version = resource->kind->api_version,
-                           .kind = resource->kind->kind,
-                           .ref = &resource->ref,
-                           .item = change->item,
-                           .why = change->why,
-                           .successor = change->successor};
+                                .stack = is_plain ? NULL : &world->stack,
+                                .resource = resource->name,
+                                .api_version = resource->kind->api_version,
+                                .kind = resource->kind->kind,
+                                .ref = &resource->ref,
+                                .item = change->item,
+                                .why = change->why,
+                                .successor = change->successor};
     int r = TT_OK;
     if (change->kind == TT_STACK_UPDATE && line.why == NULL) {
         line.why = change->is_adoption ? "the object already exists and will be adopted"
                    : change->is_drift  ? "changed outside the stack"
-                                     : NULL;
+                                       : NULL;
     }
     if (tt_stack_change_writes(change)) {
         r = add_fields(output, change, &line, err);
@@ -223,7 +228,8 @@ int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_sta
                : r;
 }
 
-int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan, struct tt_err *err)
+int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan,
+                          struct tt_err *err)
 {
     yyjson_mut_val *plan = yyjson_mut_obj(output->doc), *summary = yyjson_mut_obj(output->doc);
     bool ok = tt_json_put(output->doc, plan, TT_STR("summary"), summary) &&

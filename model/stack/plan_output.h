@@ -33,21 +33,21 @@ struct tt_plan_line {
     struct tt_str resource;          /* name within the Stack */
     struct tt_str api_version, kind; /* api_version may be empty */
     const struct tt_object_ref *ref;
-    const struct tt_item *item;      /* the stored item, or NULL */
-    const char *why;                 /* may be NULL */
-    struct tt_str successor;         /* may be empty */
-    yyjson_mut_val *fields;          /* may be NULL */
-    size_t more_fields;              /* number of unlisted fields */
-    const char *more_hash;           /* hash of the unlisted fields; may be NULL */
-    yyjson_mut_val *needs;           /* may be NULL */
+    const struct tt_item *item; /* the stored item, or NULL */
+    const char *why;            /* may be NULL */
+    struct tt_str successor;    /* may be empty */
+    yyjson_mut_val *fields;     /* may be NULL */
+    size_t more_fields;         /* number of unlisted fields */
+    const char *more_hash;      /* hash of the unlisted fields; may be NULL */
+    yyjson_mut_val *needs;      /* may be NULL */
 };
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
-                 struct tt_err *err) TT_MUST_USE;
+                       struct tt_err *err) TT_MUST_USE;
 /* Adds the line for a change, including its field diff. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
-                      const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
+                              const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Returns the complete plan in *ret_plan. */
 int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan,
-                    struct tt_err *err) TT_MUST_USE;
+                          struct tt_err *err) TT_MUST_USE;
 
 #endif

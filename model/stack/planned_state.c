@@ -11,8 +11,8 @@ void tt_planned_state_fini(struct tt_planned_state *state)
     tt_map_free(TT_TAKE(state->missed));
 }
 
-int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref, yyjson_mut_val *root,
-                  struct tt_err *err)
+int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref,
+                         yyjson_mut_val *root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     TT_AUTO_BUF struct tt_buf text;
@@ -33,8 +33,8 @@ int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_
                : TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
 }
 
-int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref, struct tt_arena *arena,
-                  yyjson_val **ret_root, struct tt_err *err)
+int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref,
+                         struct tt_arena *arena, yyjson_val **ret_root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     yyjson_doc *doc = NULL;
@@ -55,7 +55,8 @@ int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_
     return r;
 }
 
-bool tt_planned_state_was_missed(const struct tt_planned_state *state, const struct tt_object_ref *ref)
+bool tt_planned_state_was_missed(const struct tt_planned_state *state,
+                                 const struct tt_object_ref *ref)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);

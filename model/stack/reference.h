@@ -31,9 +31,9 @@ bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);
 enum tt_reference_kind { TT_REFERENCE_RESOURCE, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };
 struct tt_reference {
     enum tt_reference_kind kind;
-    struct tt_str type;          /* an object's kind, as in "secret/x" */
-    struct tt_str name;          /* of the resource, parameter or object */
-    struct tt_str path;          /* may be empty for parameters */
+    struct tt_str type; /* an object's kind, as in "secret/x" */
+    struct tt_str name; /* of the resource, parameter or object */
+    struct tt_str path; /* may be empty for parameters */
 };
 /* Parses the text between the braces. Returns false if it is malformed. */
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);

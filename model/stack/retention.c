@@ -17,11 +17,13 @@ static struct tt_str annotation_of(const struct tt_object *stack)
 /* Parses the annotation's next record, such as "retain/configmaps//default/web/". Returns false at
  * the end. Slashes separate the fields because no name contains one, whereas a Role may be named
  * "a, b". */
-static bool next_record(struct tt_str *records, struct tt_str *ret_setting, struct tt_object_ref *ret_ref)
+static bool next_record(struct tt_str *records, struct tt_str *ret_setting,
+                        struct tt_object_ref *ret_ref)
 {
     return records->len > 0 && tt_str_cut(records, '/', ret_setting) &&
-           tt_str_cut(records, '/', &ret_ref->resource) && tt_str_cut(records, '/', &ret_ref->group) &&
-           tt_str_cut(records, '/', &ret_ref->ns) && tt_str_cut(records, '/', &ret_ref->name);
+           tt_str_cut(records, '/', &ret_ref->resource) &&
+           tt_str_cut(records, '/', &ret_ref->group) && tt_str_cut(records, '/', &ret_ref->ns) &&
+           tt_str_cut(records, '/', &ret_ref->name);
 }
 
 static void add_record(struct tt_buf *records, const char *setting, const struct tt_object_ref *ref)
@@ -31,7 +33,8 @@ static void add_record(struct tt_buf *records, const char *setting, const struct
 }
 
 /* Reports whether the resource still manages the entry's object. */
-static bool keeps_object(const struct tt_stack_resource *resource, const struct tt_inventory_entry *entry)
+static bool keeps_object(const struct tt_stack_resource *resource,
+                         const struct tt_inventory_entry *entry)
 {
     struct tt_stack_resource bound;
     if (resource == NULL) {
@@ -50,7 +53,7 @@ static bool is_listed(const struct tt_graph *graph, const struct tt_inventory_en
 
 /* Returns the object's inventory entry, or NULL. */
 static const struct tt_inventory_entry *row_of(const struct tt_inventory *rows,
-                                       const struct tt_object_ref *ref)
+                                               const struct tt_object_ref *ref)
 {
     for (size_t i = 0; i < rows->count; i++) {
         if (tt_is_same_object(&rows->items[i].ref, ref)) {
@@ -63,7 +66,7 @@ static const struct tt_inventory_entry *row_of(const struct tt_inventory *rows,
 /* Copies the existing records whose objects are still in the inventory and not listed in the new
  * spec. */
 static void keep_records(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
-                       struct tt_str records, struct tt_buf *ret_records)
+                         struct tt_str records, struct tt_buf *ret_records)
 {
     struct tt_object_ref ref;
     struct tt_str setting;
@@ -78,7 +81,8 @@ static void keep_records(const struct tt_retention_edit *edit, const struct tt_i
 /* Records the settings of an old resource that is being removed. Its object's row may have the name
  * of an earlier resource. */
 static int record_resource(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
-                    const struct tt_stack_resource *resource, struct tt_buf *records, struct tt_err *err)
+                           const struct tt_stack_resource *resource, struct tt_buf *records,
+                           struct tt_err *err)
 {
     struct tt_inventory_entry own;
     const struct tt_inventory_entry *entry = &own;
@@ -91,7 +95,8 @@ static int record_resource(const struct tt_retention_edit *edit, const struct tt
     }
     if (resource->is_protected && edit->is_by_user) { /* a successor, which no spec names */
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "stacks." TT_STACK_GROUP ": resource %.*s is protected, and this change would delete %.*s: set protect: false first",
+                       "stacks." TT_STACK_GROUP ": resource %.*s is protected, and this change "
+                       "would delete %.*s: set protect: false first",
                        TT_STR_ARG(resource->name), TT_STR_ARG(entry->ref.name));
     }
     if (resource->is_retained && !entry->is_retained) {
@@ -130,7 +135,7 @@ static bool has_retention(const struct tt_retention_edit *edit, const struct tt_
 }
 
 int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
-                 struct tt_object *object, struct tt_err *err)
+                        struct tt_object *object, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf records;
     struct tt_inventory rows = {0};
@@ -141,23 +146,27 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
     keep_records(edit, &rows, annotation_of(old), &records);
     for (uint32_t i = 0; r == TT_OK && rows.count > 0 && i < edit->before->resource_count; i++) {
         const struct tt_stack_resource *resource = &edit->before->resources[i];
-        r = resource->is_retained || resource->is_protected ? record_resource(edit, &rows, resource, &records, err) : r;
+        r = resource->is_retained || resource->is_protected
+                ? record_resource(edit, &rows, resource, &records, err)
+                : r;
     }
     if (r == TT_OK && (!tt_buf_ok(&records) || !put_annotation(object, tt_buf_view(&records)))) {
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "too many retained resources are removed from the stack at once: remove them in several steps");
+                       "too many retained resources are removed from the stack at once: remove "
+                       "them in several steps");
     }
     return r;
 }
 
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object, struct tt_err *err)
 {
-    return put_annotation(object, annotation_of(old)) ? TT_OK
-                                          : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+    return put_annotation(object, annotation_of(old))
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
-                          struct tt_object *stack, struct tt_err *err)
+                                 struct tt_object *stack, struct tt_err *err)
 {
     static const struct tt_graph empty;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
@@ -172,11 +181,12 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
     if (spec != NULL) {
         tt_json_mut_write(&text, spec);
     }
-    const struct tt_retention_edit edit = {.version = version,
-                                      .arena = scratch,
-                                      .stack = {tt_object_namespace(stack), tt_object_name(stack)},
-                                      .before = &graph,
-                                      .after = &empty};
+    const struct tt_retention_edit edit = {
+        .version = version,
+        .arena = scratch,
+        .stack = {tt_object_namespace(stack), tt_object_name(stack)},
+        .before = &graph,
+        .after = &empty};
     int r = tt_json_read(scratch, tt_buf_view(&text), &doc, NULL);
     const struct tt_graph_source source = {.arena = scratch,
                                            .kinds = kinds,
@@ -191,7 +201,7 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
 void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry)
 {
     struct tt_str setting, records = tt_json_str_of(yyjson_obj_get(
-                           tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
+                               tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
     struct tt_object_ref ref;
     while (next_record(&records, &setting, &ref)) {
         if (tt_is_same_object(&ref, &entry->ref)) {

@@ -22,20 +22,20 @@ struct tt_retention_edit {
     struct tt_arena *arena;        /* borrowed; for temporary data */
     struct tt_stack_id stack;      /* borrowed */
     const struct tt_graph *before; /* of the old spec; borrowed */
-    bool is_by_user;                 /* a user's edit cannot remove protected resources */
+    bool is_by_user;               /* a user's edit cannot remove protected resources */
     const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
 /* Writes the retention annotation to `object`, the Stack after the edit. `old` is the Stack before
  * it and may be the same object. */
 int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
-                 struct tt_object *object, struct tt_err *err) TT_MUST_USE;
+                        struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Copies the annotation from `old`, for an edit that does not change the spec. */
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
-                 struct tt_err *err) TT_MUST_USE;
+                      struct tt_err *err) TT_MUST_USE;
 /* Writes the retention annotation to a Stack that is about to be deleted, based on its spec. Does
  * nothing for an invalid spec, which has created no objects. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
-                          struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
+                                 struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
 /* Applies the Stack's retention annotation to the inventory entry. */
 void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry);
 

@@ -31,9 +31,9 @@ static uint64_t revision_of(struct tt_version *version, struct tt_arena *arena,
     }
     yyjson_val *recorded = yyjson_doc_get_root(doc);
     uint64_t revision = (uint64_t)tt_json_get_i64(recorded, "revision", 0);
-    bool matches =
-        (uint64_t)tt_json_get_i64(recorded, "created", 0) == item->create_revision &&
-        tt_json_get_i64(recorded, "generation", 0) == tt_json_get_i64(root, "metadata.generation", -1);
+    bool matches = (uint64_t)tt_json_get_i64(recorded, "created", 0) == item->create_revision &&
+                   tt_json_get_i64(recorded, "generation", 0) ==
+                       tt_json_get_i64(root, "metadata.generation", -1);
     return matches && revision < row->mod_revision ? revision : 0;
 }
 
@@ -91,7 +91,8 @@ void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_stack_change *change, const struct tt_graph *graph)
 {
     const struct tt_stack_id id = {change->resource->ref.ns, change->resource->ref.name};
-    bool is_usable = change->kind == TT_STACK_UNCHANGED || (change->kind == TT_STACK_UPDATE && change->is_trimmed);
+    bool is_usable = change->kind == TT_STACK_UNCHANGED ||
+                     (change->kind == TT_STACK_UPDATE && change->is_trimmed);
     uint64_t revision = is_usable && change->item != NULL
                             ? revision_of(version, graph->arena, &id, change->item, change->stored)
                             : 0;
@@ -112,7 +113,8 @@ void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_stack_resource *resource, struct tt_stack_change *ret_change)
 {
-    bool is_settled = settled->revision > 0 && !settled->is_edited[resource - world->graph->resources] &&
+    bool is_settled = settled->revision > 0 &&
+                      !settled->is_edited[resource - world->graph->resources] &&
                       !(resource->has_parameters && settled->are_parameters_edited) &&
                       !resource->has_external_refs && !tt_kind_is_stack(resource->kind);
     for (uint32_t n = 0; is_settled && n < resource->need_count; n++) {
@@ -122,17 +124,18 @@ bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_wor
     if (has_changed(item, settled->revision)) {
         return false;
     }
-    *ret_change = (struct tt_stack_change){.resource = resource, .kind = TT_STACK_UNCHANGED, .item = item};
+    *ret_change =
+        (struct tt_stack_change){.resource = resource, .kind = TT_STACK_UNCHANGED, .item = item};
     return true;
 }
 
 void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
-                    const struct tt_stack_change *change)
+                       const struct tt_stack_change *change)
 {
     size_t at = (size_t)(change->resource - graph->resources);
     if (settled->revision > 0) {
         settled->is_stable[at] = change->kind == TT_STACK_UNCHANGED && !settled->is_edited[at] &&
-                                !has_changed(change->item, settled->revision) &&
-                                !tt_kind_is_stack(change->resource->kind);
+                                 !has_changed(change->item, settled->revision) &&
+                                 !tt_kind_is_stack(change->resource->kind);
     }
 }

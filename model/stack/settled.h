@@ -29,7 +29,7 @@ struct tt_settled {
     uint64_t revision;          /* 0: unknown, and the other members are invalid */
     bool are_parameters_edited; /* since that revision */
     bool *is_edited;            /* by resource index: its spec has changed since */
-    bool *is_stable; /* by resource index: references to it are unchanged */
+    bool *is_stable;            /* by resource index: references to it are unchanged */
 };
 /* Initializes `settled` from the Stack's own change and its planned graph. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
@@ -40,6 +40,6 @@ void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_stack_resource *resource, struct tt_stack_change *ret_change);
 void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
-                    const struct tt_stack_change *change);
+                       const struct tt_stack_change *change);
 
 #endif

@@ -10,12 +10,13 @@ void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size)
     }
     /* The size restarts from 0 after a snapshot. */
     uint64_t grown = log_size > burst->sampled_size ? log_size - burst->sampled_size : 0;
-    *burst = (struct burst){
-        .sampled_ms = now_ms, .sampled_size = log_size, .is_active = grown / elapsed_ms >= GROWTH_PER_MS};
+    *burst = (struct burst){.sampled_ms = now_ms,
+                            .sampled_size = log_size,
+                            .is_active = grown / elapsed_ms >= GROWTH_PER_MS};
 }
 
 bool burst_defers_snapshot(const struct burst *burst, uint64_t log_size, uint64_t due_size,
-                         uint64_t disk_free)
+                           uint64_t disk_free)
 {
     return burst->is_active && log_size / BURST_LOG_TIMES < due_size &&
            disk_free / BURST_LOG_TIMES > due_size;

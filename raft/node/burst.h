@@ -17,7 +17,7 @@ enum { BURST_LOG_TIMES = 4 /* a snapshot may be deferred up to this multiple of 
 struct burst {
     uint64_t sampled_ms;   /* time of the last sample */
     uint64_t sampled_size; /* log size at the last sample */
-    bool is_active;           /* the last sample found a burst */
+    bool is_active;        /* the last sample found a burst */
 };
 /* Samples the log's growth, at most once a second; call it frequently. `log_size` is the bytes
  * logged since the last snapshot. */
@@ -25,6 +25,6 @@ void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size);
 /* Reports whether a due snapshot should wait for the burst to end. `due_size` is the snapshot
  * threshold and `disk_free` the space left for further growth, both in bytes. */
 bool burst_defers_snapshot(const struct burst *burst, uint64_t log_size, uint64_t due_size,
-                         uint64_t disk_free);
+                           uint64_t disk_free);
 
 #endif

@@ -28,8 +28,8 @@ const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t membe
 
 /* Returns a free slot, or the slot of the oldest former member. */
 static struct tt_mark *claim_slot(struct tt_marks *marks,
-                                 bool (*is_member)(const void *ctx, uint64_t member_id),
-                                 const void *ctx)
+                                  bool (*is_member)(const void *ctx, uint64_t member_id),
+                                  const void *ctx)
 {
     struct tt_mark *slot = NULL;
     for (size_t i = 0; i < TT_MARKS_MAX; i++) {

@@ -160,7 +160,8 @@ static int config_parse(struct tt_str *rest, struct tt_membership *ret, struct t
     }
     uint64_t count = tt_le64_get((const uint8_t *)bytes.ptr + 1);
     if (count == 0 || count > TT_MEMBERS_MAX) {
-        return TT_FAIL(err, TT_EPROTO, "configuration: %" PRIu64 " is an invalid server count", count);
+        return TT_FAIL(err, TT_EPROTO, "configuration: %" PRIu64 " is an invalid server count",
+                       count);
     }
     struct tt_membership found = {.count = 0};
     bytes = tt_str_skip(bytes, 1 + CONFIG_ID_SIZE);
@@ -173,8 +174,7 @@ static int config_parse(struct tt_str *rest, struct tt_membership *ret, struct t
             if (found.members[i].id == member->id ||
                 strcmp(found.members[i].name, member->name) == 0 ||
                 strcmp(found.members[i].peer_address, member->peer_address) == 0) {
-                return TT_FAIL(err, TT_EPROTO, "configuration: duplicate server %s",
-                               member->name);
+                return TT_FAIL(err, TT_EPROTO, "configuration: duplicate server %s", member->name);
             }
         }
     }
@@ -293,7 +293,8 @@ int tt_membership_add(struct tt_membership *membership, const struct tt_member *
         return r;
     }
     if (membership->count == TT_MEMBERS_MAX) {
-        return TT_FAIL(err, TT_ECONFLICT, "a cluster can have at most %d servers", (int)TT_MEMBERS_MAX);
+        return TT_FAIL(err, TT_ECONFLICT, "a cluster can have at most %d servers",
+                       (int)TT_MEMBERS_MAX);
     }
     for (size_t i = 0; i < membership->count; i++) {
         const struct tt_member *member = &membership->members[i];
@@ -332,8 +333,8 @@ int tt_membership_promote(struct tt_membership *membership, uint64_t id, enum tt
     bool legal = (member->role == TT_ROLE_SPARE && role == TT_ROLE_STANDBY) ||
                  (member->role == TT_ROLE_STANDBY && role == TT_ROLE_VOTER);
     if (!legal) {
-        return TT_FAIL(err, TT_ECONFLICT, "server %s cannot change from role %d to %d", member->name,
-                       (int)member->role, (int)role);
+        return TT_FAIL(err, TT_ECONFLICT, "server %s cannot change from role %d to %d",
+                       member->name, (int)member->role, (int)role);
     }
     member->role = role;
     return 0;

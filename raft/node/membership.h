@@ -25,8 +25,9 @@ enum {
 
 /* A configuration. Only the id, name, peer_address and role of each member are used. */
 struct tt_membership {
-    struct tt_member members[TT_MEMBERS_MAX]; /* [0, count); IDs, names and peer addresses are unique */
-    size_t count;                             /* at most TT_MEMBERS_MAX */
+    /* [0, count); IDs, names and peer addresses are unique. */
+    struct tt_member members[TT_MEMBERS_MAX];
+    size_t count; /* at most TT_MEMBERS_MAX */
 };
 
 int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes **ret,

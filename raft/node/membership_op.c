@@ -105,8 +105,8 @@ static void end_with(struct tt_node *node, int code, const char *cause)
 }
 
 /* Builds the entry for `next`: the configuration, followed by the timestamped command, if any. */
-static int build_entry(struct tt_node *node, const struct tt_membership *next, struct tt_bytes **ret,
-                      struct tt_err *err)
+static int build_entry(struct tt_node *node, const struct tt_membership *next,
+                       struct tt_bytes **ret, struct tt_err *err)
 {
     const struct tt_fsm *fsm = &node->config.fsm;
     const struct tt_bytes *command = node->change.command;
@@ -224,7 +224,7 @@ static uint64_t furthest_voter(struct tt_node *node)
     for (size_t i = 0; i < node->membership.count; i++) {
         const struct tt_member *member = &node->membership.members[i];
         bool is_eligible = member->role == TT_ROLE_VOTER && member->id != node->config.id &&
-                        node_peer_recent(node, member->id);
+                           node_peer_recent(node, member->id);
         if (is_eligible && (best == 0 || match_of(node, member->id) > match_of(node, best))) {
             best = member->id;
         }
@@ -259,7 +259,8 @@ static void draining_turn(struct tt_node *node)
         change->held_ms = node->now_ms;
     } else if (change->held_ms != 0 &&
                node->now_ms - change->held_ms >= node->config.election_timeout_ms) {
-        end_with(node, TT_EUNAVAILABLE, "the target server persists entries too slowly to take over");
+        end_with(node, TT_EUNAVAILABLE,
+                 "the target server persists entries too slowly to take over");
     }
 }
 
@@ -348,7 +349,8 @@ static void accept(struct tt_node *node, enum tt_change_kind kind, const struct 
     tt_sm_move(&change->sm, CHANGE_WAITING);
     int r = command ? fsm->check(fsm->ctx, tt_bytes_view(command), &err) : 0;
     if (r < 0 || (command && kind != TT_CHANGE_REMOVE)) {
-        end(node, r < 0 ? r : TT_FAIL(&err, TT_EBADREQUEST, "only a removal can carry a command"), &err);
+        end(node, r < 0 ? r : TT_FAIL(&err, TT_EBADREQUEST, "only a removal can carry a command"),
+            &err);
     }
 }
 
@@ -405,8 +407,9 @@ void membership_op_add(struct tt_node *node, struct tt_change_op *op)
     } else if (node->lead_term == 0 && op->kind == TT_CHANGE_REMOVE &&
                op->member.id == node->config.id) {
         /* The leader disconnects the removed server, so the response could not arrive. */
-        int code = TT_FAIL(&op->err, TT_ECONFLICT,
-                           "a server cannot process its own removal: send the request to another server");
+        int code =
+            TT_FAIL(&op->err, TT_ECONFLICT,
+                    "a server cannot process its own removal: send the request to another server");
         node_out_change(node, op, code);
     } else if (node->lead_term == 0) {
         forward(node, op, deadline_ms);
@@ -519,7 +522,8 @@ static void expire(struct tt_node *node)
     for (size_t i = 0; i < CHANGE_FORWARDED_MAX; i++) {
         if (change->forwarded[i].op && change->forwarded[i].deadline_ms <= node->now_ms) {
             struct tt_change_op *op = TT_TAKE(change->forwarded[i].op);
-            node_out_change(node, op, TT_FAIL(&op->err, TT_ETIMEOUT, "no response from the leader"));
+            node_out_change(node, op,
+                            TT_FAIL(&op->err, TT_ETIMEOUT, "no response from the leader"));
         }
     }
 }
@@ -580,7 +584,8 @@ void membership_op_leadership_lost(struct tt_node *node)
         break;
     case CHANGE_TRANSFERRING:
         if (change->kind == TT_CHANGE_REMOVE) {
-            end_with(node, TT_ENOTLEADER, "the server was the leader and has transferred leadership: retry");
+            end_with(node, TT_ENOTLEADER,
+                     "the server was the leader and has transferred leadership: retry");
             break;
         }
         end_with(node, 0, ""); /* the status shows the new leader */

@@ -55,7 +55,7 @@ struct membership_op {
     struct tt_bytes *command; /* REMOVE: applied with the entry; a reference; NULL: none */
     uint64_t deadline_ms;     /* monotonic; after it, an appended change has an unknown outcome */
     uint64_t index;           /* CHANGE_APPENDED */
-    uint64_t probed_ms;        /* CHANGE_PROBING: a later MemberInfo is the response */
+    uint64_t probed_ms;       /* CHANGE_PROBING: a later MemberInfo is the response */
     uint64_t round_index;     /* CHANGE_CATCHING_UP: target of the round */
     uint64_t round_start_ms;  /* CHANGE_CATCHING_UP: monotonic */
     uint32_t round;           /* CHANGE_CATCHING_UP: 1 to CHANGE_ROUNDS_MAX */

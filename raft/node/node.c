@@ -139,8 +139,8 @@ bool node_peer_recent(const struct tt_node *node, uint64_t id)
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &node->peers[i];
         if (peer->id == id) {
-            return peer->last_contact_ms != 0 &&
-                   node->now_ms - peer->last_contact_ms < 2 * (uint64_t)node->config.election_timeout_ms;
+            return peer->last_contact_ms != 0 && node->now_ms - peer->last_contact_ms <
+                                                     2 * (uint64_t)node->config.election_timeout_ms;
         }
     }
     return false;

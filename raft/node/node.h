@@ -24,13 +24,14 @@
 #include "store/store.h"
 
 enum {
-    TT_NODE_BATCH_SIZE_MAX = 1 << 20,           /* bytes of commands batched into one entry */
-    TT_NODE_COMMAND_SIZE_MAX = TT_TXN_SIZE_MAX, /* a command above the batch size gets its own entry */
-    TT_NODE_ENTRIES_IN_FLIGHT_MAX = 2,          /* batches appended and not yet committed */
-    TT_NODE_OPS_MAX = 16384,                    /* proposals queued or in flight */
-    TT_NODE_OPS_BYTES_MAX = 64 << 20,           /* total size of their commands */
-    TT_NODE_READS_MAX = 16384,                  /* pending linearizable reads */
-    TT_NODE_SNAPSHOT_CHUNK_SIZE = 512 << 10,    /* bytes of a snapshot per message */
+    TT_NODE_BATCH_SIZE_MAX = 1 << 20, /* bytes of commands batched into one entry */
+    /* A command above the batch size gets its own entry. */
+    TT_NODE_COMMAND_SIZE_MAX = TT_TXN_SIZE_MAX,
+    TT_NODE_ENTRIES_IN_FLIGHT_MAX = 2,       /* batches appended and not yet committed */
+    TT_NODE_OPS_MAX = 16384,                 /* proposals queued or in flight */
+    TT_NODE_OPS_BYTES_MAX = 64 << 20,        /* total size of their commands */
+    TT_NODE_READS_MAX = 16384,               /* pending linearizable reads */
+    TT_NODE_SNAPSHOT_CHUNK_SIZE = 512 << 10, /* bytes of a snapshot per message */
 };
 
 /* Snapshot metadata. Self-contained, so it can be copied freely. */
@@ -164,7 +165,8 @@ int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk,
                   struct tt_err *err) TT_MUST_USE;
 /* Sets the peers' watermarks, as persisted by a previous run. Call it before tt_node_start. */
 void tt_node_set_marks(struct tt_node *node, const struct tt_marks *marks);
-const struct tt_marks *tt_node_marks(const struct tt_node *node); /* borrowed; the caller persists them */
+/* Borrowed; the caller persists them. */
+const struct tt_marks *tt_node_marks(const struct tt_node *node);
 void tt_node_tick(struct tt_node *node);
 /* Sets the peers to accept until a member reports a newer configuration. `members` is the
  * configuration at `index` as another server knows it, and is copied. Used by a server that is
@@ -186,7 +188,8 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
 /* Handles an authenticated member's report that the configuration committed at `index` excludes
  * this server. Ignores the report if a newer known configuration includes it. */
 void tt_node_report_removed(struct tt_node *node, uint64_t index);
-void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes); /* call about once a second (rule 8) */
+/* Call about once a second (rule 8). */
+void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes);
 /* Returns the voter to transfer leadership to because this server is low on disk space, or 0. */
 uint64_t tt_node_successor(const struct tt_node *node);
 

@@ -211,7 +211,9 @@ static void fail_diverged(struct tt_node *node, uint64_t index)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECORRUPT,
-                  "state at index %" PRIu64 " differs from the quorum's: remove this server from the cluster, empty its data directory and add it again (docs/ops/recovery.md)",
+                  "state at index %" PRIu64
+                  " differs from the quorum's: remove this server from the cluster, empty its data "
+                  "directory and add it again (docs/ops/recovery.md)",
                   index);
     node_fault(node, &err);
 }
@@ -235,7 +237,8 @@ static void hash_compare(struct tt_node *node, uint64_t index)
             continue;
         }
         TT_LOG(TT_LOG_ERROR, "raft",
-               "another member's state hash differs from this one's: the member that disagrees with the quorum will stop (docs/ops/recovery.md)",
+               "another member's state hash differs from this one's: the member that disagrees "
+               "with the quorum will stop (docs/ops/recovery.md)",
                TT_F_U64("index", index), TT_F_U64("peer", peer->id));
         if (hash_votes(node, index, peer->hash, own) > voters / 2) {
             fail_diverged(node, index);
@@ -302,6 +305,7 @@ void node_hash_turn(struct tt_node *node)
     node->hash_due_ms = node->now_ms + node->config.hash_interval_ms;
     struct tt_bytes *payload = tt_bytes_new(zero, sizeof zero);
     uint64_t index;
-    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* if rejected, retried at the next interval */
+    /* If rejected, retried at the next interval. */
+    (void)node_submit(node, RAFT_BARRIER, payload, &index);
     tt_bytes_unref(payload);
 }

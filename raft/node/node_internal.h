@@ -69,7 +69,7 @@ struct node_stream {
     uint64_t offset;                   /* offset of the next chunk to read or be acknowledged */
     uint64_t active_ms;                /* time of the peer's last response */
     uint64_t sent_ms;                  /* time of the last frame sent, for retries */
-    uint32_t start_count;                    /* how often the transfer started from offset 0 */
+    uint32_t start_count;              /* how often the transfer started from offset 0 */
 };
 
 struct node_peer {
@@ -79,7 +79,7 @@ struct node_peer {
     uint64_t matched_term;    /* the term in which matched and commit_sent are valid */
     uint64_t commit_sent;     /* highest commit index sent in matched_term */
     bool reading;             /* a log read for this peer is in flight */
-    uint64_t last_contact_ms;        /* time of its last frame; 0 = never */
+    uint64_t last_contact_ms; /* time of its last frame; 0 = never */
     uint64_t info_ms;         /* time of its last MemberInfo; 0 = never */
     uint64_t info_last_index; /* from MemberInfo: its last log index */
     uint32_t feature_level;   /* from MemberInfo: highest supported level; 0 = unknown */
@@ -99,7 +99,7 @@ struct node_write {
     uint64_t valid_last;   /* APPEND: last index not truncated since this write (rule 2) */
     uint64_t peer_id;      /* READ: destination peer; 0 = for apply */
     uint64_t prev_term;    /* READ for a peer: term of the preceding entry */
-    uint64_t entry_limit;         /* READ: number of entries requested */
+    uint64_t entry_limit;  /* READ: number of entries requested */
     struct tt_wal_snapshot snapshot; /* SNAPSHOT, INSTALL: what req.snapshot points to */
     struct tt_err err;               /* what req.err points to */
     struct tt_wal_entry entries[];   /* APPEND: references; READ: output buffer */
@@ -136,19 +136,19 @@ struct node_config_entry {
 };
 
 struct tt_node {
-    struct tt_node_config config;      /* its strings point to the copies below */
+    struct tt_node_config config; /* its strings point to the copies below */
     char name[TT_NAME_SIZE];
     char api_address[TT_ADDRESS_SIZE]; /* host:port for clients */
     char cluster_id[40];
-    uint64_t cluster;                  /* hash of cluster_id */
-    struct tt_sm sm;                   /* enum node_state */
-    struct raft raft;                  /* libraft's core; valid when raft_open */
+    uint64_t cluster; /* hash of cluster_id */
+    struct tt_sm sm;  /* enum node_state */
+    struct raft raft; /* libraft's core; valid when raft_open */
     bool raft_open;
-    uint64_t now_ms;                   /* time of the current input; never decreases */
+    uint64_t now_ms;        /* time of the current input; never decreases */
     uint64_t core_ahead_ms; /* offset of libraft's clock, for early elections; only grows */
     struct node_early_election early;
-    struct tt_rng rng;                /* jitter and the first request ID; seeded from config */
-    uint64_t next_request;            /* last ID used for a request to a peer */
+    struct tt_rng rng;     /* jitter and the first request ID; seeded from config */
+    uint64_t next_request; /* last ID used for a request to a peer */
     struct tt_node_stats stats;
 #ifdef TT_SIM
     struct tt_node_faults faults; /* all false unless the simulator injects one */
@@ -192,16 +192,14 @@ struct tt_node {
     /* newest known to be committed; bytes is NULL if none */
     struct node_config_entry config_committed;
     struct node_config_entry configs[NODE_CONFIGS_MAX]; /* [0, config_count), by ascending index */
-    size_t config_count;                                /* configurations not known to be committed */
+    size_t config_count;    /* configurations not known to be committed */
     uint64_t removed_index; /* committed configuration that removed this server, or 0 */
 
     /* Peers to accept in addition to those in the local log; see node_members.c. */
-    struct tt_membership
-        known;            /* newest committed configuration, local or reported by a member */
-    uint64_t known_index; /* 0 = none */
-    struct tt_membership
-        introduced;            /* from the --join response; used while `known` is older */
-    uint64_t introduced_index; /* 0 = none */
+    struct tt_membership known; /* newest committed configuration, local or reported by a member */
+    uint64_t known_index;       /* 0 = none */
+    struct tt_membership introduced; /* from the --join response; used while `known` is older */
+    uint64_t introduced_index;       /* 0 = none */
 
     /* Leadership. */
     bool was_leader;        /* as of the last node_settle_leadership */
@@ -212,9 +210,9 @@ struct tt_node {
     uint64_t led_by;        /* leader of led_term, confirmed by its AppendEntries */
     uint64_t led_term;      /* 0 = none yet */
 
-    struct tt_marks marks; /* the peers' watermarks */
-    uint64_t own_stored;   /* last durable index, as reported to peers */
-    uint64_t own_committed;     /* last durable and committed index, as reported; only grows */
+    struct tt_marks marks;  /* the peers' watermarks */
+    uint64_t own_stored;    /* last durable index, as reported to peers */
+    uint64_t own_committed; /* last durable and committed index, as reported; only grows */
     struct node_peer peers[NODE_PEERS_MAX]; /* unordered; slots of non-members are reused */
     uint64_t disk_free;                     /* bytes; UINT64_MAX until first reported */
 
@@ -223,22 +221,23 @@ struct tt_node {
     struct membership_op change; /* the membership change or transfer in progress */
 
     /* Snapshots: the newest local one, one being taken, and one being received and installed. */
-    struct tt_node_snapshot *snapshot;        /* owned; index 0 = none */
-    uint64_t snapshot_logged;                 /* index of the snapshot durably recorded in the log */
-    struct tt_node_snapshot *taking;          /* owned; NULL = none */
-    struct tt_node_snapshot *staging;         /* owned; being received */
-    uint64_t staging_peer;                    /* the sender */
-    uint64_t staging_term;                    /* latest term in which the peer sent it */
-    uint64_t staging_offset;                  /* next expected offset */
-    uint64_t staged_size;                     /* staged bytes on disk, which the next transfer replaces */
-    uint64_t rejected_index;                   /* last snapshot rejected for lack of disk space */
-    bool stage_busy;                          /* a stage call is in flight */
+    struct tt_node_snapshot *snapshot; /* owned; index 0 = none */
+    uint64_t snapshot_logged;          /* index of the snapshot durably recorded in the log */
+    struct tt_node_snapshot *taking;   /* owned; NULL = none */
+    struct tt_node_snapshot *staging;  /* owned; being received */
+    uint64_t staging_peer;             /* the sender */
+    uint64_t staging_term;             /* latest term in which the peer sent it */
+    uint64_t staging_offset;           /* next expected offset */
+    uint64_t staged_size;              /* staged bytes on disk, which the next transfer replaces */
+    uint64_t rejected_index;           /* last snapshot rejected for lack of disk space */
+    bool stage_busy;                   /* a stage call is in flight */
     struct raft_snapshot_metadata installing; /* the core's metadata, during NODE_INSTALLING */
-    unsigned install_parts;           /* unfinished halves of the install: state machine, log */
-    bool snapshot_renew;              /* the local file appears corrupt: take a new snapshot */
-    uint64_t snapshot_retry_ms;       /* no automatic snapshot before this; set on failure or renewal */
+    unsigned install_parts;     /* unfinished halves of the install: state machine, log */
+    bool snapshot_renew;        /* the local file appears corrupt: take a new snapshot */
+    uint64_t snapshot_retry_ms; /* no automatic snapshot before this; set on failure or renewal */
     struct tt_change_op *snapshot_op; /* manual snapshot request; NULL = none */
-    uint32_t trailing_size[NODE_TRAILING_MAX]; /* entry sizes by index modulo the length; 0 = unknown (logged before the start) */
+    /* Entry sizes by index modulo the length; 0 = unknown (logged before the start). */
+    uint32_t trailing_size[NODE_TRAILING_MAX];
 
     /* State hashes. */
     uint64_t hash_due_ms;

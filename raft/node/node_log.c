@@ -185,8 +185,8 @@ static bool check_committed(struct tt_node *node, uint64_t first)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECORRUPT,
-                  "the leader tried to replace entry %" PRIu64 ", but the commit index is %" PRIu64, first,
-                  node->commit_index);
+                  "the leader tried to replace entry %" PRIu64 ", but the commit index is %" PRIu64,
+                  first, node->commit_index);
     node_fault(node, &err);
     return false;
 }

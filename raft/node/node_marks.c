@@ -41,12 +41,16 @@ void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message
     message->observed_kept = mark ? mark->index : 0;
 }
 
-static void fail_rolled_back(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message)
+static void fail_rolled_back(struct tt_node *node, uint64_t peer_id,
+                             const Tt__Peer__Message *message)
 {
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECONFLICT,
-                  "stale data directory: it ends at entry %" PRIu64 " of term %" PRIu64 ", but member %" PRIu64 " has seen %" PRIu64 " of term %" PRIu64 "; restore the newest copy, or remove %s, empty the directory and re-add it (docs/ops/recovery.md)",
+                  "stale data directory: it ends at entry %" PRIu64 " of term %" PRIu64
+                  ", but member %" PRIu64 " has seen %" PRIu64 " of term %" PRIu64
+                  "; restore the newest copy, or remove %s, empty the directory and re-add it "
+                  "(docs/ops/recovery.md)",
                   node->own_stored, node->hard_term, peer_id, message->observed_kept,
                   message->observed_ballot / 2, node->config.name);
     node_fault(node, &err);

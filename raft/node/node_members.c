@@ -17,7 +17,8 @@
 #include "base/log.h"
 
 enum { SOURCES_MAX = 3 };
-_Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX, "a watermark for each known member, and one spare slot");
+_Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX,
+               "a watermark for each known member, and one spare slot");
 
 /* Collects the configurations that currently apply, the committed one first. */
 static size_t sources(const struct tt_node *node, const struct tt_membership *out[SOURCES_MAX])
@@ -115,7 +116,7 @@ bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str 
 }
 
 void node_members_read_info(struct tt_node *node, struct node_peer *peer,
-                       const Tt__Peer__MemberInfo *info)
+                            const Tt__Peer__MemberInfo *info)
 {
     const struct tt_member *sender = node_member(node, peer->id);
     peer->known_index = info->known_index;
@@ -132,7 +133,7 @@ void node_members_read_info(struct tt_node *node, struct node_peer *peer,
 }
 
 struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
-                                   Tt__Peer__MemberInfo *info)
+                                        Tt__Peer__MemberInfo *info)
 {
     const struct node_peer *peer = node_peer_find(node, peer_id);
     struct tt_bytes *config = NULL;

@@ -48,18 +48,19 @@ void node_config_set(struct tt_node *node, uint64_t index, struct tt_bytes *byte
 void node_config_commit(struct tt_node *node, uint64_t index);
 void node_config_fini(struct tt_node *node);
 /* node_members.c */
-const struct tt_member *node_member(const struct tt_node *node, uint64_t id); /* NULL: not a member */
+/* NULL: not a member. */
+const struct tt_member *node_member(const struct tt_node *node, uint64_t id);
 /* Reports whether the sender's current role permits this message. */
 bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
 void node_members_changed(struct tt_node *node); /* notifies the transport */
 /* Records a committed configuration. Returns false if it is invalid or a newer one is known. */
 bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str config);
 void node_members_read_info(struct tt_node *node, struct node_peer *peer,
-                       const Tt__Peer__MemberInfo *info);
+                            const Tt__Peer__MemberInfo *info);
 /* Adds the newest committed configuration to `info` if the peer lacks it. Returns the bytes that
  * `info` then points to, which the caller releases, or NULL. */
 struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
-                                   Tt__Peer__MemberInfo *info);
+                                        Tt__Peer__MemberInfo *info);
 /* node_send.c */
 void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Sends a message with an attachment, whose sizes the message lists. Takes references on the
@@ -107,13 +108,13 @@ uint64_t node_snapshot_due_size(const struct tt_node *node); /* bytes of log */
 void node_snapshot_update(struct tt_node *node, const struct raft_update *update);
 void node_snapshot_logged(struct tt_node *node); /* the log has recorded the install */
 void node_snapshot_fini(struct tt_node *node);
-void node_snapshot_staged(struct tt_node *node);                 /* complete and durable: feed it to the core */
+void node_snapshot_staged(struct tt_node *node); /* complete and durable: feed it to the core */
 void node_snapshot_send(struct tt_node *node, uint64_t peer_id); /* requested by the core */
 void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
                            const Tt__Peer__Message *message, struct peer_attachment *attachment);
 void node_stream_turn(struct tt_node *node);
 void node_stream_request(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
-                      bool done);
+                         bool done);
 void node_stream_reset(struct node_peer *peer);
 
 #endif

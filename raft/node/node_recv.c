@@ -73,7 +73,8 @@ static uint64_t term_at(const struct raft_trail *trail, uint64_t index)
  * to the new one, any earlier configuration is committed regardless of the commit index, because a
  * leader may not append a new one before that. The core tracks only one uncommitted configuration;
  * if notified too late, it was observed to revert past both when the newer one is truncated. */
-static void commit_earlier_configs(struct tt_node *node, const Tt__Peer__AppendEntries *wire, size_t from)
+static void commit_earlier_configs(struct tt_node *node, const Tt__Peer__AppendEntries *wire,
+                                   size_t from)
 {
     uint64_t prev_index = wire->prev_log_index + from;
     uint64_t prev_term = from > 0 ? wire->entries[from - 1]->term : wire->prev_log_term;
@@ -100,7 +101,8 @@ static void feed_heartbeat(struct tt_node *node, uint64_t peer_id,
 }
 
 /* Acknowledges a message whose entries have all been applied already. */
-static void feed_applied(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *wire)
+static void feed_applied(struct tt_node *node, uint64_t peer_id,
+                         const Tt__Peer__AppendEntries *wire)
 {
     struct raft_message message = {.type = RAFT_APPEND_ENTRIES, .server_id = peer_id};
     message.append_entries.term = wire->term;

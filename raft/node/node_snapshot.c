@@ -57,12 +57,14 @@ uint64_t node_snapshot_due_size(const struct tt_node *node)
 static bool due(const struct tt_node *node)
 {
     uint64_t due_size = node_snapshot_due_size(node);
-    bool is_deferred = burst_defers_snapshot(&node->burst, node->log_bytes, due_size, node->disk_free);
+    bool is_deferred =
+        burst_defers_snapshot(&node->burst, node->log_bytes, due_size, node->disk_free);
     bool is_automatic = node->snapshot_renew || (node->log_bytes >= due_size && !is_deferred);
     /* Wait until the log records the previous snapshot, so that retention never deletes the
      * recorded file. */
     bool is_recorded = node->snapshot_logged == node->snapshot->index;
-    bool is_requested = node->snapshot_op || (is_automatic && node->now_ms >= node->snapshot_retry_ms);
+    bool is_requested =
+        node->snapshot_op || (is_automatic && node->now_ms >= node->snapshot_retry_ms);
     return is_requested && is_recorded && node->applied_index > node->snapshot->index;
 }
 
@@ -103,7 +105,8 @@ static void renew_turn(struct tt_node *node)
     static const uint8_t zero[8];
     struct tt_bytes *payload = tt_bytes_new(zero, sizeof zero);
     uint64_t index;
-    (void)node_submit(node, RAFT_BARRIER, payload, &index); /* if rejected, retried in the next turn */
+    /* If rejected, retried in the next turn. */
+    (void)node_submit(node, RAFT_BARRIER, payload, &index);
     tt_bytes_unref(payload);
 }
 
@@ -116,7 +119,8 @@ void node_snapshot_turn(struct tt_node *node)
     } else {
         node->apply_stop = 0;
         if (node->snapshot_op && !node->taking && !due(node)) {
-            node_out_change(node, TT_TAKE(node->snapshot_op), 0); /* nothing new since the last snapshot */
+            /* Nothing new since the last snapshot. */
+            node_out_change(node, TT_TAKE(node->snapshot_op), 0);
         }
     }
     node_stream_turn(node);
@@ -154,8 +158,8 @@ static void taken(struct tt_node *node, const struct tt_node_snapshot *meta)
     }
     if (node->snapshot_renew) {
         node->snapshot_renew = false;
-        node->snapshot_retry_ms =
-            node->now_ms + SNAPSHOT_RETRY_MS; /* the file may not have been the cause */
+        /* The file may not have been the cause. */
+        node->snapshot_retry_ms = node->now_ms + SNAPSHOT_RETRY_MS;
         for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
             node_stream_reset(&node->peers[i]); /* the core will request the new snapshot */
         }

@@ -35,7 +35,8 @@ static bool voters_short(const struct tt_node *node)
 /* Bytes already staged, for this snapshot or the previous one, count as available. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size)
 {
-    uint64_t available = node->disk_free + tt_u64_min(node->staged_size, UINT64_MAX - node->disk_free);
+    uint64_t available =
+        node->disk_free + tt_u64_min(node->staged_size, UINT64_MAX - node->disk_free);
     uint64_t reserve = node->config.disk_free_any_min;
     return available >= reserve && available - reserve >= file_size;
 }
@@ -60,7 +61,8 @@ uint64_t tt_node_successor(const struct tt_node *node)
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &node->peers[i];
         bool is_eligible = tt_membership_is_voter(&node->membership, peer->id) && !peer->disk_low &&
-                        peer->matched_term == node->lead_term && node_peer_recent(node, peer->id);
+                           peer->matched_term == node->lead_term &&
+                           node_peer_recent(node, peer->id);
         if (is_eligible && (!best || peer->matched > best->matched)) {
             best = peer;
         }

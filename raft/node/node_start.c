@@ -46,7 +46,8 @@ static int check(const struct tt_node_disk *disk, struct tt_err *err)
         }
     }
     if (disk->entry_count > 0 && disk->first_index > disk->snapshot.index + 1) {
-        return TT_FAIL(err, TT_ECORRUPT, "log starts at %" PRIu64 ", leaving a gap after snapshot %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "log starts at %" PRIu64 ", leaving a gap after snapshot %" PRIu64,
                        disk->first_index, disk->snapshot.index);
     }
     if (disk->snapshot.index == 0 && disk->entry_count > 0 &&
@@ -57,7 +58,8 @@ static int check(const struct tt_node_disk *disk, struct tt_err *err)
         return TT_FAIL(err, TT_ECORRUPT, "a vote without a term");
     }
     if (disk->snapshot.term > disk->term) {
-        return TT_FAIL(err, TT_ECORRUPT, "snapshot term %" PRIu64 " exceeds the current term %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT,
+                       "snapshot term %" PRIu64 " exceeds the current term %" PRIu64,
                        disk->snapshot.term, disk->term);
     }
     return 0;
@@ -90,7 +92,8 @@ static void load_config(struct tt_node *node)
             continue;
         }
         if (entry->index == 1) {
-            node_config_set(node, 1, entry->payload); /* committed, because every member starts with it */
+            /* Committed, because every member starts with it. */
+            node_config_set(node, 1, entry->payload);
         } else {
             node_config_push(node, entry->index, entry->payload);
         }

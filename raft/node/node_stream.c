@@ -140,7 +140,7 @@ void node_stream_turn(struct tt_node *node)
 }
 
 void node_stream_request(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
-                      bool done)
+                         bool done)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__SnapshotWant want = TT__PEER__SNAPSHOT_WANT__INIT;
@@ -165,7 +165,8 @@ static void reject_offer(struct tt_node *node, const struct tt_node_snapshot *of
 {
     if (node->rejected_index != offered->index) {
         TT_LOG(TT_LOG_WARN, "raft",
-               "not enough disk space for the leader's snapshot: free some, or this server cannot catch up",
+               "not enough disk space for the leader's snapshot: free some, or this server cannot "
+               "catch up",
                TT_F_U64("index", offered->index), TT_F_U64("size", offered->file_size),
                TT_F_U64("free_bytes", node->disk_free));
     }

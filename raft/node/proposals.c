@@ -192,7 +192,8 @@ static bool leads_in_term(const struct tt_node *node, uint64_t term)
 static void forward_reject(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Forward *forward)
 {
     for (size_t i = 0; i < forward->n_size; i++) {
-        const struct proposal rejected = {.request = forward->first_request + i, .peer_id = peer_id};
+        const struct proposal rejected = {.request = forward->first_request + i,
+                                          .peer_id = peer_id};
         send_reply(node, &rejected, TT_ENOTLEADER);
     }
 }
@@ -544,7 +545,8 @@ void proposals_turn(struct tt_node *node)
         forward_some(node);
     }
     if (proposals->count > 0 && node->now_ms >= proposals->expire_ms) {
-        proposals->expire_ms = node->now_ms + PROPOSALS_EXPIRE_MS; /* there may be thousands to scan */
+        /* There may be thousands to scan. */
+        proposals->expire_ms = node->now_ms + PROPOSALS_EXPIRE_MS;
         expire(node, &proposals->queue, TT_EUNAVAILABLE);
         expire_forwarded(node);
         expire(node, &proposals->replied, TT_ETIMEOUT);

@@ -36,8 +36,8 @@ struct proposal {
     struct tt_bytes *command; /* a reference, held until packed or completed; may be a slice */
     size_t size;              /* command size, counted against the limit */
     uint64_t deadline_ms;     /* monotonic; after it, the outcome is unknown unless still queued */
-    uint64_t index; /* entry index; after a leader's reply, wait until it is applied */
-    int code;       /* result for the op, once replied or finished */
+    uint64_t index;           /* entry index; after a leader's reply, wait until it is applied */
+    int code;                 /* result for the op, once replied or finished */
     struct tt_apply_result result; /* apply result; failed_compare is -1 until then */
 };
 struct proposal_batch {
@@ -50,14 +50,14 @@ struct proposal_batch {
 struct proposals {
     struct tt_list queue;       /* neither appended nor forwarded */
     struct tt_list batches;     /* appended locally, by index */
-    struct tt_list replied;    /* the leader has replied; not applied locally yet */
+    struct tt_list replied;     /* the leader has replied; not applied locally yet */
     struct tt_list finished;    /* outcome known; completed after the next publish */
     size_t count;               /* total over all lists */
     size_t bytes;               /* total size of their commands */
     size_t in_flight;           /* uncommitted batches of the current term */
     bool is_unchecked;          /* the queue may hold unvalidated commands from peers */
     uint64_t expire_ms;         /* monotonic time of the next deadline check */
-    uint64_t rejected_term;      /* this term's leader has stepped down: do not forward to it */
+    uint64_t rejected_term;     /* this term's leader has stepped down: do not forward to it */
     struct forwarded forwarded; /* sent to the leader; outcome not known yet */
 };
 

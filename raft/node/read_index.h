@@ -34,7 +34,7 @@ struct read_wait {
 struct read_index {
     struct tt_list joining;        /* waiting for the next round or request */
     struct tt_list round;          /* in the current round (leader) */
-    struct tt_list requested;          /* in the request in flight (follower) */
+    struct tt_list requested;      /* in the request in flight (follower) */
     struct tt_list applying;       /* read index known; waiting for apply */
     size_t count;                  /* total over all lists */
     uint64_t round_number;         /* number of the newest round */
@@ -44,7 +44,7 @@ struct read_index {
     size_t ack_count;              /* includes non-voters */
     uint64_t sent_ms;              /* time of the last probe or request */
     uint64_t request;              /* ID of the request in flight; 0 = none */
-    uint64_t request_leader;         /* destination of the request in flight */
+    uint64_t request_leader;       /* destination of the request in flight */
 };
 
 void read_index_init(struct read_index *reads);

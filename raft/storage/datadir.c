@@ -38,7 +38,7 @@ struct tt_datadir {
 /* ---- helpers ---- */
 
 struct names {
-    char **list;  /* owned */
+    char **list; /* owned */
     size_t count;
 };
 
@@ -268,7 +268,9 @@ static int check_not_quarantined(const struct tt_datadir *datadir,
         if (!known || (old.member_id == identity->member_id &&
                        strcmp(old.cluster_id, identity->cluster_id) == 0)) {
             return TT_FAIL(err, TT_ECONFLICT,
-                           "member %llu is corrupt and quarantined in %s/%s, and must not restart empty: remove it from the cluster, add this server again and start it with --join (docs/ops/recovery.md)",
+                           "member %llu is corrupt and quarantined in %s/%s, and must not restart "
+                           "empty: remove it from the cluster, add this server again and start it "
+                           "with --join (docs/ops/recovery.md)",
                            (unsigned long long)identity->member_id, datadir->dir, name);
         }
     }

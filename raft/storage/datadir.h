@@ -27,7 +27,9 @@ struct tt_datadir_identity {
     char cluster_id[TT_DATADIR_UUID_SIZE]; /* changes after recovery from quorum loss */
     uint64_t member_id;                    /* never 0, never reused */
     char name[TT_DATADIR_NAME_SIZE];       /* server name */
-    uint64_t incarnation; /* Random ID of this directory, by which peers recognise the member (peer_directory.h). Bootstrap generates one if it is 0; a directory from an older build reads as 0. */
+    /* Random ID of this directory, by which peers recognise the member (peer_directory.h).
+     * Bootstrap generates one if it is 0; a directory from an older build reads as 0. */
+    uint64_t incarnation;
 };
 
 struct tt_datadir;
@@ -43,8 +45,8 @@ struct tt_datadir_bootstrap {
     struct tt_datadir_identity identity; /* incarnation 0: generate one */
     const struct tt_wal_entry *entries;  /* borrowed */
     size_t count;
-    uint64_t segment_size;               /* log segment size; 0 = default */
-    uint64_t log_id;                     /* 0 = random */
+    uint64_t segment_size; /* log segment size; 0 = default */
+    uint64_t log_id;       /* 0 = random */
 };
 int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_bootstrap *bootstrap,
                          struct tt_err *err) TT_MUST_USE;

@@ -53,9 +53,11 @@ struct tt_disk_file_ops {
 };
 
 struct tt_disk_ops {
+    /* Absent: TT_ENOTFOUND. */
     int (*open)(void *ctx, const char *path, enum tt_disk_open how, struct tt_disk_file **ret,
-                struct tt_err *err); /* absent: TT_ENOTFOUND */
-    int (*rename)(void *ctx, const char *from, const char *to, struct tt_err *err); /* replaces an existing target */
+                struct tt_err *err);
+    /* Replaces an existing target. */
+    int (*rename)(void *ctx, const char *from, const char *to, struct tt_err *err);
     /* A file or an empty directory. Absent: TT_ENOTFOUND. */
     int (*unlink)(void *ctx, const char *path, struct tt_err *err);
     int (*mkdir)(void *ctx, const char *path, struct tt_err *err); /* mode 0700; TT_EEXISTS */

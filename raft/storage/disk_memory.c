@@ -12,8 +12,8 @@
 struct inode {
     uint32_t refs;       /* freed at 0 */
     bool directory;      /* has no bytes; its contents are derived from the paths */
-    uint8_t *visible;       /* owned */
-    size_t visible_size;    /* size that reads see */
+    uint8_t *visible;    /* owned */
+    size_t visible_size; /* size that reads see */
     uint8_t *durable;    /* owned */
     size_t durable_size; /* size that survives a crash */
     size_t dirty_from;   /* start of the range in which the two copies may differ */
@@ -41,15 +41,15 @@ struct change {
 
 struct tt_disk_memory {
     struct tt_disk disk;    /* public interface; its ctx points to this struct */
-    struct table visible;      /* names that open finds */
+    struct table visible;   /* names that open finds */
     struct table durable;   /* names that survive a crash */
     struct change *changes; /* name changes that are not durable yet, in order; owned */
     size_t change_count;
-    uint64_t op_count;      /* mutating operations so far */
-    uint64_t fail_at;       /* op_count at which to fail; 0 = never */
-    int fail_code;          /* code of the injected failure; 0 = TT_EIO */
-    bool dead;              /* the failure was injected; everything fails until the crash */
-    uint64_t free_space;    /* bytes, as configured */
+    uint64_t op_count;   /* mutating operations so far */
+    uint64_t fail_at;    /* op_count at which to fail; 0 = never */
+    int fail_code;       /* code of the injected failure; 0 = TT_EIO */
+    bool dead;           /* the failure was injected; everything fails until the crash */
+    uint64_t free_space; /* bytes, as configured */
 };
 
 struct memory_file {
@@ -521,7 +521,8 @@ static void inode_crash(struct inode *inode, struct tt_rng *rng)
     bytes_resize(&inode->durable, &inode->durable_size, size);
     for (size_t at = 0; at < size && at < inode->visible_size; at += TT_DISK_SECTOR_SIZE) {
         size_t part = tt_size_min(TT_DISK_SECTOR_SIZE, tt_size_min(size, inode->visible_size) - at);
-        if (memcmp(inode->durable + at, inode->visible + at, part) != 0 && tt_rng_chance(rng, keep)) {
+        if (memcmp(inode->durable + at, inode->visible + at, part) != 0 &&
+            tt_rng_chance(rng, keep)) {
             memcpy(inode->durable + at, inode->visible + at, part);
         }
     }

@@ -347,8 +347,8 @@ uint64_t tt_snapshot_file_receiver_offset(const struct tt_snapshot_file_receiver
     return receiver->offset;
 }
 
-int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver,
-                                     struct tt_str raw, struct tt_err *err)
+int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver, struct tt_str raw,
+                                     struct tt_err *err)
 {
     if (raw.len > receiver->handle.size - receiver->offset) {
         return TT_FAIL(err, TT_EPROTO, "the snapshot is larger than offered");

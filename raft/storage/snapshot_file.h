@@ -50,8 +50,9 @@ struct tt_snapshot_file_writer;
 int tt_snapshot_file_create(const struct tt_disk *disk, const char *dir,
                             const struct tt_snapshot_meta *meta,
                             struct tt_snapshot_file_writer **ret, struct tt_err *err) TT_MUST_USE;
+/* The stream may be split anywhere. */
 int tt_snapshot_file_append(struct tt_snapshot_file_writer *writer, struct tt_str bytes,
-                            struct tt_err *err) TT_MUST_USE; /* the stream may be split anywhere */
+                            struct tt_err *err) TT_MUST_USE;
 /* Finishes the file. On success it is durable under its final name. */
 int tt_snapshot_file_commit(struct tt_snapshot_file_writer *writer, struct tt_snapshot_handle *ret,
                             struct tt_err *err) TT_MUST_USE;
@@ -67,8 +68,8 @@ int tt_snapshot_file_receive(const struct tt_disk *disk, const char *dir,
                              struct tt_snapshot_file_receiver **ret,
                              struct tt_err *err) TT_MUST_USE;
 uint64_t tt_snapshot_file_receiver_offset(const struct tt_snapshot_file_receiver *receiver);
-int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver,
-                                     struct tt_str raw, struct tt_err *err) TT_MUST_USE;
+int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver, struct tt_str raw,
+                                     struct tt_err *err) TT_MUST_USE;
 int tt_snapshot_file_receiver_commit(struct tt_snapshot_file_receiver *receiver,
                                      struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_file_receiver_free(struct tt_snapshot_file_receiver *receiver);
@@ -90,9 +91,9 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
 /* Appends raw file bytes at `offset` to `out`, for a peer. Reads `size` bytes, capped at
  * TT_SNAPSHOT_RAW_SIZE_MAX; fewer only at the end of the file. */
 int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
-                           struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
-int tt_snapshot_file_verify(struct tt_snapshot_file *file,
-                            struct tt_err *err) TT_MUST_USE; /* reads the whole file, then rewinds */
+                              struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
+/* Reads the whole file, then rewinds. */
+int tt_snapshot_file_verify(struct tt_snapshot_file *file, struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_file_free(struct tt_snapshot_file *file);
 TT_DEFINE_AUTO(tt_snapshot_file)
 
@@ -113,8 +114,7 @@ int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
  * is the log's snapshot, with index 0 for none. Call it at startup, before any writer or
  * receiver. */
 int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
-                            const struct tt_snapshot_name *recorded,
-                            struct tt_err *err) TT_MUST_USE;
+                           const struct tt_snapshot_name *recorded, struct tt_err *err) TT_MUST_USE;
 struct tt_snapshot_retention {
     size_t keep;           /* number of newest snapshots to keep; normally 2 */
     uint64_t pinned_index; /* also kept (e.g. being sent to a peer); 0 = none */

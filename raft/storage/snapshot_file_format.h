@@ -15,17 +15,17 @@ enum {
     SNAPSHOT_HEADER_SIZE = 56,
     SNAPSHOT_CHUNK_HEADER_SIZE = 12,
     SNAPSHOT_VERSION = 1,
-    SNAPSHOT_LEVEL = 1, /* zstd level; the worker shares two cores with the server */
+    SNAPSHOT_LEVEL = 1,             /* zstd level; the worker shares two cores with the server */
     SNAPSHOT_DRAIN_EVERY = 1 << 20, /* bytes received */
     SNAPSHOT_BLOCK = 1 << 20,       /* bytes per write */
     SNAPSHOT_SHRINK = 8 << 20,      /* bytes truncated per step when removing a file */
-    SNAPSHOT_SHRINK_WEIGHT = 3,     /* pacing weight of a step, which blocks all writes to the device */
+    SNAPSHOT_SHRINK_WEIGHT = 3, /* pacing weight of a step, which blocks all writes to the device */
     SNAPSHOT_SIZE_MIN = SNAPSHOT_HEADER_SIZE + SNAPSHOT_CHUNK_HEADER_SIZE + TT_SNAPSHOT_HASH_SIZE,
 };
 #define SNAPSHOT_MAGIC UINT64_C(0x746f68732d747574) /* "tut-shot" */
 
-char *snapshot_path(const char *dir, uint64_t index, uint64_t term,
-                    const char *suffix); /* free with tt_free */
+/* Free with tt_free. */
+char *snapshot_path(const char *dir, uint64_t index, uint64_t term, const char *suffix);
 /* Decodes the header, without the configuration's bytes. Returns false if it is malformed. */
 bool snapshot_header_decode(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_snapshot_meta *ret,
                             uint32_t *ret_configuration_size);

@@ -174,7 +174,7 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
 }
 
 int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
-                           struct tt_buf *out, struct tt_err *err)
+                              struct tt_buf *out, struct tt_err *err)
 {
     size_t got = 0;
     size = tt_size_min(size, TT_SNAPSHOT_RAW_SIZE_MAX);
@@ -303,7 +303,7 @@ int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
 }
 
 int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
-                            const struct tt_snapshot_name *recorded, struct tt_err *err)
+                           const struct tt_snapshot_name *recorded, struct tt_err *err)
 {
     struct tt_snapshot_name names[TT_SNAPSHOT_LIST_MAX];
     struct listing listing = {.names = names};

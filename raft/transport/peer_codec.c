@@ -91,7 +91,8 @@ void peer_message_free(Tt__Peer__Message *message)
 }
 
 /* Consumes a payload of `size` bytes from *left. Returns false if it is too large. */
-static bool payload_valid(size_t size, size_t size_max, struct tt_str *left, struct tt_str *ret_payload)
+static bool payload_valid(size_t size, size_t size_max, struct tt_str *left,
+                          struct tt_str *ret_payload)
 {
     if (size > size_max || size > left->len) {
         return false;

@@ -20,7 +20,7 @@
 enum {
     PEER_FRAME_SIZE_MAX = 8 << 20,
     PEER_HEAD_SIZE_MAX = 16 << 10,         /* encoded message */
-    PEER_PAYLOADS_MAX = 255,                 /* per attachment */
+    PEER_PAYLOADS_MAX = 255,               /* per attachment */
     PEER_ENTRIES_MAX = 64,                 /* per AppendEntries */
     PEER_COMMANDS_MAX = 255,               /* per Forward */
     PEER_ATTACHMENT_SIZE_TARGET = 1 << 20, /* senders start a new frame above this size */

@@ -27,8 +27,8 @@ struct entry {
 };
 
 struct tt_peer_directory {
-    const struct tt_disk *disk;    /* borrowed */
-    char *dir;                     /* owned */
+    const struct tt_disk *disk;     /* borrowed */
+    char *dir;                      /* owned */
     char cluster_id[PEERS_ID_SIZE]; /* zero-padded; a file with another ID counts as empty */
     size_t count;
     struct entry entries[TT_PEER_DIRECTORY_ENTRIES_MAX]; /* [0, count) */
@@ -78,13 +78,14 @@ static int peers_save(const struct tt_peer_directory *peers, struct tt_err *err)
 {
     uint8_t bytes[PEERS_SIZE_MAX];
     size_t size = peers_encode(peers, bytes);
-    return tt_disk_replace(peers->disk, peers->dir, "peers", tt_str((const char *)bytes, size), err);
+    return tt_disk_replace(peers->disk, peers->dir, "peers", tt_str((const char *)bytes, size),
+                           err);
 }
 
 /* ---- lifecycle ---- */
 
 int tt_peer_directory_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
-                      struct tt_peer_directory **ret_peers, struct tt_err *err)
+                           struct tt_peer_directory **ret_peers, struct tt_err *err)
 {
     TT_AUTO(tt_peer_directory) peers = TT_NEW(struct tt_peer_directory);
     TT_AUTO_FREE char *path = tt_xasprintf("%s/peers", dir);
@@ -145,8 +146,8 @@ static struct entry *claim_entry(struct tt_peer_directory *peers)
     return oldest;
 }
 
-int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id, uint64_t incarnation,
-                      struct tt_err *err)
+int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id,
+                               uint64_t incarnation, struct tt_err *err)
 {
     uint64_t known = tt_peer_directory_get(peers, member_id);
     if (incarnation == 0) {
@@ -154,18 +155,20 @@ int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_
                        (unsigned long long)member_id);
     }
     if (known != 0) {
-        return known == incarnation
-                   ? TT_OK
-                   : TT_FAIL(err, TT_ECONFLICT,
-                             "member %llu has a different data directory than recorded: it has lost its state and must not vote; remove it and add it again (docs/ops/recovery.md)",
-                             (unsigned long long)member_id);
+        return known == incarnation ? TT_OK
+                                    : TT_FAIL(err, TT_ECONFLICT,
+                                              "member %llu has a different data directory than "
+                                              "recorded: it has lost its state and must not vote; "
+                                              "remove it and add it again (docs/ops/recovery.md)",
+                                              (unsigned long long)member_id);
     }
     struct tt_peer_directory before = *peers;
     *claim_entry(peers) = (struct entry){member_id, incarnation};
     int r = peers_save(peers, err);
     if (r != TT_OK) {
         *peers = before;
-        return TT_WRAP(err, r, "record the incarnation of member %llu", (unsigned long long)member_id);
+        return TT_WRAP(err, r, "record the incarnation of member %llu",
+                       (unsigned long long)member_id);
     }
     return TT_OK;
 }

@@ -23,14 +23,14 @@ struct tt_peer_directory;
 /* Opens the peer directory in the member directory `dir`. A file with another cluster ID is treated
  * as empty, because member IDs restart after a recovery. */
 int tt_peer_directory_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
-                      struct tt_peer_directory **ret_peers, struct tt_err *err) TT_MUST_USE;
+                           struct tt_peer_directory **ret_peers, struct tt_err *err) TT_MUST_USE;
 void tt_peer_directory_free(struct tt_peer_directory *peers);
 TT_DEFINE_AUTO(tt_peer_directory)
 /* Returns the recorded incarnation of a member, or 0 if there is none. */
 uint64_t tt_peer_directory_get(const struct tt_peer_directory *peers, uint64_t member_id);
 /* Checks a member's incarnation against the record, or records it if the member is new. Blocks on
  * the disk only in the latter case, once per member. */
-int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id, uint64_t incarnation,
-                      struct tt_err *err) TT_MUST_USE;
+int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id,
+                               uint64_t incarnation, struct tt_err *err) TT_MUST_USE;
 
 #endif

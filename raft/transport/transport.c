@@ -45,7 +45,7 @@ static void reach_run(struct tt_msg *msg)
 }
 
 void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
-                             enum tt_transport_reach reach)
+                               enum tt_transport_reach reach)
 {
     if (transport->config.reach == NULL) {
         return;
@@ -252,11 +252,11 @@ void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
 }
 
 struct peers_msg {
-    struct tt_msg msg;              /* to the net loop */
+    struct tt_msg msg; /* to the net loop */
     struct tt_transport *transport;
-    char address[TT_ADDRESS_SIZE];  /* this server's; "" = not in the table */
+    char address[TT_ADDRESS_SIZE]; /* this server's; "" = not in the table */
     size_t count;
-    struct tt_member members[];     /* the other members that have an address */
+    struct tt_member members[]; /* the other members that have an address */
 };
 
 static const struct tt_member *member_find(const struct peers_msg *table, uint64_t id)
@@ -339,7 +339,7 @@ void tt_transport_set_peers(struct tt_transport *transport, const struct tt_memb
 }
 
 struct committed_msg {
-    struct tt_msg msg;               /* to the net loop */
+    struct tt_msg msg; /* to the net loop */
     struct tt_transport *transport;
     uint64_t index;                  /* index of `membership` */
     struct tt_membership membership; /* newest committed configuration */
@@ -373,7 +373,8 @@ static void on_turn(void *ctx)
 {
     struct tt_transport *transport = ctx;
     while (!tt_list_empty(&transport->dirty)) {
-        tt_transport_link_flush(TT_CONTAINER_OF(transport->dirty.next, struct site_agent, dirty_node));
+        tt_transport_link_flush(
+            TT_CONTAINER_OF(transport->dirty.next, struct site_agent, dirty_node));
     }
 }
 
@@ -405,7 +406,8 @@ static void close_revoked(struct tt_transport *transport)
     head = &transport->inbounds;
     for (struct tt_list *node = head->next; node != head; node = node->next) {
         struct inbound *inbound = TT_CONTAINER_OF(node, struct inbound, node);
-        if (!inbound->is_aborted && inbound->peer_id != 0 && /* hello_check covers connections before the hello */
+        /* hello_check covers connections before the hello. */
+        if (!inbound->is_aborted && inbound->peer_id != 0 &&
             is_revoked(transport->config.server_tls, inbound->stream)) {
             transport->stats.cut_count++;
             tt_transport_inbound_abort(inbound);
@@ -523,7 +525,8 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
                      struct tt_err *err)
 {
     TT_ASSERT(config->self_id > 0 && config->received != NULL && config->deliver_to != NULL);
-    TT_ASSERT(config->incarnation != 0 && config->peer_directory != NULL && config->incarnation_mismatch != NULL);
+    TT_ASSERT(config->incarnation != 0 && config->peer_directory != NULL &&
+              config->incarnation_mismatch != NULL);
     struct tt_transport *transport = TT_NEW(struct tt_transport);
     tt_list_init(&transport->peers);
     tt_list_init(&transport->inbounds);

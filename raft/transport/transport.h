@@ -61,18 +61,18 @@ struct tt_transport_stats {
 };
 
 struct tt_transport_config {
-    uint64_t self_id;          /* this server's member ID; never 0 */
-    uint64_t incarnation;      /* of the local data directory; never 0 */
+    uint64_t self_id;                         /* this server's member ID; never 0 */
+    uint64_t incarnation;                     /* of the local data directory; never 0 */
     struct tt_peer_directory *peer_directory; /* borrowed exclusively; the peers' incarnations */
-    const char *cluster;       /* SPIFFE trust domain; all strings are copied */
-    const char *cluster_id;    /* peers with another ID are rejected; at most 63 bytes */
-    const char *host;          /* numeric address to listen on */
-    uint16_t port;             /* 0 = any free port */
+    const char *cluster;                      /* SPIFFE trust domain; all strings are copied */
+    const char *cluster_id; /* peers with another ID are rejected; at most 63 bytes */
+    const char *host;       /* numeric address to listen on */
+    uint16_t port;          /* 0 = any free port */
     /* Both contexts use ALPN TT_TRANSPORT_ALPN, and the transport takes references. server_tls may
      * admit revoked certificates, whose holders only receive a removal notice. */
     struct tt_tls_context *server_tls;
     struct tt_tls_context *client_tls;
-    struct tt_mailbox *deliver_to;     /* borrowed; must stay open until `stopped` has run */
+    struct tt_mailbox *deliver_to; /* borrowed; must stay open until `stopped` has run */
     /* Delivers a frame from the peer whose certificate has `peer_name`. Takes the reference on
      * `payload`. */
     void (*received)(void *ctx, uint64_t peer_id, const char *peer_name, uint8_t type,

@@ -11,9 +11,9 @@
 
 enum {
     TT_FRAME_HEADER_SIZE = 12,
-    TT_FRAME_HELLO = 0,   /* first frame of a connection, from the dialler */
-    TT_FRAME_ACCEPT = 1,  /* response: the member's frames are accepted */
-    TT_FRAME_REMOVED = 2, /* response: the member was removed; u64 index, little-endian */
+    TT_FRAME_HELLO = 0,        /* first frame of a connection, from the dialler */
+    TT_FRAME_ACCEPT = 1,       /* response: the member's frames are accepted */
+    TT_FRAME_REMOVED = 2,      /* response: the member was removed; u64 index, little-endian */
     TT_FRAME_REMOVED_SIZE = 8, /* payload size of TT_FRAME_REMOVED */
     TT_HELLO_VERSION = 5,
     TT_HELLO_SIZE_MAX = 256,
@@ -30,7 +30,7 @@ struct tt_frame_reader {
     struct tt_bytes *payload;             /* owned; NULL until the header is complete */
     uint8_t *fill;                        /* writable pointer to the payload's bytes */
     size_t filled;                        /* payload bytes received */
-    size_t size_max; /* payload limit; may be changed between frames */
+    size_t size_max;                      /* payload limit; may be changed between frames */
 };
 struct tt_frame {
     uint8_t type;             /* the core's types start at TT_TRANSPORT_TYPE_MIN */
@@ -44,13 +44,14 @@ int tt_frame_read(struct tt_frame_reader *reader, struct tt_str *bytes, struct t
                   struct tt_err *err) TT_MUST_USE;
 
 struct tt_hello {
-    uint64_t from;             /* the dialler's member ID; must match its certificate */
-    uint64_t to;               /* the intended recipient's member ID */
-    uint64_t from_incarnation; /* of the dialler's data directory */
-    uint64_t to_incarnation;   /* as recorded for the recipient; 0: none yet */
-    uint8_t channel;           /* enum tt_transport_channel */
+    uint64_t from;                       /* the dialler's member ID; must match its certificate */
+    uint64_t to;                         /* the intended recipient's member ID */
+    uint64_t from_incarnation;           /* of the dialler's data directory */
+    uint64_t to_incarnation;             /* as recorded for the recipient; 0: none yet */
+    uint8_t channel;                     /* enum tt_transport_channel */
     char cluster_id[TT_CLUSTER_ID_SIZE]; /* NUL-terminated; a different ID is rejected */
-    char address[TT_HELLO_ADDRESS_SIZE]; /* the dialler's host:port, logged on rejection; "" = unknown */
+    /* The dialler's host:port, logged on rejection; "" = unknown. */
+    char address[TT_HELLO_ADDRESS_SIZE];
 };
 struct tt_bytes *tt_hello_encode(const struct tt_hello *hello);
 int tt_hello_decode(struct tt_str payload, struct tt_hello *ret_hello,

@@ -43,7 +43,8 @@ static int incarnation_check(struct tt_transport *transport, struct peer *peer,
         return TT_FAIL(err, TT_EFORBIDDEN, "%s knows this member by another data directory",
                        peer->name);
     }
-    int r = tt_peer_directory_register(config->peer_directory, hello->from, hello->from_incarnation, err);
+    int r = tt_peer_directory_register(config->peer_directory, hello->from, hello->from_incarnation,
+                                       err);
     if (r == TT_ECONFLICT) {
         tt_transport_link_dial_now(&peer->links[TT_TRANSPORT_FAST]);
     }
@@ -80,8 +81,8 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (hello->to != transport->config.self_id ||
         strcmp(hello->cluster_id, transport->cluster_id) != 0) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s tried to reach member %llu of cluster %s", identity->uri,
-                       (unsigned long long)hello->to, hello->cluster_id);
+        return TT_FAIL(err, TT_EFORBIDDEN, "%s tried to reach member %llu of cluster %s",
+                       identity->uri, (unsigned long long)hello->to, hello->cluster_id);
     }
     if (tt_membership_proves_removed(&transport->committed, transport->committed_index,
                                      hello->from)) {
@@ -94,7 +95,8 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (peer == NULL) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s at %s connected as unknown member %llu: it was removed, never added, or added while this server was offline",
+                       "%s at %s connected as unknown member %llu: it was removed, never added, or "
+                       "added while this server was offline",
                        identity->uri, hello->address[0] != '\0' ? hello->address : "?",
                        (unsigned long long)hello->from);
     }
@@ -203,7 +205,8 @@ static void chain_free(struct tt_msg *first)
 static void chain_post(struct inbound *inbound, struct tt_msg *first, struct tt_msg *last)
 {
     struct tt_transport *transport = inbound->transport;
-    if (first != NULL && tt_mailbox_post_responses(transport->config.deliver_to, first, last) != 0) {
+    if (first != NULL &&
+        tt_mailbox_post_responses(transport->config.deliver_to, first, last) != 0) {
         chain_free(first); /* the core is shutting down and has closed its mailbox */
     }
     if (!inbound->paused && !inbound->is_aborted && inbound->peer_id != 0 &&
@@ -226,7 +229,8 @@ static int handle_frames(struct inbound *inbound, struct tt_str bytes, struct tt
             r = accept_peer(inbound, &frame, err);
             tt_bytes_unref(frame.payload);
         } else if (frame.type < TT_TRANSPORT_TYPE_MIN) {
-            r = TT_FAIL(err, TT_EPROTO, "received a frame of the reserved type %u", (unsigned)frame.type);
+            r = TT_FAIL(err, TT_EPROTO, "received a frame of the reserved type %u",
+                        (unsigned)frame.type);
             tt_bytes_unref(frame.payload);
         } else {
             struct delivery *delivery = delivery_new(inbound, &frame);
@@ -314,7 +318,8 @@ void tt_transport_accept(void *ctx, int fd, const char *remote)
         tt_free(inbound);
         return;
     }
-    struct tt_unauth_conn *victim = tt_unauth_set_add(transport->unauth_set, &inbound->unauth, remote);
+    struct tt_unauth_conn *victim =
+        tt_unauth_set_add(transport->unauth_set, &inbound->unauth, remote);
     if (victim != NULL) {
         struct inbound *evicted = TT_CONTAINER_OF(victim, struct inbound, unauth);
         evicted->is_aborted = true; /* may already be set, while a removal notice is sent */

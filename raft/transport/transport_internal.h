@@ -16,7 +16,7 @@
 
 enum {
     CHANNEL_COUNT = 2,
-    UNAUTH_MAX = 256,           /* connections without an accepted hello */
+    UNAUTH_MAX = 256,              /* connections without an accepted hello */
     STREAM_QUEUE_SIZE = 512 << 10, /* bytes of a peer's queue that a stream may buffer */
     REDIAL_MS = 10,                /* delay after an accepted connection ends */
     FRAME_COST = 64                /* bytes charged per frame beyond its payload */
@@ -24,12 +24,12 @@ enum {
 
 /* An outgoing frame. The core creates it; the net loop sends and frees it. */
 struct out_frame {
-    struct tt_msg msg;                    /* to the net loop */
-    struct tt_list node;                  /* in link.queue */
-    struct tt_transport *transport;       /* borrowed */
-    uint64_t peer_id;                     /* the frame is dropped if this member is not in the table */
-    enum tt_transport_channel channel;    /* selects the queue */
-    uint8_t type;                         /* as in the header */
+    struct tt_msg msg;                 /* to the net loop */
+    struct tt_list node;               /* in link.queue */
+    struct tt_transport *transport;    /* borrowed */
+    uint64_t peer_id;                  /* the frame is dropped if this member is not in the table */
+    enum tt_transport_channel channel; /* selects the queue */
+    uint8_t type;                      /* as in the header */
     uint8_t header[TT_FRAME_HEADER_SIZE]; /* filled when sending begins */
     size_t size;                          /* header and payload */
     size_t part_count;                    /* the payload is the concatenation of the parts */
@@ -55,11 +55,11 @@ struct site_agent {
     uint32_t backoff_ms;               /* next backoff, before jitter */
     struct tt_list queue;              /* out_frame, oldest first */
     size_t queue_size;                 /* total cost of the queued frames */
-    size_t part_at;                    /* position in the oldest frame: 0 = header, n = parts[n - 1] */
-    size_t offset;                     /* bytes of that part already written */
-    bool started;                      /* the oldest frame's header is computed */
-    struct tt_list dirty_node;         /* in transport.dirty while a flush is due */
-    struct tt_frame_reader reader;     /* reads the response to the hello */
+    size_t part_at;                /* position in the oldest frame: 0 = header, n = parts[n - 1] */
+    size_t offset;                 /* bytes of that part already written */
+    bool started;                  /* the oldest frame's header is computed */
+    struct tt_list dirty_node;     /* in transport.dirty while a flush is due */
+    struct tt_frame_reader reader; /* reads the response to the hello */
 };
 
 /* The receive window of one peer and channel. It outlives connections, so a peer that keeps
@@ -72,18 +72,18 @@ struct intake {
 };
 
 struct peer {
-    struct tt_list node;                  /* in transport.peers until removed */
-    struct tt_transport *transport;       /* borrowed */
-    uint64_t id;                          /* member ID; never 0 or this server's */
-    char name[TT_NAME_SIZE];              /* required certificate name */
-    char address[TT_ADDRESS_SIZE];        /* host:port */
-    char host[TT_ADDRESS_SIZE];           /* parsed from `address` */
-    uint16_t port;                        /* parsed from `address` */
-    enum tt_member_role role;             /* from the newest peer table */
-    struct site_agent links[CHANNEL_COUNT];     /* indexed by channel */
-    struct intake intakes[CHANNEL_COUNT]; /* indexed by channel */
-    uint32_t pending;                     /* open streams and timers; freed at 0 once removed */
-    bool removed;                         /* closing permanently; not in any list */
+    struct tt_list node;                    /* in transport.peers until removed */
+    struct tt_transport *transport;         /* borrowed */
+    uint64_t id;                            /* member ID; never 0 or this server's */
+    char name[TT_NAME_SIZE];                /* required certificate name */
+    char address[TT_ADDRESS_SIZE];          /* host:port */
+    char host[TT_ADDRESS_SIZE];             /* parsed from `address` */
+    uint16_t port;                          /* parsed from `address` */
+    enum tt_member_role role;               /* from the newest peer table */
+    struct site_agent links[CHANNEL_COUNT]; /* indexed by channel */
+    struct intake intakes[CHANNEL_COUNT];   /* indexed by channel */
+    uint32_t pending;                       /* open streams and timers; freed at 0 once removed */
+    bool removed;                           /* closing permanently; not in any list */
 };
 
 /* An accepted connection, used only for receiving. */
@@ -91,49 +91,51 @@ struct inbound {
     struct tt_list node;            /* in transport.inbounds */
     struct tt_transport *transport; /* borrowed */
     struct tt_tls_stream *stream;   /* frees itself; its `closed` callback frees this struct */
-    struct tt_unauth_conn unauth;    /* evictable until a valid hello */
+    struct tt_unauth_conn unauth;   /* evictable until a valid hello */
     struct tt_frame_reader reader;
-    uint64_t peer_id;               /* 0 until a valid hello */
-    uint8_t channel;                /* from its hello; enum tt_transport_channel */
-    uint64_t opened_ms;             /* for the hello timeout */
-    bool paused;                    /* reading is paused until the core catches up */
-    bool is_aborted;                    /* aborted: deliver nothing more */
+    uint64_t peer_id;   /* 0 until a valid hello */
+    uint8_t channel;    /* from its hello; enum tt_transport_channel */
+    uint64_t opened_ms; /* for the hello timeout */
+    bool paused;        /* reading is paused until the core catches up */
+    bool is_aborted;    /* aborted: deliver nothing more */
 };
 
 struct tt_transport {
-    struct tt_transport_config config;    /* its strings point to the members below */
-    char cluster[64];                     /* SPIFFE trust domain */
-    char cluster_id[TT_CLUSTER_ID_SIZE];  /* sent in every hello */
-    char address[TT_ADDRESS_SIZE];        /* this server's, from the peer table; "" = not listed yet */
-    struct tt_membership committed;       /* newest committed configuration; empty: unknown */
-    uint64_t committed_index;             /* index of `committed` */
-    struct tt_loop *loop;                 /* owned */
-    struct tt_tls_listener *listener;     /* NULL once closed */
-    uint16_t port;                        /* bound port */
-    struct tt_timer sweep;                /* hello timeouts, revocations, statistics */
-    struct tt_rng rng;                    /* jitter */
-    struct tt_list peers;                 /* struct peer */
-    struct tt_list inbounds;              /* struct inbound */
-    struct tt_list dirty;                 /* struct link */
-    struct tt_unauth_set *unauth_set;       /* owned; the inbounds without an accepted hello */
-    uint64_t intake_serial;               /* last serial assigned */
-    uint32_t pending;                     /* live handles, streams and peers; stopped at 0 */
-    bool stopping;                        /* no further dialling or accepting */
-    bool started;                         /* core */
-    struct tt_transport_stats stats;      /* net loop */
+    struct tt_transport_config config;   /* its strings point to the members below */
+    char cluster[64];                    /* SPIFFE trust domain */
+    char cluster_id[TT_CLUSTER_ID_SIZE]; /* sent in every hello */
+    char address[TT_ADDRESS_SIZE];    /* this server's, from the peer table; "" = not listed yet */
+    struct tt_membership committed;   /* newest committed configuration; empty: unknown */
+    uint64_t committed_index;         /* index of `committed` */
+    struct tt_loop *loop;             /* owned */
+    struct tt_tls_listener *listener; /* NULL once closed */
+    uint16_t port;                    /* bound port */
+    struct tt_timer sweep;            /* hello timeouts, revocations, statistics */
+    struct tt_rng rng;                /* jitter */
+    struct tt_list peers;             /* struct peer */
+    struct tt_list inbounds;          /* struct inbound */
+    struct tt_list dirty;             /* struct link */
+    struct tt_unauth_set *unauth_set; /* owned; the inbounds without an accepted hello */
+    uint64_t intake_serial;           /* last serial assigned */
+    uint32_t pending;                 /* live handles, streams and peers; stopped at 0 */
+    bool stopping;                    /* no further dialling or accepting */
+    bool started;                     /* core */
+    struct tt_transport_stats stats;  /* net loop */
     struct tt_transport_stats stats_reported; /* last reported to the core */
-    uint64_t rejected_posts;               /* core: frames dropped because the net mailbox was full */
-    void (*stopped)(void *ctx);           /* set before the loop is stopped */
+    uint64_t rejected_posts;    /* core: frames dropped because the net mailbox was full */
+    void (*stopped)(void *ctx); /* set before the loop is stopped */
     void *stopped_ctx;
 };
 
 /* Outgoing side. */
 void tt_transport_peer_add(struct tt_transport *transport, const struct tt_member *member);
 void tt_transport_peer_remove(struct peer *peer);
-void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame); /* takes ownership of `frame` */
+/* Takes ownership of `frame`. */
+void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame);
 void tt_transport_link_flush(struct site_agent *link);
 void tt_transport_link_dial_now(struct site_agent *link); /* the peer is up: skip the backoff */
-void tt_transport_link_reset(struct site_agent *link); /* closes the connection, which is redialled */
+/* Closes the connection, which is redialled. */
+void tt_transport_link_reset(struct site_agent *link);
 void tt_transport_frame_free(struct out_frame *frame);
 
 /* Incoming side. */
@@ -147,7 +149,7 @@ void tt_transport_release(struct tt_transport *transport); /* decrements `pendin
 void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id);
 void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
 void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
-                             enum tt_transport_reach reach);
+                               enum tt_transport_reach reach);
 
 /* A frame posted to the core, which may post it back as a confirmation. */
 struct delivery {

@@ -196,12 +196,12 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
         tt_transport_link_reset(link);
         return;
     }
-    struct tt_hello hello = {.from = transport->config.self_id,
-                             .to = link->peer->id,
-                             .from_incarnation = transport->config.incarnation,
-                             .to_incarnation =
-                                 tt_peer_directory_get(transport->config.peer_directory, link->peer->id),
-                             .channel = (uint8_t)link->channel};
+    struct tt_hello hello = {
+        .from = transport->config.self_id,
+        .to = link->peer->id,
+        .from_incarnation = transport->config.incarnation,
+        .to_incarnation = tt_peer_directory_get(transport->config.peer_directory, link->peer->id),
+        .channel = (uint8_t)link->channel};
     memcpy(hello.cluster_id, transport->cluster_id, sizeof hello.cluster_id);
     _Static_assert(sizeof hello.address == sizeof transport->address, "copied whole");
     memcpy(hello.address, transport->address, sizeof hello.address);
@@ -245,7 +245,7 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
     bool removed = r == 1 && is_removal(link, &frame);
     if (removed && link->peer->role != TT_ROLE_SPARE) {
         tt_transport_report_removed(transport_of(link), link->peer->id,
-                                  tt_le64_get(frame.payload->ptr));
+                                    tt_le64_get(frame.payload->ptr));
     }
     tt_bytes_unref(frame.payload);
     if (removed) {
@@ -306,7 +306,8 @@ static void link_dial(struct site_agent *link)
     struct tt_err err;
     tt_err_init(&err);
     TT_ASSERT(link->stream == NULL && link->state != LINK_CLOSED);
-    tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE); /* the larger of the two responses */
+    /* The larger of the two responses. */
+    tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE);
     struct tt_tls_stream_config config = {
         .loop = transport->loop,
         .tls = transport->config.client_tls,
@@ -369,13 +370,15 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
     struct peer *peer = TT_NEW(struct peer);
     peer->transport = transport;
     peer->id = member->id;
-    (void)snprintf(peer->name, sizeof peer->name, "%s", member->name); /* the buffers have equal sizes */
+    /* The buffers have equal sizes. */
+    (void)snprintf(peer->name, sizeof peer->name, "%s", member->name);
     (void)snprintf(peer->address, sizeof peer->address, "%s", member->peer_address);
     peer->role = member->role;
     struct tt_err err;
     tt_err_init(&err);
     if (tt_host_port(peer->address, peer->host, sizeof peer->host, &peer->port, &err) != 0) {
-        TT_LOG(TT_LOG_ERROR, "transport", "a member has an invalid address: remove it and add it again",
+        TT_LOG(TT_LOG_ERROR, "transport",
+               "a member has an invalid address: remove it and add it again",
                TT_F_C("name", peer->name), TT_F_ERR(&err));
         tt_free(peer);
         return;

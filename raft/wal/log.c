@@ -339,7 +339,8 @@ int tt_wal_write(struct tt_wal *wal, struct tt_err *err)
  * nothing is staged, because the locations may otherwise be ahead of the disk. */
 static uint64_t needed_segment(const struct tt_wal *wal)
 {
-    const struct log_location *location = log_model_locate(&wal->model, wal->model.state.first_index);
+    const struct log_location *location =
+        log_model_locate(&wal->model, wal->model.state.first_index);
     if (!location) {
         return wal->segment;
     }

@@ -111,7 +111,8 @@ int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 /* tt_wal_watermark persists the position that recovery must at least reach. It is off the
  * acknowledgement path and runs at most 100 ms after a sync. Each call also removes one segment
  * that a durable snapshot has made obsolete. */
-bool tt_wal_watermark_due(const struct tt_wal *log); /* true if there is something to write or remove */
+/* True if there is something to write or remove. */
+bool tt_wal_watermark_due(const struct tt_wal *log);
 int tt_wal_watermark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* tt_wal_mark and the removal job are the two halves of tt_wal_watermark, for callers that must not

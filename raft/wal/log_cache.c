@@ -17,7 +17,7 @@ struct tt_wal_cache {
     uint64_t size_max;         /* bytes */
     uint64_t size;             /* bytes of payloads and per-entry costs */
     uint64_t pinned;           /* entries above this index are not evicted */
-    uint64_t replicated;          /* all members have the entries up to this index */
+    uint64_t replicated;       /* all members have the entries up to this index */
     struct tt_wal_entry *ring; /* capacity is a power of two */
     size_t capacity;           /* entries */
     uint64_t first;            /* index of the oldest; ring slot = index & (capacity - 1) */

@@ -45,9 +45,9 @@ enum log_kind {
     LOG_KIND_ENTRY = 1,      /* type; a = index, b = term, bytes = payload */
     LOG_KIND_HARD_STATE = 2, /* a = term, b = voted for */
     LOG_KIND_TRUNCATE = 3,   /* a = first index dropped */
-    LOG_KIND_SNAPSHOT = 4,   /* type: 0 own, 1 installed; a = index, b = term, bytes: keep_from (8),
-                                handle */
-    LOG_KIND_SEGMENT = 5,    /* a = end of the previous segment, b = segment_size, bytes: base state */
+    /* Type: 0 own, 1 installed; a = index, b = term, bytes: keep_from (8), handle. */
+    LOG_KIND_SNAPSHOT = 4,
+    LOG_KIND_SEGMENT = 5, /* a = end of the previous segment, b = segment_size, bytes: base state */
 };
 
 enum log_sector_class {

@@ -36,7 +36,7 @@ struct tt_wal {
     bool stage_has_snapshot; /* a staged record is a snapshot */
 
     uint64_t prepared;              /* highest preallocated segment on disk */
-    bool prepare_pending;               /* a job for prepared + 1 is in flight */
+    bool prepare_pending;           /* a job for prepared + 1 is in flight */
     uint64_t oldest;                /* lowest segment that may exist */
     uint64_t needed;                /* lowest segment that the synced log needs */
     struct tt_disk_file *mark_file; /* owned */

@@ -33,7 +33,8 @@ static void locations_push(struct log_model *model, const struct log_location *l
     if (model->head + model->count == model->capacity) {
         if (model->head > model->capacity / 2) {
             TT_ASSERT(model->locations != NULL);
-            memmove(model->locations, model->locations + model->head, model->count * sizeof *location);
+            memmove(model->locations, model->locations + model->head,
+                    model->count * sizeof *location);
             model->head = 0;
         } else {
             size_t bytes = 0;

@@ -12,20 +12,22 @@
 
 /* The location and metadata of one retained entry. */
 struct log_location {
-    uint64_t position; /* virtual byte address of its record; with LOG_LOCATION_STAGED, the offset in the staged batch */
+    /* Virtual byte address of its record; with LOG_LOCATION_STAGED, the offset in the staged
+     * batch. */
+    uint64_t position;
     uint64_t term;
-    uint32_t size;     /* payload size */
-    uint8_t type;      /* enum raft_entry_type */
+    uint32_t size; /* payload size */
+    uint8_t type;  /* enum raft_entry_type */
 };
 #define LOG_LOCATION_STAGED (UINT64_C(1) << 63)
 
 struct log_model {
-    struct log_state state;   /* after the newest record */
+    struct log_state state;         /* after the newest record */
     struct log_location *locations; /* not a ring, because trims are rare and large */
-    size_t head;              /* offset of the first retained location */
-    size_t count;             /* retained locations */
-    size_t capacity;          /* allocated locations */
-    uint64_t locations_first;    /* entry index of the first retained (or next) location */
+    size_t head;                    /* offset of the first retained location */
+    size_t count;                   /* retained locations */
+    size_t capacity;                /* allocated locations */
+    uint64_t locations_first;       /* entry index of the first retained (or next) location */
 };
 
 void log_model_fini(struct log_model *model);

@@ -17,7 +17,7 @@
 #include "raft/wal/log.h"
 
 enum tt_wal_op {
-    TT_WAL_OP_APPEND, /* entries, count; first truncates at truncate_from if it is not 0 */
+    TT_WAL_OP_APPEND,     /* entries, count; first truncates at truncate_from if it is not 0 */
     TT_WAL_OP_HARD_STATE, /* term, voted_for */
     TT_WAL_OP_TRUNCATE,   /* truncate_from */
     TT_WAL_OP_SNAPSHOT,   /* snapshot, keep_from: a local snapshot file is durable */
@@ -39,12 +39,13 @@ struct tt_wal_req {
     uint64_t keep_from;                     /* SNAPSHOT */
     uint64_t first_index;                   /* READ */
     uint64_t size_max;                      /* READ: payload bytes; at least one entry is read */
-    struct tt_wal_entry *read_entries;      /* READ: output array of TT_WAL_READ_COUNT_MAX; the submitter owns the payload references */
-    size_t read_count;                      /* READ: entries filled */
-    size_t progress;                        /* internal: APPEND entries already staged */
-    void *queue;                            /* internal: the queue */
-    bool truncated;                         /* internal: the APPEND's truncation is staged */
-    int result;                    /* 0 or a TT_E* code; READ: TT_ENOTFOUND = a snapshot is needed */
+    /* READ: output array of TT_WAL_READ_COUNT_MAX; the submitter owns the payload references. */
+    struct tt_wal_entry *read_entries;
+    size_t read_count; /* READ: entries filled */
+    size_t progress;   /* internal: APPEND entries already staged */
+    void *queue;       /* internal: the queue */
+    bool truncated;    /* internal: the APPEND's truncation is staged */
+    int result;        /* 0 or a TT_E* code; READ: TT_ENOTFOUND = a snapshot is needed */
     uint64_t bytes_since_snapshot; /* result: triggers snapshots */
     uint64_t sync_count;           /* result: batches made durable so far (metrics) */
     uint64_t sync_ns;              /* result: duration of the newest write and sync */

@@ -103,8 +103,8 @@ static int reader_take(struct reader *reader, uint8_t *out, size_t size)
         const uint8_t *sector = reader->bytes + (at - reader->window) * LOG_SECTOR;
         struct log_sector info;
         if (log_sector_check(reader->plan->log_id, at, sector, &info) != LOG_SECTOR_VALID) {
-            return TT_FAIL(reader->err, TT_ECORRUPT,
-                           "sector %" PRIu64 " of the log is corrupt", at);
+            return TT_FAIL(reader->err, TT_ECORRUPT, "sector %" PRIu64 " of the log is corrupt",
+                           at);
         }
         size_t part = tt_size_min(size, LOG_SECTOR - in);
         memcpy(out, sector + in, part);
@@ -129,8 +129,7 @@ static int read_entry(struct reader *reader, size_t i, struct tt_wal_entry *entr
         return r;
     }
     if (!log_record_decode(header, &record) || record.kind != LOG_KIND_ENTRY || record.a != index) {
-        return TT_FAIL(reader->err, TT_ECORRUPT,
-                       "entry %" PRIu64 " of the log is corrupt", index);
+        return TT_FAIL(reader->err, TT_ECORRUPT, "entry %" PRIu64 " of the log is corrupt", index);
     }
     uint8_t *payload = NULL;
     struct tt_bytes *bytes = record.size > 0 ? tt_bytes_new_uninit(record.size, &payload) : NULL;

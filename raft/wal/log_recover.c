@@ -80,12 +80,12 @@ int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_ent
 /* ---- open ---- */
 
 struct listing {
-    uint64_t *numbers;     /* segment numbers; owned */
+    uint64_t *numbers; /* segment numbers; owned */
     size_t count;
-    size_t capacity;       /* allocated length of `numbers` */
-    char **leftovers;      /* names of incomplete files; owned */
+    size_t capacity;  /* allocated length of `numbers` */
+    char **leftovers; /* names of incomplete files; owned */
     size_t leftover_count;
-    bool too_many;         /* more than RECOVER_FILES_MAX: the directory is rejected */
+    bool too_many; /* more than RECOVER_FILES_MAX: the directory is rejected */
 };
 
 static void listing_fini(struct listing *listing)
@@ -139,7 +139,8 @@ struct recovery {
 static int fail_corrupt(struct recovery *rec, uint64_t segment, uint64_t offset, const char *reason)
 {
     rec->ret->verdict = TT_WAL_CORRUPT;
-    (void)snprintf(rec->ret->reason, sizeof rec->ret->reason, "%s", reason); /* truncation is acceptable */
+    /* Truncation is acceptable. */
+    (void)snprintf(rec->ret->reason, sizeof rec->ret->reason, "%s", reason);
     rec->ret->segment = segment;
     rec->ret->offset = offset;
     return TT_FAIL(rec->err, TT_ECORRUPT, "log %s: segment %" PRIu64 ", offset %" PRIu64 ": %s",
@@ -207,8 +208,8 @@ static int scan_chunk(struct recovery *rec, uint64_t number, uint64_t offset, co
     for (size_t i = 0; i < size / LOG_SECTOR; i++) {
         if (!log_scan_feed(&rec->scan, base + i, chunk + i * LOG_SECTOR)) {
             return fail_corrupt(rec, rec->scan.reason_at / rec->scan.sectors_per_segment,
-                          rec->scan.reason_at % rec->scan.sectors_per_segment * LOG_SECTOR,
-                          rec->scan.reason);
+                                rec->scan.reason_at % rec->scan.sectors_per_segment * LOG_SECTOR,
+                                rec->scan.reason);
         }
     }
     return TT_OK;
@@ -253,7 +254,7 @@ static int scan_all(struct recovery *rec)
     if (r == 0 && !log_scan_finish(&rec->scan)) {
         uint64_t per = rec->scan.sectors_per_segment;
         r = fail_corrupt(rec, rec->scan.reason_at / per, rec->scan.reason_at % per * LOG_SECTOR,
-                   rec->scan.reason);
+                         rec->scan.reason);
     }
     return r;
 }
@@ -265,8 +266,9 @@ static void report(struct recovery *rec)
     ret->verdict = TT_WAL_CLEAN;
     if (rec->scan.torn) {
         ret->verdict = TT_WAL_TORN_TAIL;
+        /* fits. */
         (void)snprintf(ret->reason, sizeof ret->reason,
-                       "an incomplete write at the end was dropped"); /* fits */
+                       "an incomplete write at the end was dropped");
     }
     uint64_t per = rec->scan.sectors_per_segment;
     ret->segment = rec->scan.segment;

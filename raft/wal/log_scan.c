@@ -93,7 +93,8 @@ static bool accept_records(struct log_scan *scan, uint64_t start, size_t size, u
                 return false;
             }
         } else {
-            const char *reason = log_model_apply(&scan->model, &record, bytes, address_of(start, at));
+            const char *reason =
+                log_model_apply(&scan->model, &record, bytes, address_of(start, at));
             if (reason) {
                 return corrupt(scan, start, reason);
             }

@@ -14,14 +14,14 @@
 #include "raft/wal/log_model.h"
 
 struct log_scan {
-    struct log_watermark mark;    /* known minimum log end, log ID and segment size */
+    struct log_watermark mark; /* known minimum log end, log ID and segment size */
     uint64_t sectors_per_segment;
-    struct log_model model;       /* freed by fini, unless the engine takes it */
-    uint64_t segment;             /* segment of the newest header */
-    uint64_t end;                 /* virtual sector after the last complete batch */
-    uint64_t chain;               /* chain value at `end` */
-    uint64_t batch;               /* next expected batch number; 0 before the first header */
-    bool mark_seen;               /* a batch ended at the watermark with a matching chain */
+    struct log_model model; /* freed by fini, unless the engine takes it */
+    uint64_t segment;       /* segment of the newest header */
+    uint64_t end;           /* virtual sector after the last complete batch */
+    uint64_t chain;         /* chain value at `end` */
+    uint64_t batch;         /* next expected batch number; 0 before the first header */
+    bool mark_seen;         /* a batch ended at the watermark with a matching chain */
 
     uint8_t *payload;        /* joined payloads of the current batch */
     size_t payload_capacity; /* bytes */

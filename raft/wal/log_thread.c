@@ -52,7 +52,7 @@ struct tt_wal_thread {
     struct tt_wal_prepare prepare_job; /* valid while prepare_pending */
     struct tt_err prepare_err;         /* details of a failed preallocation */
     int prepare_result;                /* result of the last preallocation */
-    bool prepare_pending;                  /* prepare_work is in flight */
+    bool prepare_pending;              /* prepare_work is in flight */
     struct tt_pace *prepare_pace;      /* owned; throttles preallocation */
     unsigned prepare_share;            /* percentage last set on prepare_pace */
     uint64_t prepare_after_ms;         /* earliest retry after a failure */
@@ -61,14 +61,14 @@ struct tt_wal_thread {
     struct tt_wal_removal remove_job; /* valid while remove_pending */
     struct tt_err remove_err;         /* details of a failed removal */
     int remove_result;                /* result of the last removal */
-    bool remove_pending;                  /* remove_work is in flight */
+    bool remove_pending;              /* remove_work is in flight */
     uint64_t remove_after_ms;         /* earliest time of the next removal */
 
-    size_t reads_pending;    /* READ requests on the pool */
-    uint64_t marked_ms;  /* monotonic time of the last watermark */
-    uint64_t sync_count; /* batches synced */
-    uint64_t sync_ns;    /* duration of the last write and sync */
-    int failed;          /* 0, or the error for all requests; `fatal` was called */
+    size_t reads_pending; /* READ requests on the pool */
+    uint64_t marked_ms;   /* monotonic time of the last watermark */
+    uint64_t sync_count;  /* batches synced */
+    uint64_t sync_ns;     /* duration of the last write and sync */
+    int failed;           /* 0, or the error for all requests; `fatal` was called */
 };
 
 /* A READ request that runs on the pool. */

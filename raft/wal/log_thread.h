@@ -17,8 +17,9 @@ struct tt_wal_thread_config {
     struct tt_wal *log;       /* takes ownership, even on failure */
     struct tt_mailbox *reply; /* borrowed; receives completions; drained by the core thread */
     struct tt_pool *pool;     /* borrowed; preallocates and removes segments, and runs reads */
-    void (*fatal)(void *ctx, const struct tt_err *err); /* called on the log thread; must stop the member */
-    void *ctx;                                          /* passed to `fatal` */
+    /* Called on the log thread; must stop the member. */
+    void (*fatal)(void *ctx, const struct tt_err *err);
+    void *ctx; /* passed to `fatal` */
 };
 
 struct tt_wal_thread;

@@ -100,7 +100,8 @@ int adopt_orphan(struct tt_pass *pass, const struct tt_view *owner, const struct
     yyjson_mut_val *reference = owner_reference(object.doc, owner, tt_pass_kind(pass, &owner->ref));
     if (owners == NULL || reference == NULL || !yyjson_mut_arr_append(owners, reference) ||
         !tt_json_set(object.doc, object.root, "metadata.ownerReferences", owners)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "adopt %.*s: memory limit exceeded", TT_STR_ARG(orphan->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "adopt %.*s: memory limit exceeded",
+                       TT_STR_ARG(orphan->ref.name));
     }
     return tt_pass_update(pass, orphan, &object, TT_PART_MAIN, err);
 }
@@ -145,7 +146,8 @@ yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owne
     return doc;
 }
 
-bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name, struct tt_str value)
+bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
+                        struct tt_str value)
 {
     yyjson_mut_val *metadata = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), "metadata");
     yyjson_mut_val *entries = yyjson_mut_obj_get(metadata, list);

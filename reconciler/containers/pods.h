@@ -14,8 +14,9 @@ bool pod_is_active(const struct tt_view *pod);
  * will have been, or 0. */
 bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint64_t now_ms,
                       uint64_t *ret_wait_ms);
-#define POD_TOLERATES_FOREVER    UINT64_MAX
-#define POD_DEFAULT_TOLERATION_MS UINT64_C(300000) /* the default toleration of not-ready and unreachable */
+#define POD_TOLERATES_FOREVER UINT64_MAX
+/* The default toleration of not-ready and unreachable. */
+#define POD_DEFAULT_TOLERATION_MS UINT64_C(300000)
 /* Reports whether the pod tolerates the taint, and for how long. *ret_ms is tolerationSeconds (0 if
  * negative), or POD_TOLERATES_FOREVER if that is absent or very large. */
 bool pod_tolerates(const struct tt_view *pod, yyjson_val *taint, uint64_t *ret_ms);
@@ -34,7 +35,8 @@ yyjson_mut_val *owner_reference(yyjson_mut_doc *doc, const struct tt_view *owner
 yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owner,
                                 yyjson_val *template);
 /* Sets one label or annotation in `doc`. `list` is "labels" or "annotations". */
-bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name, struct tt_str value);
+bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
+                        struct tt_str value);
 /* Create or delete a pod and record an Event about its owner. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;

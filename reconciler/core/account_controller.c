@@ -13,9 +13,9 @@ enum { WRITES_MAX = 100, POLL_MS = 5000 };
 #define MARKER "kube-system"
 
 struct accounts {
-    struct tt_controller base;    /* first member */
-    struct tt_cell *ca_bundle;    /* kept; holds a struct tt_ca_bundle */
-    struct tt_ca_bundle ca; /* snapshot for the current pass */
+    struct tt_controller base; /* first member */
+    struct tt_cell *ca_bundle; /* kept; holds a struct tt_ca_bundle */
+    struct tt_ca_bundle ca;    /* snapshot for the current pass */
 };
 
 static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
@@ -28,7 +28,8 @@ static int create(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_
                   yyjson_mut_val *root, struct tt_err *err)
 {
     if (root == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "create a namespace's default objects: memory limit exceeded");
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "create a namespace's default objects: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(pass, tt_pass_kind(pass, ref), ref->ns, doc, err);
@@ -56,7 +57,7 @@ static bool has_ca(const struct tt_view *config, struct tt_str ca)
 }
 
 static int ensure_root_ca(struct tt_pass *pass, struct tt_str ns, struct tt_str ca,
-                            struct tt_err *err)
+                          struct tt_err *err)
 {
     const struct tt_object_ref ref = {
         .resource = TT_STR("configmaps"), .ns = ns, .name = TT_STR(TT_ROOT_CA_CONFIG)};

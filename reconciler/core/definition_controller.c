@@ -14,9 +14,9 @@
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
 
 struct definition_pass {
-    struct tt_pass *pass;      /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view definition;
-    size_t left;               /* objects that still exist */
+    size_t left; /* objects that still exist */
 };
 
 static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -123,7 +123,7 @@ static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass
     struct definition_pass rec = {.pass = pass, .definition = *view};
     (void)self; /* the controller has no state */
     return tt_view_is_deleting(&rec.definition) ? reconcile_deletion(&rec, err)
-                                                 : reconcile_status(&rec, err);
+                                                : reconcile_status(&rec, err);
 }
 
 static const struct tt_controller declaration = {

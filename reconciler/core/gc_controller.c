@@ -30,7 +30,7 @@ struct gc_controller {
     size_t owners_max;         /* limit of `owners` */
     struct tt_index *owners;   /* owned; owner uid to dependent keys */
     struct uids *uids;         /* owned; all objects */
-    struct uids *with_effects;        /* owned; objects that have or had effects */
+    struct uids *with_effects; /* owned; objects that have or had effects */
 };
 
 struct gc_pass {
@@ -47,13 +47,13 @@ struct gc_pass {
 /* The state of an owner, as one dependent sees it. */
 enum owner {
     OWNER_EXISTS, /* or its state is unknown */
-    OWNER_WAITS, /* in foreground deletion, blocked by this dependent */
+    OWNER_WAITS,  /* in foreground deletion, blocked by this dependent */
     OWNER_DELETED,
 };
 
 /* Warns that an unresolvable reference prevents the object from being collected. */
 static void report_unresolved(struct gc_pass *rec, const struct tt_view *dependent,
-                            yyjson_val *reference, const struct tt_kind *kind)
+                              yyjson_val *reference, const struct tt_kind *kind)
 {
     bool misplaced = kind != NULL && kind->namespaced;
     tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING,
@@ -69,8 +69,8 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
-static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent, yyjson_val *reference,
-                       enum owner *ret_owner, struct tt_err *err)
+static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
+                          yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
     struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
     const struct tt_kind *kind =
@@ -136,7 +136,7 @@ static int drop_references(struct tt_pass *pass, const struct tt_view *dependent
 /* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
  * waiting owners. */
 static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *dependent,
-                            struct tt_err *err)
+                               struct tt_err *err)
 {
     struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
     size_t left_count = 0;
@@ -239,8 +239,7 @@ static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt
         return r;
     }
     if (rec->left > 0) {
-        rec->pass->requeue_after_ms =
-            REQUEUE_AFTER_MS; /* their deletion also arrives as changes */
+        rec->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* their deletion also arrives as changes */
         return TT_OK;
     }
     struct tt_object object;
@@ -315,7 +314,7 @@ static struct tt_str uid_of(struct tt_observer *observer, const struct tt_item *
 }
 
 static void observe_deleted(struct gc_controller *self, const struct tt_item *prev,
-                         struct tt_observer *observer)
+                            struct tt_observer *observer)
 {
     struct tt_str uid = uid_of(observer, prev);
     uids_remove(self->uids, uid);

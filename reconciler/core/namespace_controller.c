@@ -24,7 +24,7 @@ struct namespace_pass {
     struct tt_str name;                    /* borrowed; the namespace */
     size_t left;                           /* objects that still exist */
     struct tt_buf kinds;                   /* remaining objects per kind, as text */
-    const char *rejection;                   /* why a deletion was rejected; in the pass's arena */
+    const char *rejection;                 /* why a deletion was rejected; in the pass's arena */
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
 };
@@ -52,7 +52,10 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
     int r = tt_pass_delete(rec->pass, view, -1, &why);
     if (r == TT_ECONFLICT) {
         rec->rejection = tt_arena_printf(rec->pass->arena, "%s", tt_err_cause(&why));
-        return rec->rejection != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a rejected deletion: memory limit exceeded");
+        return rec->rejection != NULL
+                   ? TT_OK
+                   : TT_FAIL(err, TT_ETOOLARGE,
+                             "report a rejected deletion: memory limit exceeded");
     }
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
@@ -171,7 +174,8 @@ static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct t
     return tt_pass_replace(rec->pass, ns, &object, err);
 }
 
-static int reconcile_deletion(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
+static int reconcile_deletion(struct namespace_pass *rec, const struct tt_view *ns,
+                              struct tt_err *err)
 {
     int r = empty(rec, err);
     if (r != TT_OK) {

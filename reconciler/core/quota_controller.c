@@ -16,9 +16,9 @@ struct sum {
     struct tt_quantity amount; /* running total */
 };
 struct quota_pass {
-    struct tt_pass *pass;   /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view quota;
-    struct sum *sums;       /* in the arena */
+    struct sum *sums; /* in the arena */
     size_t sum_count;
     struct tt_str resource; /* the resource being scanned */
 };
@@ -72,8 +72,7 @@ static int compute_usage(struct quota_pass *rec, struct tt_err *err)
     yyjson_val *value;
     size_t i, n;
     int r = TT_OK;
-    rec->sums =
-        tt_arena_alloc(rec->pass->arena, (yyjson_obj_size(hard) + 1) * sizeof *rec->sums);
+    rec->sums = tt_arena_alloc(rec->pass->arena, (yyjson_obj_size(hard) + 1) * sizeof *rec->sums);
     if (rec->sums == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "sum quota usage: memory limit exceeded");
     }
@@ -131,7 +130,7 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
 /* Reports whether a change may release quota: any deletion, a pod that has terminated, or an update
  * of a Service. */
 static bool releases_quota(const struct tt_change *change, const struct tt_object_ref *ref,
-                       struct tt_observer *observer)
+                           struct tt_observer *observer)
 {
     if (change->item == NULL) {
         return true;

@@ -12,7 +12,7 @@ struct uids {
     size_t slot_count; /* a power of two */
     size_t count;      /* slots in use, at most half */
     size_t count_max;
-    bool overflow;     /* count_max was exceeded; every uid is present */
+    bool overflow; /* count_max was exceeded; every uid is present */
 };
 
 struct uids *uids_new(size_t count_max)
@@ -68,7 +68,8 @@ static void set_overflow(struct uids *uids)
     if (!uids->overflow) {
         uids->overflow = true;
         TT_LOG(TT_LOG_ERROR, "reconciler",
-               "the garbage collector's uid set is full, so dependents of deleted owners are not collected; delete unneeded objects, then restart this server",
+               "the garbage collector's uid set is full, so dependents of deleted owners are not "
+               "collected; delete unneeded objects, then restart this server",
                TT_F_U64("max", uids->count_max));
     }
 }

@@ -10,8 +10,8 @@ bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64
 {
     yyjson_val *condition = tt_view_condition(view, type);
     uint64_t since = 0;
-    (void)tt_time_parse(tt_json_str_of(yyjson_obj_get(condition, "lastTransitionTime")),
-                        &since); /* stays 0 if absent */
+    /* Stays 0 if absent. */
+    (void)tt_time_parse(tt_json_str_of(yyjson_obj_get(condition, "lastTransitionTime")), &since);
     if (ret_since_ms != NULL) {
         *ret_since_ms = since;
     }

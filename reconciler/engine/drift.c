@@ -26,12 +26,12 @@ enum {
     TEXT_SIZE_MAX = 64 << 10,
     ROW_SIZE_MAX = 64 << 10,
 };
-#define TABLE "drift"
-#define NAMES "objects"
-#define REPAIR_TIME  "status.repairTime"
-#define DRIFT "status.drift"
-#define APPLIED_HASH  "status.appliedHash"
-#define APPLIED_GENERATION  "status.appliedGeneration"
+#define TABLE              "drift"
+#define NAMES              "objects"
+#define REPAIR_TIME        "status.repairTime"
+#define DRIFT              "status.drift"
+#define APPLIED_HASH       "status.appliedHash"
+#define APPLIED_GENERATION "status.appliedGeneration"
 
 enum tt_drift_policy tt_drift_policy_from(struct tt_str text)
 {
@@ -100,7 +100,8 @@ static uint64_t hash_value(struct tt_pass *pass, uint64_t hash, yyjson_val *valu
     return hash;
 }
 
-struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
+struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view,
+                                    yyjson_val *with)
 {
     const uint64_t begin = TT_FNV_OFFSET_BASIS;
     uint64_t hash = hash_value(pass, begin, with);
@@ -122,17 +123,19 @@ struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
 {
     struct tt_str applied = tt_view_str(view, APPLIED_HASH);
-    return applied.len > 0
-               ? tt_str_eq(applied, tt_drift_desired_hash(pass, view, with))
-               : tt_view_i64(view, APPLIED_GENERATION, 0) == tt_view_i64(view, "metadata.generation", -1);
+    return applied.len > 0 ? tt_str_eq(applied, tt_drift_desired_hash(pass, view, with))
+                           : tt_view_i64(view, APPLIED_GENERATION, 0) ==
+                                 tt_view_i64(view, "metadata.generation", -1);
 }
 
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
-                           struct tt_object *object, yyjson_val *with)
+                          struct tt_object *object, yyjson_val *with)
 {
     int64_t generation = tt_view_i64(view, "metadata.generation", 0);
-    return tt_json_set(object->doc, object->root, APPLIED_GENERATION, yyjson_mut_sint(object->doc, generation)) &&
-           tt_json_set_str(object->doc, object->root, APPLIED_HASH, tt_drift_desired_hash(pass, view, with));
+    return tt_json_set(object->doc, object->root, APPLIED_GENERATION,
+                       yyjson_mut_sint(object->doc, generation)) &&
+           tt_json_set_str(object->doc, object->root, APPLIED_HASH,
+                           tt_drift_desired_hash(pass, view, with));
 }
 
 void tt_drift_clear_applied(struct tt_object *object)
@@ -195,7 +198,8 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
 bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms)
 {
     uint64_t since_ms = 0;
-    return tt_time_parse(tt_view_str(view, REPAIR_TIME), &since_ms) && now_ms < since_ms + SLOT_TTL_MS;
+    return tt_time_parse(tt_view_str(view, REPAIR_TIME), &since_ms) &&
+           now_ms < since_ms + SLOT_TTL_MS;
 }
 
 struct count {
@@ -210,7 +214,8 @@ static bool is_full(const struct count *count)
     return count->busy >= TT_DRIFT_LIMIT || count->all >= TT_DRIFT_LIMIT_ALL;
 }
 
-static int count_holder(struct tt_pass *pass, struct count *count, struct tt_str key, struct tt_err *err)
+static int count_holder(struct tt_pass *pass, struct count *count, struct tt_str key,
+                        struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_view other;
@@ -249,13 +254,15 @@ static int count_holders(struct tt_pass *pass, struct count *count, struct tt_er
 static void wait_for_slot(struct tt_pass *pass, const struct tt_view *view)
 {
     uint64_t since_ms = pass->now_ms;
-    (void)tt_time_parse(tt_view_str(view, DRIFT ".since"), &since_ms); /* absent: the drift is new */
+    /* Absent: the drift is new. */
+    (void)tt_time_parse(tt_view_str(view, DRIFT ".since"), &since_ms);
     uint64_t part_ms = pass->now_ms > since_ms ? (pass->now_ms - since_ms) / WAIT_DIVISOR : 0;
     tt_pass_requeue_after(pass, tt_u64_min(tt_u64_max(part_ms, WAIT_MS_MIN), WAIT_MS_MAX));
 }
 
-int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                       struct tt_str what, bool *ret_acquired, struct tt_err *err)
+int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view,
+                          struct tt_object *object, struct tt_str what, bool *ret_acquired,
+                          struct tt_err *err)
 {
     struct count count = {.view = view};
     char text[TT_TIME_TEXT_SIZE];

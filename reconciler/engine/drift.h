@@ -25,26 +25,27 @@ enum tt_drift_policy tt_drift_policy_of(yyjson_val *root); /* reads spec.driftPo
 
 /* Returns a short hash of the desired external state. It covers `with` (further inputs; may be
  * NULL) and the spec except driftPolicy and deletionPolicy, which do not affect the resource. */
-struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
+struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view,
+                                    yyjson_val *with);
 /* It was there as the object asks now: status.appliedHash says so, and of objects that have none
  * yet status.appliedGeneration. */
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
 /* Record in `object` that the current desired state has been applied, or clear that record. */
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
-                           struct tt_object *object, yyjson_val *with) TT_MUST_USE;
+                          struct tt_object *object, yyjson_val *with) TT_MUST_USE;
 void tt_drift_clear_applied(struct tt_object *object);
 
 struct tt_drift_state {
-    bool differs;                /* the actual state is not the desired state */
-    bool is_changed;             /* the desired state changed since the last sync */
+    bool differs;    /* the actual state is not the desired state */
+    bool is_changed; /* the desired state changed since the last sync */
     enum tt_drift_policy policy;
 };
 enum tt_drift_action {
-    TT_DRIFT_ACTION_NONE, /* in sync */
-    TT_DRIFT_ACTION_APPLY,   /* the user changed the spec; the policy does not matter */
-    TT_DRIFT_ACTION_REPAIR,    /* repair once a slot is free */
-    TT_DRIFT_ACTION_REPORT,    /* report the drift without repairing it */
-    TT_DRIFT_ACTION_IGNORE,   /* neither repair nor report */
+    TT_DRIFT_ACTION_NONE,   /* in sync */
+    TT_DRIFT_ACTION_APPLY,  /* the user changed the spec; the policy does not matter */
+    TT_DRIFT_ACTION_REPAIR, /* repair once a slot is free */
+    TT_DRIFT_ACTION_REPORT, /* report the drift without repairing it */
+    TT_DRIFT_ACTION_IGNORE, /* neither repair nor report */
 };
 enum tt_drift_action tt_drift_decide(const struct tt_drift_state *state);
 
@@ -70,7 +71,8 @@ bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms);
 /* Tries to acquire a repair slot. On success, sets *ret_acquired, sets status.repairTime in
  * `object` and records an Event that begins with `what`. The caller must commit `object` in the
  * same pass as the repair. If all slots are taken, requeues the key instead. */
-int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                       struct tt_str what, bool *ret_acquired, struct tt_err *err) TT_MUST_USE;
+int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view,
+                          struct tt_object *object, struct tt_str what, bool *ret_acquired,
+                          struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -33,17 +33,17 @@ enum {
     BACKOFF_MS_MAX = 30000,
     RESYNC_AFTER_OVERFLOW_MS = 1000,
     SCRATCH_MAX = 32 << 20, /* both sides of a change, parsed */
-    TIME_SLICE_MS = 5,            /* time slice of dispatch before it yields */
+    TIME_SLICE_MS = 5,      /* time slice of dispatch before it yields */
     LIST_STEP = 256,        /* rows listed before yielding: a few milliseconds */
     KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
-    WAITING_KEYS_MAX = 48,        /* keys per controller waiting for webhooks */
+    WAITING_KEYS_MAX = 48,  /* keys per controller waiting for webhooks */
 };
 
 struct lane {
     struct tt_controller *controller; /* borrowed */
     struct tt_key_queue *queue;       /* owned */
-    size_t waiting_count;              /* active keys that wait for webhooks */
+    size_t waiting_count;             /* active keys that wait for webhooks */
 };
 
 /* Notifies the loop of a leadership change. */
@@ -54,25 +54,25 @@ struct leadership_msg {
 };
 
 struct run {
-    struct tt_propose_op op;   /* the commit; completes once, on the loop */
-    struct tt_engine *engine;  /* borrowed */
-    struct lane *lane;         /* borrowed */
-    char *key;                 /* owned */
-    size_t key_size;           /* bytes */
+    struct tt_propose_op op;  /* the commit; completes once, on the loop */
+    struct tt_engine *engine; /* borrowed */
+    struct lane *lane;        /* borrowed */
+    char *key;                /* owned */
+    size_t key_size;          /* bytes */
     uint64_t requeue_after_ms;
-    bool requeue;                /* the pass was full: requeue after the commit */
-    struct tt_pass *event_pass;     /* owned; Events to record on commit; NULL: none */
+    bool requeue;               /* the pass was full: requeue after the commit */
+    struct tt_pass *event_pass; /* owned; Events to record on commit; NULL: none */
 };
 
 /* A key whose pass waits for webhooks. The key stays active. Its pass is then replayed with the
  * same random state, so it produces the same objects and finds their responses. */
 struct waiting {
     struct tt_async_review review;      /* webhook requests and responses */
-    struct tt_list link;          /* in engine->waiting */
-    struct tt_engine *engine;     /* borrowed */
-    struct lane *lane;            /* borrowed */
-    struct tt_str key;            /* borrowed from the lane's queue, where it is active */
-    uint64_t term;                /* Raft term of its first pass */
+    struct tt_list link;                /* in engine->waiting */
+    struct tt_engine *engine;           /* borrowed */
+    struct lane *lane;                  /* borrowed */
+    struct tt_str key;                  /* borrowed from the lane's queue, where it is active */
+    uint64_t term;                      /* Raft term of its first pass */
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
 
@@ -80,26 +80,27 @@ struct tt_engine {
     struct tt_engine_config config;           /* immutable */
     struct tt_loop *loop;                     /* owned */
     struct lane *lanes;                       /* owned; one per controller, in the config's order */
-    size_t next_lane;                              /* index of the lane that runs next */
+    size_t next_lane;                         /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
     struct tt_webhooks webhooks;              /* those registered in `seen` */
     struct tt_list waiting;                   /* owned list of struct waiting */
     struct tt_arena *scratch;                 /* owned, for observe */
-    struct tt_change_cache change_cache;                /* the current change, parsed in scratch */
+    struct tt_change_cache change_cache;      /* the current change, parsed in scratch */
     struct tt_timer timer;                    /* fires when the next delayed key is due */
     struct tt_store_listener store_listener;  /* called on the core thread */
     struct tt_leadership_listener leadership; /* called on the core thread */
-    bool is_leader;                               /* core thread only */
+    bool is_leader;                           /* core thread only */
     struct tt_poke published;                 /* fired by the store on the core thread */
-    struct tt_timer sync_timer;                     /* runs for sync_interval_ms after a sync */
-    atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
+    struct tt_timer sync_timer;               /* runs for sync_interval_ms after a sync */
+    atomic_bool is_throttled;        /* set on the loop: the core thread need not wake it */
     struct tt_poke more;             /* fired by dispatch when it yields with work left */
     uint64_t term;                   /* 0 = not leading */
     struct tt_history_cursor cursor; /* position in the observed history */
-    struct tt_version *seen; /* referenced; the last observed version, which passes read; NULL: not leading */
-    bool is_listing;         /* rows from `listed` on are not observed yet */
-    struct tt_buf listed;    /* while listing: the first key not yet observed */
-    bool resync_due;         /* a queue overflowed: list everything again */
+    /* Referenced; the last observed version, which passes read; NULL: not leading. */
+    struct tt_version *seen;
+    bool is_listing;      /* rows from `listed` on are not observed yet */
+    struct tt_buf listed; /* while listing: the first key not yet observed */
+    bool resync_due;      /* a queue overflowed: list everything again */
 };
 
 static void dispatch(struct tt_engine *engine);
@@ -374,7 +375,8 @@ static void on_webhooks_done(struct tt_async_review *review)
     struct waiting *waiting = TT_CONTAINER_OF(review, struct waiting, review);
     struct tt_engine *engine = waiting->engine;
     struct tt_str key = waiting->key;
-    bool is_cache_partial = engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
+    bool is_cache_partial =
+        engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
     TT_ASSERT(waiting->lane->waiting_count > 0);
     waiting->lane->waiting_count--;
     if (engine->term != waiting->term || is_cache_partial || review->is_busy) {
@@ -418,12 +420,13 @@ static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_st
 /* Sends the pending webhook requests. On TT_OK, on_webhooks_done continues the key. Waiting keys do
  * not count against runs_max, so a hung webhook blocks only the keys that need it. */
 static int call_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pass *pass,
-                        struct tt_err *err)
+                         struct tt_err *err)
 {
     TT_ASSERT(waiting != NULL); /* a pass without it is never pending */
     waiting->replay = pass->replay;
     pass->event_count = 0; /* this pass is discarded */
-    int r = lane->waiting_count < WAITING_KEYS_MAX ? tt_async_review_start(&waiting->review, err) : tt_async_review_busy(err);
+    int r = lane->waiting_count < WAITING_KEYS_MAX ? tt_async_review_start(&waiting->review, err)
+                                                   : tt_async_review_busy(err);
     lane->waiting_count += r == TT_OK;
     return r;
 }
@@ -449,7 +452,7 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
 
 /* Submits the writes of a pass, or finishes the key if there are none. */
 static void commit_pass(struct tt_engine *engine, struct lane *lane, struct tt_str key,
-                     struct tt_pass **pass, int r)
+                        struct tt_pass **pass, int r)
 {
     struct tt_err err;
     tt_err_init(&err);

@@ -69,16 +69,16 @@ void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, 
 bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str *ret_name);
 
 struct tt_engine_config {
-    const char *name;                   /* thread name, at most 15 bytes; NULL: "reconcile" */
-    struct tt_store *store;             /* keeps */
-    struct tt_proposer *proposer;       /* keeps */
-    struct tt_cluster *cluster;         /* keeps; its leadership drives the engine */
-    struct tt_registry *registry;       /* keeps */
-    const struct tt_clock *clock;       /* keeps */
-    struct tt_str actor;                /* SPIFFE identity that commits; keeps the bytes */
-    const struct tt_pass_seal *seal;    /* keeps; NULL: encrypted objects stay opaque */
-    struct tt_webhook_caller *webhooks; /* keeps; calls admission webhooks; NULL: none */
-    struct tt_effects *effects;         /* keeps; executes effects; NULL: none */
+    const char *name;                         /* thread name, at most 15 bytes; NULL: "reconcile" */
+    struct tt_store *store;                   /* keeps */
+    struct tt_proposer *proposer;             /* keeps */
+    struct tt_cluster *cluster;               /* keeps; its leadership drives the engine */
+    struct tt_registry *registry;             /* keeps */
+    const struct tt_clock *clock;             /* keeps */
+    struct tt_str actor;                      /* SPIFFE identity that commits; keeps the bytes */
+    const struct tt_pass_seal *seal;          /* keeps; NULL: encrypted objects stay opaque */
+    struct tt_webhook_caller *webhooks;       /* keeps; calls admission webhooks; NULL: none */
+    struct tt_effects *effects;               /* keeps; executes effects; NULL: none */
     struct tt_controller *const *controllers; /* keeps the array and the controllers */
     size_t controller_count;                  /* at least one */
     /* Minimum interval between reads of new store versions. Each read wakes the thread, which takes

@@ -49,7 +49,8 @@ static void report_overflow(struct tt_index *index, struct tt_str key)
     if (!index->overflow) {
         index->overflow = true;
         TT_LOG(TT_LOG_ERROR, "reconciler",
-               "index is full, so this object and others may be missed; delete unneeded objects, then restart this server",
+               "index is full, so this object and others may be missed; delete unneeded objects, "
+               "then restart this server",
                TT_F_C("index", index->what), TT_F_STR("name", key),
                TT_F_U64("max", index->count_max));
     }

@@ -16,24 +16,24 @@
 enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
 struct entry {
-    struct tt_list link; /* in `ready`, while KEY_READY */
-    struct tt_str key;   /* the map's own copy */
-    uint64_t due_ms;     /* while KEY_DELAYED */
-    size_t heap_slot;    /* index in `heap`, while KEY_DELAYED */
-    uint32_t failures;   /* consecutive */
-    enum key_state state;    /* never idle: idle entries are freed */
-    bool again;          /* added while active */
-    bool backing_off;    /* delayed because it failed */
-    uint64_t again_ms;   /* when `again` is due; 0: immediately */
+    struct tt_list link;  /* in `ready`, while KEY_READY */
+    struct tt_str key;    /* the map's own copy */
+    uint64_t due_ms;      /* while KEY_DELAYED */
+    size_t heap_slot;     /* index in `heap`, while KEY_DELAYED */
+    uint32_t failures;    /* consecutive */
+    enum key_state state; /* never idle: idle entries are freed */
+    bool again;           /* added while active */
+    bool backing_off;     /* delayed because it failed */
+    uint64_t again_ms;    /* when `again` is due; 0: immediately */
 };
 
 struct tt_key_queue {
     struct tt_key_queue_limits limits; /* immutable */
     struct tt_map *entries;            /* key to entry; owns the entries */
     struct tt_list ready;              /* KEY_READY entries, oldest first */
-    struct entry **heap; /* owned array of borrowed entries, by due_ms */
-    size_t heap_count;   /* KEY_DELAYED entries */
-    size_t heap_cap;     /* doubles, never shrinks */
+    struct entry **heap;               /* owned array of borrowed entries, by due_ms */
+    size_t heap_count;                 /* KEY_DELAYED entries */
+    size_t heap_cap;                   /* doubles, never shrinks */
     size_t ready_count;
     size_t active_count; /* taken and not done; they survive a clear */
 };

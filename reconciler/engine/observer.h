@@ -22,13 +22,13 @@ struct tt_cached_item {
 struct tt_change_cache {
     struct tt_arena *arena;          /* borrowed; reset after each change */
     const struct tt_pass_seal *seal; /* kept; NULL: encrypted objects are opaque */
-    struct tt_cached_item items[2];    /* both sides of the change, in no order */
+    struct tt_cached_item items[2];  /* both sides of the change, in no order */
 };
 /* Clears the cache after a change and wipes decrypted text. */
 void tt_change_cache_clear(struct tt_change_cache *cache);
 
 struct tt_observer {
-    struct tt_key_queue *queue; /* of the observing controller */
+    struct tt_key_queue *queue;           /* of the observing controller */
     struct tt_change_cache *change_cache; /* of the current change */
     struct tt_version *version; /* borrowed; contains the change and possibly later ones */
     uint64_t now_ms;            /* monotonic */

@@ -49,7 +49,8 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     }
     if (tt_view_controller(&view, &kind, &name, &uid)) {
         if (tt_str_eq_c(kind, ownership->kind)) {
-            (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid)); /* a uid always fits */
+            /* A uid always fits. */
+            (void)snprintf(ret_claim->term, TERM_SIZE, "%.*s", TT_STR_ARG(uid));
             tt_observe_object(observer, view.ref.ns, name);
         }
         return;
@@ -58,7 +59,8 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     tt_buf_init(&labels, TT_OBJECT_SIZE_MAX);
     tt_json_write(&labels, tt_json_get(view.root, "metadata.labels"));
     ret_claim->labels = tt_str_hash(tt_buf_view(&labels)) | 1;
-    (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns)); /* at most 63 bytes */
+    /* At most 63 bytes. */
+    (void)snprintf(ret_claim->term, TERM_SIZE, "/%.*s", TT_STR_ARG(view.ref.ns));
 }
 
 /* Reports whether a change leaves the owners and labels unchanged, as status updates do. If so,
@@ -136,7 +138,8 @@ int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass
 {
     struct visit visit = {.pass = pass, .each = each, .ctx = ctx, .err = err};
     char orphans[TERM_SIZE];
-    (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns)); /* at most 63 bytes */
+    /* At most 63 bytes. */
+    (void)snprintf(orphans, sizeof orphans, "/%.*s", TT_STR_ARG(owner->ref.ns));
     tt_index_each(ownership->owned, tt_view_uid(owner), visit_key, &visit);
     tt_index_each(ownership->owned, tt_str_c(orphans), visit_key, &visit);
     return visit.result;

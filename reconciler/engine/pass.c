@@ -81,7 +81,8 @@ bool tt_item_json(const struct tt_pass_seal *seal, const struct tt_item *item,
 
 static int too_large(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB", TT_PASS_ARENA_MAX >> 20);
+    return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB",
+                   TT_PASS_ARENA_MAX >> 20);
 }
 
 /* Builds the store key of an object, or its list prefix, in the arena. */
@@ -256,7 +257,8 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
     }
     if (kind == NULL || !open_edited(pass, view->item)) {
-        return TT_FAIL(err, TT_EINVALID, "cannot edit %.*s: its kind is unknown or it cannot be decrypted",
+        return TT_FAIL(err, TT_EINVALID,
+                       "cannot edit %.*s: its kind is unknown or it cannot be decrypted",
                        TT_STR_ARG(view->item->key));
     }
     return tt_object_stored(kind, pass->arena, pass->edited_text, 0, ret_object, err);
@@ -281,14 +283,15 @@ static int add_write(struct tt_pass *pass, const struct tt_pass_write *write, st
     TT_ASSERT(!tt_pass_has_written(pass, write->key));
     for (size_t i = 0; i < pass->side_write_count; i++) {
         if (tt_str_eq(pass->side_writes[i].key, write->key)) {
-            return TT_FAIL(err, TT_EBUSY, "admission of an earlier write in this pass also changes this object");
+            return TT_FAIL(err, TT_EBUSY,
+                           "admission of an earlier write in this pass also changes this object");
         }
     }
     size_t size = size_of(write);
     if (pass->write_count == TT_PASS_WRITES_MAX ||
         (pass->write_count > 0 && pass->write_size + size > TT_PASS_SIZE_MAX)) {
-        return TT_FAIL(err, TT_EBUSY, "the pass exceeds %d writes or %d KiB",
-                       TT_PASS_WRITES_MAX, TT_PASS_SIZE_MAX >> 10);
+        return TT_FAIL(err, TT_EBUSY, "the pass exceeds %d writes or %d KiB", TT_PASS_WRITES_MAX,
+                       TT_PASS_SIZE_MAX >> 10);
     }
     pass->writes[pass->write_count++] = *write;
     pass->write_size += size;
@@ -330,7 +333,7 @@ static int convert(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisio
 }
 
 static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
-                    const struct tt_object *object, struct tt_err *err)
+                   const struct tt_object *object, struct tt_err *err)
 {
     struct tt_object whole = *object;
     TT_AUTO_BUF struct tt_buf buf;
@@ -361,11 +364,14 @@ static void name_suffix(struct tt_rng *rng, char out[6])
 
 /* Keeps the writes that admission added. Returns TT_EBUSY if the pass already writes one of their
  * keys. */
-static int keep_side_writes(struct tt_pass *pass, const struct tt_admission *admission, struct tt_err *err)
+static int keep_side_writes(struct tt_pass *pass, const struct tt_admission *admission,
+                            struct tt_err *err)
 {
     for (size_t i = 0; i < admission->extra_op_count; i++) {
         if (tt_pass_has_written(pass, admission->extra_ops[i].key)) {
-            return TT_FAIL(err, TT_EBUSY, "admission of the new object changes an object that this pass already writes");
+            return TT_FAIL(
+                err, TT_EBUSY,
+                "admission of the new object changes an object that this pass already writes");
         }
     }
     memcpy(pass->side_writes, admission->extra_ops, sizeof pass->side_writes);
@@ -374,7 +380,7 @@ static int keep_side_writes(struct tt_pass *pass, const struct tt_admission *adm
 }
 
 static int admit_update(struct tt_admission *admission, struct tt_object *object,
-                  const struct tt_object *old, struct tt_err *err)
+                        const struct tt_object *old, struct tt_err *err)
 {
     int r = tt_admit_prepare(admission, object, old, TT_PART_MAIN, err);
     r = r ? r : tt_admit_update(admission, object, old, err);
@@ -448,7 +454,8 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
         .ns = ns, .now_ms = pass->now_ms, .uid = uid, .name_suffix = suffix};
     int r = tt_object_adopt(&object, TT_FIELDS_STRICT, &issues, err);
     if (r == TT_OK) {
-        const struct tt_object_ref requested = {kind->group, kind->plural, ns, tt_object_name(&object)};
+        const struct tt_object_ref requested = {kind->group, kind->plural, ns,
+                                                tt_object_name(&object)};
         r = check_unwritten(pass, &requested, err);
     }
     if (r == TT_OK) {
@@ -486,8 +493,8 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
     return add_put(pass, view->item->key, view->item->mod_revision, object, err);
 }
 
-int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                   struct tt_err *err)
+int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
+                            struct tt_object *object, struct tt_err *err)
 {
     struct tt_object old;
     int r = tt_pass_edit(pass, view, &old, err);
@@ -681,7 +688,7 @@ struct tt_str tt_pass_written_name(const struct tt_pass *pass)
 }
 
 static int encrypt_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,
-                       struct tt_err *err)
+                         struct tt_err *err)
 {
     return pass->seal != NULL ? pass->seal->close(pass->seal, key, value, pass->arena, err) : TT_OK;
 }

@@ -21,8 +21,7 @@
 
 enum {
     TT_PASS_WRITES_MAX = TT_TXN_OPS_MAX - TT_ADMISSION_EXTRA_OPS_MAX,
-    TT_PASS_SIZE_MAX =
-        TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for compares */
+    TT_PASS_SIZE_MAX = TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for compares */
     TT_PASS_ARENA_MAX = 64 << 20,
     TT_PASS_EVENTS_MAX = 128, /* further Events are dropped */
 };
@@ -71,30 +70,31 @@ struct tt_pass_replay_state {
 };
 
 struct tt_pass {
-    struct tt_version *version;      /* referenced */
-    struct tt_kinds *kinds;          /* referenced snapshot */
-    struct tt_arena *arena;          /* owned */
-    const struct tt_item *edited;    /* last item that tt_pass_edit decoded; NULL: none */
-    struct tt_str edited_text;       /* its text, in the arena */
-    struct tt_arena *peeked;         /* owned; holds the peeked view; NULL: none yet */
-    const struct tt_pass_seal *seal; /* kept; NULL: encrypted objects are opaque */
-    uint64_t now_ms;                 /* wall clock at the start of the pass */
-    uint64_t monotonic_ms;           /* monotonic clock at the start, for durations */
-    struct tt_rng rng;               /* for names */
-    struct tt_rng uids;              /* for uids; seeded on first use */
-    struct tt_pass_replay_state replay;    /* as at the start of the pass */
-    struct tt_reviews *reviews;      /* borrowed; webhook reviews (api/admission/review.h), or NULL */
-    bool is_pending;                 /* webhooks must be called first; discard the writes */
-    uint64_t requeue_after_ms; /* 0: reconcile again only after a change */
+    struct tt_version *version;         /* referenced */
+    struct tt_kinds *kinds;             /* referenced snapshot */
+    struct tt_arena *arena;             /* owned */
+    const struct tt_item *edited;       /* last item that tt_pass_edit decoded; NULL: none */
+    struct tt_str edited_text;          /* its text, in the arena */
+    struct tt_arena *peeked;            /* owned; holds the peeked view; NULL: none yet */
+    const struct tt_pass_seal *seal;    /* kept; NULL: encrypted objects are opaque */
+    uint64_t now_ms;                    /* wall clock at the start of the pass */
+    uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
+    struct tt_rng rng;                  /* for names */
+    struct tt_rng uids;                 /* for uids; seeded on first use */
+    struct tt_pass_replay_state replay; /* as at the start of the pass */
+    struct tt_reviews *reviews; /* borrowed; webhook reviews (api/admission/review.h), or NULL */
+    bool is_pending;            /* webhooks must be called first; discard the writes */
+    uint64_t requeue_after_ms;  /* 0: reconcile again only after a change */
     /* in commit order; each key at most once */
     struct tt_pass_write writes[TT_PASS_WRITES_MAX];
     size_t write_count;
     size_t write_size;                                                  /* approximate bytes */
     struct tt_compare relied[TT_TXN_COMPARES_MAX - TT_PASS_WRITES_MAX]; /* rows only read */
     size_t relied_count;
-    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX]; /* writes added by admission; in the arena */
+    /* Writes added by admission; in the arena. */
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t side_write_count;
-    bool ns_is_terminating;      /* a create failed: the namespace is terminating */
+    bool ns_is_terminating; /* a create failed: the namespace is terminating */
     const char *controller; /* static; recorded in effects */
     struct tt_str key;      /* borrowed; the key being reconciled */
     uint64_t term;          /* the leader's Raft term; 0 in unit tests */
@@ -159,8 +159,8 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Writes the main part of an edited copy on behalf of a user. The update goes through the same
  * admission as a client's, without a subject (api/admission). */
-int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                   struct tt_err *err) TT_MUST_USE;
+int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
+                            struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Writes the status if it has changed. If it has not and the pass has other writes, relies on the
  * object instead, so a pass always commits against the current state of its own object. */
 int tt_pass_update_status(struct tt_pass *pass, const struct tt_view *view,
@@ -193,8 +193,9 @@ int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
 /* Creates or replaces an internal row with JSON text. */
 int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                     const struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
+/* Succeeds if the row does not exist. */
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
-                       struct tt_err *err) TT_MUST_USE; /* succeeds if the row does not exist */
+                       struct tt_err *err) TT_MUST_USE;
 /* Requeues the key after `ms`. The shortest requested delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 /* Records an Event about an object once the pass has committed. The events of a pass whose

@@ -25,15 +25,15 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
     struct tt_event_occurrence note = {.api_version = kind->api_version,
-                                 .kind = kind->kind,
-                                 .ns = about->ref.ns,
-                                 .name = about->ref.name,
-                                 .uid = tt_view_uid(about),
-                                 .component =
-                                     pass->component != NULL ? pass->component : "tutti-server",
-                                 .warning = type == TT_EVENT_WARNING,
-                                 .reason = reason,
-                                 .message = tt_buf_view(&text)};
+                                       .kind = kind->kind,
+                                       .ns = about->ref.ns,
+                                       .name = about->ref.name,
+                                       .uid = tt_view_uid(about),
+                                       .component = pass->component != NULL ? pass->component
+                                                                            : "tutti-server",
+                                       .warning = type == TT_EVENT_WARNING,
+                                       .reason = reason,
+                                       .message = tt_buf_view(&text)};
     if (pass->event_arena == NULL) {
         pass->event_arena = tt_arena_new(EVENT_ARENA_CHUNK, EVENT_ARENA_MAX);
     }

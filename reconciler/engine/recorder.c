@@ -13,11 +13,11 @@
 enum { FLUSH_MS = 200, BATCH = 64, TEXT_MAX = 32 << 10 };
 
 struct tt_recorder {
-    struct tt_recorder_config config; /* immutable */
-    struct tt_event_aggregator *aggregator;       /* owned */
-    struct tt_cell *stats;            /* owned; aggregator statistics for other threads */
-    struct tt_timer timer;            /* one-shot, FLUSH_MS after an Event is queued */
-    struct tt_propose_op op;          /* one at a time */
+    struct tt_recorder_config config;       /* immutable */
+    struct tt_event_aggregator *aggregator; /* owned */
+    struct tt_cell *stats;                  /* owned; aggregator statistics for other threads */
+    struct tt_timer timer;                  /* one-shot, FLUSH_MS after an Event is queued */
+    struct tt_propose_op op;                /* one at a time */
     /* Events of the commit in flight, borrowed from the aggregator until settled. */
     const struct tt_event *batch[BATCH];
     size_t batch_count; /* > 0: a commit is in flight */
@@ -64,7 +64,7 @@ static void settle(struct tt_recorder *recorder, enum tt_event_outcome outcome)
 /* ---- one Event ---- */
 
 static int create_event(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
-                       const struct tt_event *event, struct tt_err *err)
+                        const struct tt_event *event, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_mut_doc *doc = NULL;
@@ -81,7 +81,7 @@ static int create_event(struct tt_pass *pass, const struct tt_event_aggregator *
 }
 
 static int update_event(struct tt_pass *pass, const struct tt_view *existing,
-                       const struct tt_event *event, struct tt_err *err)
+                        const struct tt_event *event, struct tt_err *err)
 {
     struct tt_object object;
     char text[TT_TIME_TEXT_SIZE];
@@ -98,7 +98,7 @@ static int update_event(struct tt_pass *pass, const struct tt_view *existing,
 }
 
 int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
-                     const struct tt_event *event, bool *ret_is_added, struct tt_err *err)
+                          const struct tt_event *event, bool *ret_is_added, struct tt_err *err)
 {
     const struct tt_object_ref ns_ref = {.resource = TT_STR("namespaces"), .name = event->ns};
     const struct tt_object_ref ref = {
@@ -118,7 +118,7 @@ int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator
     }
     if (r == TT_OK) {
         r = existing.item == NULL ? create_event(pass, aggregator, event, err)
-                               : update_event(pass, &existing, event, err);
+                                  : update_event(pass, &existing, event, err);
     }
     *ret_is_added = r == TT_OK;
     return r;
@@ -134,7 +134,7 @@ static void committed(struct tt_propose_op *op)
 
 /* Adds an Event to the batch, or drops it if its write cannot be built. */
 static void add_to_batch(struct tt_recorder *recorder, struct tt_pass *pass,
-                     const struct tt_event *event)
+                         const struct tt_event *event)
 {
     struct tt_err err;
     bool is_added;
@@ -157,7 +157,8 @@ static struct tt_pass *build_batch(struct tt_recorder *recorder)
     struct tt_pass *pass =
         tt_pass_new(version, kinds, recorder->config.clock, recorder->config.seed);
     const struct tt_event *event = NULL;
-    while (recorder->batch_count < BATCH && (event = tt_event_aggregator_take(recorder->aggregator)) != NULL) {
+    while (recorder->batch_count < BATCH &&
+           (event = tt_event_aggregator_take(recorder->aggregator)) != NULL) {
         add_to_batch(recorder, pass, event);
     }
     return pass;

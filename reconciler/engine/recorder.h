@@ -25,8 +25,8 @@ struct tt_recorder_config {
     struct tt_proposer *proposer; /* commits the batches */
     struct tt_registry *registry; /* read again for each batch */
     const struct tt_clock *clock;
-    struct tt_str actor;          /* SPIFFE identity that commits; keeps the bytes */
-    uint64_t seed;                /* for Event names */
+    struct tt_str actor; /* SPIFFE identity that commits; keeps the bytes */
+    uint64_t seed;       /* for Event names */
 };
 struct tt_recorder *tt_recorder_new(const struct tt_recorder_config *config);
 void tt_recorder_free(struct tt_recorder *recorder);  /* after the loop has ended; accepts NULL */
@@ -38,7 +38,7 @@ struct tt_event_stats tt_recorder_stats(const struct tt_recorder *recorder);
 /* Adds the write of one Event to the pass. Sets *ret_is_added to false if its namespace is missing
  * or terminating. Exported so that tests can call it without a loop. */
 int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
-                     const struct tt_event *event, bool *ret_is_added,
-                     struct tt_err *err) TT_MUST_USE;
+                          const struct tt_event *event, bool *ret_is_added,
+                          struct tt_err *err) TT_MUST_USE;
 
 #endif

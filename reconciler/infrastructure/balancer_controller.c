@@ -27,44 +27,44 @@ enum {
     WRITE_MS = 5000,
     RETRY_MS = 1000, /* after a failed watch; grows with the outage */
     RETRY_MS_MAX = 5000,
-    AWS_WRITE_MS = 60000,    /* commands run sequentially */
-    REPEAT_MS = 1000,        /* retry delay of a write without effect */
-    AWS_REPEAT_MS = 3000,    /* longer, because AWS is polled less often */
-    REJECTED_MS = 3000,       /* retry delay after a HAProxy error */
+    AWS_WRITE_MS = 60000,      /* commands run sequentially */
+    REPEAT_MS = 1000,          /* retry delay of a write without effect */
+    AWS_REPEAT_MS = 3000,      /* longer, because AWS is polled less often */
+    REJECTED_MS = 3000,        /* retry delay after a HAProxy error */
     COMMANDS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
     COMMAND_SIZE = 400,        /* per command, excluding names */
     COMMAND_NAMES = 4,         /* occurrences of the names in a command */
     ADDRESS_TEXT_SIZE = 64,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
-#define GROUP     "infra.tutti.dev"
-#define FINALIZER "infra.tutti.dev/loadbalancer"
-#define WATCH     "watch"
-#define WRITE     "write"
-#define REPAIR_TIME      "status.repairTime"
+#define GROUP       "infra.tutti.dev"
+#define FINALIZER   "infra.tutti.dev/loadbalancer"
+#define WATCH       "watch"
+#define WRITE       "write"
+#define REPAIR_TIME "status.repairTime"
 
 struct balancer_pass {
-    struct tt_pass *pass;       /* borrowed */
-    struct tt_view view;        /* the LoadBalancer; item NULL: not found */
-    struct tt_object object;    /* mutable copy */
+    struct tt_pass *pass;    /* borrowed */
+    struct tt_view view;     /* the LoadBalancer; item NULL: not found */
+    struct tt_object object; /* mutable copy */
     struct tt_effect_row watch;
     struct tt_effect_row write;
-    yyjson_val *observed;           /* last observed backend; NULL: unknown */
-    uint64_t observed_ms;           /* time of the last successful watch; 0: never */
-    yyjson_mut_val *commands;     /* for the next write */
-    size_t commands_size;          /* approximate bytes */
-    size_t repairing;              /* servers that hold a repair slot */
-    size_t attached;            /* backends whose servers may be registered */
+    yyjson_val *observed;     /* last observed backend; NULL: unknown */
+    uint64_t observed_ms;     /* time of the last successful watch; 0: never */
+    yyjson_mut_val *commands; /* for the next write */
+    size_t commands_size;     /* approximate bytes */
+    size_t repairing;         /* servers that hold a repair slot */
+    size_t attached;          /* backends whose servers may be registered */
 };
 /* One LoadBalancerBackend. */
 struct server {
-    const struct tt_view *view;   /* the LoadBalancerBackend */
-    struct tt_str name;           /* NAMESPACE.NAME */
-    struct tt_str address;        /* desired address; may be empty */
-    yyjson_val *actual;            /* NULL: not registered, or unknown */
-    bool is_allowed;              /* its namespace may use the balancer */
-    bool is_attached;             /* it has the finalizer */
-    bool is_waiting;              /* it waits for a repair slot */
+    const struct tt_view *view; /* the LoadBalancerBackend */
+    struct tt_str name;         /* NAMESPACE.NAME */
+    struct tt_str address;      /* desired address; may be empty */
+    yyjson_val *actual;         /* NULL: not registered, or unknown */
+    bool is_allowed;            /* its namespace may use the balancer */
+    bool is_attached;           /* it has the finalizer */
+    bool is_waiting;            /* it waits for a repair slot */
     struct balancer_state state;
 };
 
@@ -185,8 +185,9 @@ static int add_command(struct balancer_pass *rec, const struct server *server, s
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
         TT_IN(tt_json_get(rec->view.root, "spec.check")));
     rec->commands_size += size;
-    return yyjson_mut_arr_append(rec->commands, one) ? TT_OK
-                                                    : TT_TOO_LARGE(err, "the load balancer status");
+    return yyjson_mut_arr_append(rec->commands, one)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the load balancer status");
 }
 
 /* Returns the error of the last write if that write included this server. */
@@ -205,9 +206,11 @@ static struct tt_str write_error_of(const struct balancer_pass *rec, const struc
 
 static struct tt_str drift_message(const struct server *server)
 {
-    return !server->state.exists ? TT_STR("the server was removed from the load balancer externally")
-           : server->state.is_disabled  ? TT_STR("the server was disabled in the load balancer externally")
-                                : TT_STR("the server was changed in the load balancer externally");
+    return !server->state.exists
+               ? TT_STR("the server was removed from the load balancer externally")
+           : server->state.is_disabled
+               ? TT_STR("the server was disabled in the load balancer externally")
+               : TT_STR("the server was changed in the load balancer externally");
 }
 
 static struct tt_condition condition_of(const struct balancer_pass *rec,
@@ -241,11 +244,12 @@ static struct tt_condition condition_of(const struct balancer_pass *rec,
     }
     if (server->actual == NULL) {
         return error.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", error}
-                                 : (struct tt_condition){"Ready", "False", "Joining",
-                                                         TT_STR("the server is being added")};
+                             : (struct tt_condition){"Ready", "False", "Joining",
+                                                     TT_STR("the server is being added")};
     }
     if (tt_str_eq_c(state, "Up")) {
-        return (struct tt_condition){"Ready", "True", "Up", TT_STR("the server is receiving requests")};
+        return (struct tt_condition){"Ready", "True", "Up",
+                                     TT_STR("the server is receiving requests")};
     }
     return tt_str_eq_c(state, "Down")
                ? (struct tt_condition){"Ready", "False", "Down",
@@ -265,7 +269,8 @@ static bool list_differences(const struct balancer_pass *rec, const struct serve
     }
     return (!server->state.is_disabled ||
             tt_drift_add(drift, TT_STR("state"), TT_STR("enabled"), TT_STR("disabled"))) &&
-           (has_address(server) || tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
+           (has_address(server) ||
+            tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
            (has_weight(server) ||
             tt_drift_add(drift, TT_STR("weight"), tt_drift_text(rec->pass, weight),
                          tt_drift_text(rec->pass, is_weight)));
@@ -310,8 +315,8 @@ static bool write_drift(struct balancer_pass *rec, struct server *server, struct
            tt_drift_write(rec->pass, server->view, object, &drift);
 }
 
-static int write_server_status(struct balancer_pass *rec, struct server *server, struct tt_object *object,
-                       struct tt_err *err)
+static int write_server_status(struct balancer_pass *rec, struct server *server,
+                               struct tt_object *object, struct tt_err *err)
 {
     const struct tt_condition ready = condition_of(rec, server);
     int64_t generation = tt_view_i64(server->view, "metadata.generation", 0);
@@ -356,7 +361,9 @@ static int reconcile_server(struct balancer_pass *rec, struct server *server, st
     }
     rec->attached += server->is_attached;
     r = write_server_status(rec, server, &object, err);
-    return r == TT_OK && rec->observed != NULL && server->is_attached ? add_command(rec, server, err) : r;
+    return r == TT_OK && rec->observed != NULL && server->is_attached
+               ? add_command(rec, server, err)
+               : r;
 }
 
 static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -384,7 +391,7 @@ static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_er
     struct balancer_pass *rec = ctx;
     (void)err;
     rec->repairing += tt_str_eq(tt_view_str(view, "spec.loadBalancer"), rec->view.ref.name) &&
-                    tt_drift_has_slot(view, rec->pass->now_ms);
+                      tt_drift_has_slot(view, rec->pass->now_ms);
     return TT_OK;
 }
 
@@ -406,8 +413,7 @@ static int reconcile_servers(struct balancer_pass *rec, struct tt_err *err)
 /* ---- effects ---- */
 
 /* Adds the target (HAProxy backend or AWS target group) to a request. */
-static bool set_target(const struct balancer_pass *rec, const char *name,
-                            yyjson_mut_val *request)
+static bool set_target(const struct balancer_pass *rec, const char *name, yyjson_mut_val *request)
 {
     yyjson_val *spec = yyjson_obj_get(rec->view.root, "spec"), *aws = yyjson_obj_get(spec, "aws");
     yyjson_mut_doc *doc = rec->object.doc;
@@ -439,7 +445,7 @@ static const char *class_of(const struct balancer_pass *rec, const char *name)
 {
     bool is_watch = strcmp(name, WATCH) == 0;
     return is_aws(rec) ? (is_watch ? "aws-watch" : "aws")
-                        : (is_watch ? "haproxy-watch" : "haproxy");
+                       : (is_watch ? "haproxy-watch" : "haproxy");
 }
 
 static int begin(struct balancer_pass *rec, const char *name, uint32_t timeout_ms,
@@ -457,9 +463,9 @@ static int begin(struct balancer_pass *rec, const char *name, uint32_t timeout_m
 static int write(struct balancer_pass *rec, struct tt_err *err)
 {
     bool is_rejected = tt_json_get_str(rec->write.result, "complaint").len > 0;
-    uint64_t again_ms = rec->write.ended_ms + (is_rejected     ? REJECTED_MS
-                                                : is_aws(rec) ? AWS_REPEAT_MS
-                                                               : REPEAT_MS);
+    uint64_t again_ms = rec->write.ended_ms + (is_rejected   ? REJECTED_MS
+                                               : is_aws(rec) ? AWS_REPEAT_MS
+                                                             : REPEAT_MS);
     if (yyjson_mut_arr_size(rec->commands) == 0 || rec->write.state == TT_EFFECT_OPEN) {
         return TT_OK;
     }
@@ -522,16 +528,19 @@ static struct tt_condition balancer_condition(const struct balancer_pass *rec)
             TT_STR("deletion is waiting for its LoadBalancerBackends: delete them")};
     }
     if (rec->observed != NULL) {
-        return (struct tt_condition){"Ready", "True", "Available", TT_STR("the load balancer is reachable")};
+        return (struct tt_condition){"Ready", "True", "Available",
+                                     TT_STR("the load balancer is reachable")};
     }
     if (rec->watch.state == TT_EFFECT_DONE) {
         return (struct tt_condition){"Ready", "False", "Unreachable", rec->watch.message};
     }
-    yyjson_val *known = tt_view_condition(&rec->view, "Ready"); /* a retry keeps the previous failure */
+    /* A retry keeps the previous failure. */
+    yyjson_val *known = tt_view_condition(&rec->view, "Ready");
     return tt_str_eq_c(tt_json_get_str(known, "reason"), "Unreachable")
                ? (struct tt_condition){"Ready", "False", "Unreachable",
                                        tt_json_get_str(known, "message")}
-               : (struct tt_condition){"Ready", "Unknown", "Pending", TT_STR("connecting to the load balancer")};
+               : (struct tt_condition){"Ready", "Unknown", "Pending",
+                                       TT_STR("connecting to the load balancer")};
 }
 
 static int write_status(struct balancer_pass *rec, struct tt_err *err)

@@ -13,7 +13,8 @@ static enum balancer_action decide_removal(const struct balancer_state *state)
 enum tt_drift_action balancer_drift_action(const struct balancer_state *state)
 {
     return tt_drift_decide(&(struct tt_drift_state){
-        .differs = !state->is_removing && (!state->exists || state->is_changed || state->is_disabled),
+        .differs =
+            !state->is_removing && (!state->exists || state->is_changed || state->is_disabled),
         .is_changed = !state->is_applied,
         .policy = state->drift});
 }
@@ -39,7 +40,7 @@ enum balancer_action balancer_decide(const struct balancer_state *state)
 const char *balancer_command(enum balancer_action action)
 {
     static const char *const commands[] = {
-        [BALANCER_ADD] = "add",     [BALANCER_SET] = "set", [BALANCER_ENABLE] = "enter",
+        [BALANCER_ADD] = "add",     [BALANCER_SET] = "set",          [BALANCER_ENABLE] = "enter",
         [BALANCER_DRAIN] = "leave", [BALANCER_FORCE_REMOVE] = "cut", [BALANCER_NOTHING] = NULL};
     return commands[action];
 }

@@ -10,13 +10,13 @@
 #include "reconciler/engine/drift.h"
 
 struct balancer_state {
-    bool is_removing;            /* the server must be removed */
-    bool is_drain_expired;               /* its drain deadline has passed */
-    bool exists;              /* it is registered in the balancer */
-    bool is_changed;            /* its address or weight differs */
-    bool is_disabled;                /* it was disabled and gets no requests */
-    bool is_busy;               /* it is disabled but still has connections */
-    bool is_applied;            /* the current desired state was applied before */
+    bool is_removing;      /* the server must be removed */
+    bool is_drain_expired; /* its drain deadline has passed */
+    bool exists;           /* it is registered in the balancer */
+    bool is_changed;       /* its address or weight differs */
+    bool is_disabled;      /* it was disabled and gets no requests */
+    bool is_busy;          /* it is disabled but still has connections */
+    bool is_applied;       /* the current desired state was applied before */
     enum tt_drift_policy drift;
 };
 /* Returns the drift action for a server. A server that is being removed has no drift. */
@@ -25,10 +25,10 @@ enum tt_drift_action balancer_drift_action(const struct balancer_state *state);
 enum balancer_action {
     BALANCER_NOTHING,
     BALANCER_ADD,
-    BALANCER_SET,   /* address and weight */
-    BALANCER_ENABLE, /* enable it again */
-    BALANCER_DRAIN, /* drain it, then remove it */
-    BALANCER_FORCE_REMOVE,   /* close its connections and remove it */
+    BALANCER_SET,          /* address and weight */
+    BALANCER_ENABLE,       /* enable it again */
+    BALANCER_DRAIN,        /* drain it, then remove it */
+    BALANCER_FORCE_REMOVE, /* close its connections and remove it */
 };
 enum balancer_action balancer_decide(const struct balancer_state *state);
 /* Returns the command name of an action, or NULL for BALANCER_NOTHING. */

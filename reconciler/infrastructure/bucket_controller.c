@@ -17,9 +17,9 @@ enum { REFRESH_MS = 60000, RETRY_MS = 10000, TIMEOUT_MS = 300000 };
 #define OWNED     "status.owned"
 
 struct bucket_pass {
-    struct tt_pass *pass;       /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view view;
-    struct tt_object object;    /* mutable copy */
+    struct tt_object object; /* mutable copy */
     struct tt_effect_row run;
     struct bucket_state state;
     struct tt_drift drift;
@@ -71,8 +71,8 @@ static void read_state(struct bucket_pass *rec)
         .is_owned = yyjson_is_true(tt_json_get(rec->view.root, OWNED)) ||
                     (is_done && tt_str_eq_c(state_of(rec), "kept")),
         .last = rec->run.state == TT_EFFECT_NONE ? BUCKET_RUN_NONE
-                : is_delete                       ? BUCKET_RUN_DELETE
-                                                  : BUCKET_RUN_APPLY,
+                : is_delete                      ? BUCKET_RUN_DELETE
+                                                 : BUCKET_RUN_APPLY,
         .has_succeeded = is_done,
         .is_recent = left_ms(rec) > 0 && (is_delete || is_of_spec),
         .is_absent = tt_str_eq_c(state_of(rec), "absent"),
@@ -121,8 +121,8 @@ static bool report_changes(struct bucket_pass *rec)
     }
     yyjson_arr_foreach(repaired, i, count, aspect)
     {
-        tt_pass_event(rec->pass, &rec->view, TT_EVENT_NORMAL, "Updated", "updated the bucket's %.*s",
-                      TT_STR_ARG(tt_json_str_of(aspect)));
+        tt_pass_event(rec->pass, &rec->view, TT_EVENT_NORMAL, "Updated",
+                      "updated the bucket's %.*s", TT_STR_ARG(tt_json_str_of(aspect)));
     }
     return tt_json_set_str(rec->object.doc, rec->object.root, "status.changedTime", when);
 }
@@ -151,31 +151,32 @@ static bool write_drift(struct bucket_pass *rec)
 static struct tt_condition drift_condition(const struct bucket_pass *rec)
 {
     bool is_ignored = rec->state.drift == TT_DRIFT_IGNORE;
-    struct tt_str what = is_gone(rec) ? TT_STR("the bucket was deleted externally")
-                                       : TT_STR("the bucket was changed externally; see status.drift");
+    struct tt_str what = is_gone(rec)
+                             ? TT_STR("the bucket was deleted externally")
+                             : TT_STR("the bucket was changed externally; see status.drift");
     return (struct tt_condition){"Ready", is_ignored && !is_gone(rec) ? "True" : "False",
-                                 !is_ignored     ? "Drifted"
+                                 !is_ignored    ? "Drifted"
                                  : is_gone(rec) ? "NotFound"
-                                                 : "Synced",
+                                                : "Synced",
                                  what};
 }
 
 static struct tt_condition condition_of(const struct bucket_pass *rec)
 {
     if (!rec->state.has_succeeded) {
-        return (struct tt_condition){
-            "Ready", "False", rec->state.is_deleting ? "DeleteFailed" : "SyncFailed", rec->run.message};
+        return (struct tt_condition){"Ready", "False",
+                                     rec->state.is_deleting ? "DeleteFailed" : "SyncFailed",
+                                     rec->run.message};
     }
     if (tt_str_eq_c(state_of(rec), "foreign")) {
-        return (struct tt_condition){
-            "Ready", "False", "NameConflict",
-            TT_STR("a bucket with this name exists and is not owned by this object; set adopt: true to adopt it")};
+        return (struct tt_condition){"Ready", "False", "NameConflict",
+                                     TT_STR("a bucket with this name exists and is not owned by "
+                                            "this object; set adopt: true to adopt it")};
     }
     if (rec->state.is_drifted) {
         return drift_condition(rec);
     }
-    return (struct tt_condition){"Ready", "True", "Synced",
-                                 TT_STR("the bucket is in sync")};
+    return (struct tt_condition){"Ready", "True", "Synced", TT_STR("the bucket is in sync")};
 }
 
 static int write_status(struct bucket_pass *rec, struct tt_err *err)
@@ -203,7 +204,7 @@ static int repair(struct bucket_pass *rec, struct tt_err *err)
 {
     bool is_due = false;
     int r = tt_drift_acquire_slot(rec->pass, &rec->view, &rec->object, drift_condition(rec).message,
-                               &is_due, err);
+                                  &is_due, err);
     if (r != TT_OK || !is_due) {
         return r == TT_OK ? write_status(rec, err) : r;
     }

@@ -17,5 +17,6 @@ enum bucket_action bucket_decide(const struct bucket_state *state)
     if (tt_drift_decide(&drift) == TT_DRIFT_ACTION_REPAIR) {
         return BUCKET_REPAIR;
     }
-    return state->has_succeeded && state->is_absent && !state->is_owned ? BUCKET_CLAIM : BUCKET_REPORT;
+    return state->has_succeeded && state->is_absent && !state->is_owned ? BUCKET_CLAIM
+                                                                        : BUCKET_REPORT;
 }

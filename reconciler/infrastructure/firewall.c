@@ -48,7 +48,7 @@ static int collect_rule(void *ctx, const struct tt_view *rule, struct tt_err *er
 }
 
 int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
-                yyjson_mut_val **ret_list, struct tt_err *err)
+                           yyjson_mut_val **ret_list, struct tt_err *err)
 {
     struct search search = {.pass = pass, .server = server, .doc = doc};
     const struct tt_object_ref rules = {.group = TT_STR("infra.tutti.dev"),
@@ -130,14 +130,14 @@ static bool add_desired(yyjson_mut_val *desired, yyjson_mut_doc *doc, yyjson_mut
 
 /* Appends the desired rule or, if its drift is not to be repaired, its observed entries, of which
  * there may be none or several. */
-static bool add_provider_rule(const struct firewall *fw, yyjson_mut_val *desired, yyjson_mut_doc *doc,
-                      yyjson_mut_val *list)
+static bool add_provider_rule(const struct firewall *fw, yyjson_mut_val *desired,
+                              yyjson_mut_doc *doc, yyjson_mut_val *list)
 {
     struct tt_str id = tt_json_mut_get_str(desired, "rule");
     yyjson_val *applied = find(fw->applied, id), *part;
     bool keeps_drift = fw->is_known && yyjson_is_arr(fw->observed) && applied != NULL &&
-                 policy_of(fw, id) != TT_DRIFT_REPAIR &&
-                 !is_rule_same(applied, find(fw->observed, id));
+                       policy_of(fw, id) != TT_DRIFT_REPAIR &&
+                       !is_rule_same(applied, find(fw->observed, id));
     size_t i, count;
     bool ok = keeps_drift || add_desired(desired, doc, list);
     yyjson_arr_foreach(keeps_drift ? fw->observed : NULL, i, count, part)
@@ -185,7 +185,7 @@ static bool is_split(yyjson_val *list, struct tt_str id)
 }
 
 static bool compare_rule(struct tt_pass *pass, const struct firewall *fw, yyjson_val *rule,
-                        yyjson_mut_doc *doc, struct firewall_diff *ret)
+                         yyjson_mut_doc *doc, struct firewall_diff *ret)
 {
     yyjson_val *id = yyjson_obj_get(rule, "rule"), *found = find(fw->observed, tt_json_str_of(id));
     bool is_partial = is_split(fw->observed, tt_json_str_of(id)), ok = true;
@@ -195,9 +195,9 @@ static bool compare_rule(struct tt_pass *pass, const struct firewall *fw, yyjson
     ret->needs_repair |= policy_of(fw, tt_json_str_of(id)) == TT_DRIFT_REPAIR;
     for (size_t i = 0; ok && i < FIELDS; i++) {
         yyjson_val *desired = yyjson_obj_get(rule, fields[i]);
-        bool is_reported = found != NULL && !is_partial
-                           ? !is_field_same(rule, found, fields[i])
-                           : strcmp(fields[i], "ports") == 0; /* "ports" represents the whole rule */
+        /* "ports" represents the whole rule. */
+        bool is_reported = found != NULL && !is_partial ? !is_field_same(rule, found, fields[i])
+                                                        : strcmp(fields[i], "ports") == 0;
         struct tt_str text =
             is_partial ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
         ok = !is_reported ||
@@ -210,7 +210,7 @@ static bool compare_rule(struct tt_pass *pass, const struct firewall *fw, yyjson
 }
 
 bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
-                  struct firewall_diff *ret)
+                      struct firewall_diff *ret)
 {
     yyjson_mut_doc *doc = own->doc;
     size_t i, count;

@@ -23,15 +23,17 @@ bool firewall_selects(const struct tt_label_selector *selector, const struct tt_
 /* Lists the rules that select the Server, sorted by name, each as {rule, protocol, ports, from,
  * driftPolicy}. *ret_list is NULL if no rule selects it, which allows all traffic. */
 int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
-                yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
+                           yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
 
 /* The desired, applied and observed firewall of a Server, as lists in the format of
  * firewall_desired_rules. */
 struct firewall {
     yyjson_mut_val *desired;
-    yyjson_val *applied;    /* desired rules at the last apply */
-    yyjson_val *observed;      /* Observed rules; all traffic is allowed if this is not a list. A partly present rule may appear as several entries with the same ID. */
-    bool is_known;          /* the provider reports its firewall: observed is valid */
+    yyjson_val *applied; /* desired rules at the last apply */
+    /* Observed rules; all traffic is allowed if this is not a list. A partly present rule may
+     * appear as several entries with the same ID. */
+    yyjson_val *observed;
+    bool is_known; /* the provider reports its firewall: observed is valid */
 };
 /* Reports whether the desired rules equal those of the last apply, even a failed one. */
 bool firewall_is_applied(const struct firewall *fw);
@@ -46,11 +48,11 @@ yyjson_mut_val *firewall_provider_rules(const struct firewall *fw, yyjson_mut_do
 struct firewall_diff {
     yyjson_mut_val *enforced; /* IDs of the enforced rules */
     yyjson_mut_val *drift;    /* {rule, field, desired, actual} per difference */
-    bool needs_repair;           /* a drifted rule has the policy Repair */
+    bool needs_repair;        /* a drifted rule has the policy Repair */
 };
 /* Compares the applied rules with the observed ones. Adds drift that belongs to no rule to `own`.
  * Returns false if the size limit is exceeded. */
 bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
-                  struct firewall_diff *ret) TT_MUST_USE;
+                      struct firewall_diff *ret) TT_MUST_USE;
 
 #endif

@@ -15,7 +15,7 @@ struct rule {
     struct tt_view view;                      /* the FirewallRule */
     struct tt_str id;                         /* as listed in a Server's status */
     const struct tt_label_selector *selector; /* selects Servers; in the arena */
-    int64_t selected;                           /* number of selected Servers */
+    int64_t selected;                         /* number of selected Servers */
     int64_t enforced;                         /* selected Servers that enforce the rule */
     int64_t drifted;                          /* selected Servers on which it has drifted */
     struct tt_object object;                  /* mutable copy, for the status */
@@ -68,13 +68,13 @@ static struct tt_condition ready_condition(const struct rule *rule)
     bool is_drifted = !is_done && rule->drifted > 0;
     const char *text =
         rule->drifted > 0
-            ? tt_arena_printf(rule->pass->arena,
-                              "drifted on %lld of %lld servers%s",
+            ? tt_arena_printf(rule->pass->arena, "drifted on %lld of %lld servers%s",
                               (long long)rule->drifted, (long long)rule->selected,
                               is_ignored ? " (ignored by spec.driftPolicy)" : "")
             : tt_arena_printf(rule->pass->arena, "enforced on %lld of %lld servers%s",
                               (long long)rule->enforced, (long long)rule->selected,
-                              is_done ? "" : "; a provider without firewall support never enforces it");
+                              is_done ? ""
+                                      : "; a provider without firewall support never enforces it");
     return (struct tt_condition){"Ready", is_done ? "True" : "False",
                                  is_done      ? "Enforced"
                                  : is_drifted ? "Drifted"

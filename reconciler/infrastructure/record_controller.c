@@ -28,21 +28,21 @@ enum {
     RETRY_MS = 5000, /* initial backoff */
     TIMEOUT_MS = 10000,
     CONFLICTS_FREE = 2, /* retried without backoff, to detect wildcards */
-    IN_DOUBT_MAX = 4, /* tracked writes of unknown outcome */
+    IN_DOUBT_MAX = 4,   /* tracked writes of unknown outcome */
 };
 #define GROUP     "dns.tutti.dev"
 #define FINALIZER "dns.tutti.dev/records"
-#define REFRESH      "look"
+#define REFRESH   "look"
 #define WRITE     "write"
 
 struct record_pass {
-    struct tt_pass *pass;       /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view view;
-    struct tt_object object;    /* mutable copy, for status and finalizers */
-    struct tt_effect_row refresh;  /* latest refresh */
-    struct tt_effect_row write; /* latest write */
-    struct record_state state; /* valid once there is a response */
-    yyjson_val *applied;        /* last applied values; NULL if unknown */
+    struct tt_object object;      /* mutable copy, for status and finalizers */
+    struct tt_effect_row refresh; /* latest refresh */
+    struct tt_effect_row write;   /* latest write */
+    struct record_state state;    /* valid once there is a response */
+    yyjson_val *applied;          /* last applied values; NULL if unknown */
     int64_t generation;
 };
 
@@ -143,15 +143,15 @@ static yyjson_mut_val *writes_in_doubt(const struct record_pass *record)
 
 /* Sets the Ready condition, and records an Event if it changes. */
 static int set_ready(struct record_pass *record, const char *status, const char *reason,
-                struct tt_str message, struct tt_err *err)
+                     struct tt_str message, struct tt_err *err)
 {
     const struct tt_condition ready = {
         .type = "Ready", .status = status, .reason = reason, .message = message};
     yyjson_mut_doc *doc = record->object.doc;
     yyjson_mut_val *root = record->object.root;
-    bool ok =
-        tt_pass_set_condition(record->pass, &record->view, &record->object, &ready) &&
-        tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, record->generation));
+    bool ok = tt_pass_set_condition(record->pass, &record->view, &record->object, &ready) &&
+              tt_json_set(doc, root, "status.observedGeneration",
+                          yyjson_mut_sint(doc, record->generation));
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
@@ -171,9 +171,10 @@ static int save(struct record_pass *record, struct tt_err *err)
 {
     yyjson_mut_doc *doc = record->object.doc;
     yyjson_mut_val *root = record->object.root;
-    bool ok = tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, record->state.is_owned)) &&
-              (record->applied == NULL || tt_json_set(doc, root, "status.appliedValues",
-                                                    yyjson_val_mut_copy(doc, record->applied)));
+    bool ok =
+        tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, record->state.is_owned)) &&
+        (record->applied == NULL ||
+         tt_json_set(doc, root, "status.appliedValues", yyjson_val_mut_copy(doc, record->applied)));
     return ok ? tt_pass_update_status(record->pass, &record->view, &record->object, err)
               : TT_TOO_LARGE(err, "the record set status");
 }
@@ -186,7 +187,8 @@ static yyjson_val *aws_of(const struct record_pass *record)
 }
 
 /* Adapts the request for the AWS effector if the zone is in Route 53. */
-static bool set_aws_zone(const struct record_pass *record, yyjson_mut_val *request, const char *verb)
+static bool set_aws_zone(const struct record_pass *record, yyjson_mut_val *request,
+                         const char *verb)
 {
     yyjson_mut_doc *doc = record->object.doc;
     yyjson_val *aws = aws_of(record);
@@ -254,7 +256,8 @@ static int write(struct record_pass *record, const char *verb, struct tt_err *er
     yyjson_val *rdata = may_replace ? observed(record, "rdata") : NULL;
     yyjson_mut_val *expected =
         rdata != NULL ? yyjson_val_mut_copy(doc, rdata) : yyjson_mut_arr(doc);
-    bool was_there = !may_replace && yyjson_equals(desired_values(record), observed(record, "values"));
+    bool was_there =
+        !may_replace && yyjson_equals(desired_values(record), observed(record, "values"));
     if (request == NULL || !tt_json_set(doc, request, "expected", expected) ||
         !tt_json_set(doc, request, "wasThere", yyjson_mut_bool(doc, was_there)) ||
         !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, desired_values(record))) ||
@@ -297,7 +300,8 @@ static uint64_t left_ms(const struct record_pass *record, const struct tt_effect
 /* Reports whether the server returned a wildcard's records rather than records of this name. */
 static bool is_wildcard(const struct record_pass *record)
 {
-    return conflict_count(record) > 0 && yyjson_equals(requested(record, "expected"), observed(record, "rdata"));
+    return conflict_count(record) > 0 &&
+           yyjson_equals(requested(record, "expected"), observed(record, "rdata"));
 }
 
 static void evaluate(struct record_pass *record)
@@ -307,7 +311,8 @@ static void evaluate(struct record_pass *record)
     record->state = (struct record_state){
         .is_owned = record->state.is_owned,
         .exists = yyjson_arr_size(values) > 0 && !is_wildcard(record),
-        .is_confirmed = conflict_count(record) > 0 && yyjson_arr_size(requested(record, "expected")) == 0,
+        .is_confirmed =
+            conflict_count(record) > 0 && yyjson_arr_size(requested(record, "expected")) == 0,
         .matches = yyjson_is_true(observed(record, "matches")),
         .is_changed = !tt_drift_is_applied(record->pass, &record->view, NULL),
         .is_deleting = tt_view_is_deleting(&record->view),
@@ -334,13 +339,17 @@ static int release(struct record_pass *record, struct tt_err *err)
 
 static int report_in_sync(struct record_pass *record, struct tt_err *err)
 {
-    record->state.is_owned = record->state.is_owned || (record->state.exists && record->state.may_adopt);
+    record->state.is_owned =
+        record->state.is_owned || (record->state.exists && record->state.may_adopt);
     record->applied = record->state.matches ? observed(record, "values") : record->applied;
-    if (record->state.matches && !tt_drift_set_applied(record->pass, &record->view, &record->object, NULL)) {
+    if (record->state.matches &&
+        !tt_drift_set_applied(record->pass, &record->view, &record->object, NULL)) {
         return TT_TOO_LARGE(err, "the record set status");
     }
-    struct tt_str how = record->state.matches ? TT_STR("the records on the name server match the spec")
-                                         : TT_STR("the records were changed on the server (ignored by spec.driftPolicy)");
+    struct tt_str how =
+        record->state.matches
+            ? TT_STR("the records on the name server match the spec")
+            : TT_STR("the records were changed on the server (ignored by spec.driftPolicy)");
     int r = set_ready(record, "True", "Synced", how, err);
     return r == TT_OK ? save(record, err) : r;
 }
@@ -361,14 +370,16 @@ static uint64_t write_backoff_ms(const struct record_pass *record)
 }
 
 /* Reports a rejection, a timeout or persistent conflicts in the status. */
-static int report_failure(struct record_pass *record, const struct tt_effect_row *row, struct tt_err *err)
+static int report_failure(struct record_pass *record, const struct tt_effect_row *row,
+                          struct tt_err *err)
 {
     const char *reason = row->code == TT_ETIMEOUT    ? "Unreachable"
                          : row->code == TT_ECONFLICT ? "Conflict"
                                                      : "Refused";
-    const char *remedy = tt_view_is_deleting(&record->view)
-                              ? "; set spec.deletionPolicy: Retain to delete the object and keep its records"
-                              : "";
+    const char *remedy =
+        tt_view_is_deleting(&record->view)
+            ? "; set spec.deletionPolicy: Retain to delete the object and keep its records"
+            : "";
     const char *message =
         tt_arena_printf(record->pass->arena, "%.*s%s", TT_STR_ARG(row->message), remedy);
     int r = message != NULL ? set_ready(record, "False", reason, tt_str_c(message), err)
@@ -390,10 +401,11 @@ static bool write_drift(struct record_pass *record)
 {
     struct tt_drift drift = {.doc = record->object.doc};
     yyjson_val *spec = yyjson_obj_get(record->view.root, "spec");
-    bool is_drift =
-        record->state.is_owned && !record->state.is_changed && !record->state.matches && !record->state.is_deleting;
+    bool is_drift = record->state.is_owned && !record->state.is_changed && !record->state.matches &&
+                    !record->state.is_deleting;
     bool has_values = yyjson_equals(yyjson_obj_get(spec, "values"), observed(record, "values"));
-    bool has_ttl = tt_json_get_i64(spec, "ttl", 0) == tt_json_get_i64(record->refresh.result, "ttl", 0);
+    bool has_ttl =
+        tt_json_get_i64(spec, "ttl", 0) == tt_json_get_i64(record->refresh.result, "ttl", 0);
     bool ok = true;
     if (is_drift && record->state.exists && !has_ttl) {
         ok = add_difference(record, "ttl", &drift);
@@ -409,11 +421,13 @@ static int repair(struct record_pass *record, struct tt_err *err)
 {
     bool is_due = false;
     int r = tt_drift_acquire_slot(record->pass, &record->view, &record->object,
-                               TT_STR("the records were changed on the server"), &is_due, err);
+                                  TT_STR("the records were changed on the server"), &is_due, err);
     if (r == TT_OK) {
         r = is_due ? write(record, "write", err)
-                   : set_ready(record, "False", "Drifted",
-                          TT_STR("the records were changed on the server; " TT_DRIFT_QUEUED_MESSAGE), err);
+                   : set_ready(
+                         record, "False", "Drifted",
+                         TT_STR("the records were changed on the server; " TT_DRIFT_QUEUED_MESSAGE),
+                         err);
     }
     return r == TT_OK ? save(record, err) : r;
 }
@@ -440,12 +454,14 @@ static int execute(struct record_pass *record, enum record_action action, struct
     case RECORD_REPAIR:
         return repair(record, err);
     case RECORD_REPORT:
-        r = set_ready(record, "False", "Drifted", TT_STR("the records were changed on the server"), err);
+        r = set_ready(record, "False", "Drifted", TT_STR("the records were changed on the server"),
+                      err);
         break;
     case RECORD_REJECT:
         r = set_ready(record, "False", "NotOwned",
-                 TT_STR("the zone has other records of this name and type: remove them, or adopt them with spec.adopt: true"),
-                 err);
+                      TT_STR("the zone has other records of this name and type: remove them, or "
+                             "adopt them with spec.adopt: true"),
+                      err);
         break;
     }
     return r == TT_OK ? save(record, err) : r;
@@ -463,8 +479,9 @@ static int act(struct record_pass *record, struct tt_err *err)
     }
     if (was_ineffective(record)) {
         r = set_ready(record, "False", "NotApplied",
-                 TT_STR("the name server accepts the records but does not return them: check for a CNAME or a delegation of that name"),
-                 err);
+                      TT_STR("the name server accepts the records but does not return them: check "
+                             "for a CNAME or a delegation of that name"),
+                      err);
         return r == TT_OK ? save(record, err) : r;
     }
     bool is_write = action == RECORD_WRITE || action == RECORD_REPAIR || action == RECORD_REMOVE;
@@ -491,8 +508,8 @@ static int reconcile_response(struct record_pass *record, struct tt_err *err)
 {
     const struct tt_effect_row *write = &record->write;
     bool is_rejected = record->refresh.state == TT_EFFECT_NONE && write->state == TT_EFFECT_DONE &&
-                      write->code != TT_OK && write->code != TT_ECONFLICT &&
-                      write->code != TT_ETIMEOUT;
+                       write->code != TT_OK && write->code != TT_ECONFLICT &&
+                       write->code != TT_ETIMEOUT;
     uint64_t left = left_ms(record, is_rejected ? write : &record->refresh);
     int r;
     if (left == 0) {

@@ -20,8 +20,8 @@ static enum record_action decide_drift(const struct record_state *state)
                                                  [TT_DRIFT_ACTION_IGNORE] = RECORD_IN_SYNC};
     return actions[tt_drift_decide(
         &(struct tt_drift_state){.differs = !state->matches,
-                                     .is_changed = !state->is_owned || state->is_changed,
-                                     .policy = state->drift})];
+                                 .is_changed = !state->is_owned || state->is_changed,
+                                 .policy = state->drift})];
 }
 
 enum record_action record_decide(const struct record_state *state)

@@ -10,13 +10,13 @@
 #include "reconciler/engine/drift.h"
 
 struct record_state {
-    bool is_owned;      /* the object owns the records, if any exist */
-    bool exists;        /* the server returns records of this name and type */
-    bool is_confirmed;  /* a write that expected none failed: not a wildcard */
-    bool matches;       /* they equal the desired records */
-    bool is_intact;     /* their values equal the last applied ones */
-    bool has_applied;      /* they include a last applied value */
-    bool is_changed;    /* the spec has changed since they last matched */
+    bool is_owned;     /* the object owns the records, if any exist */
+    bool exists;       /* the server returns records of this name and type */
+    bool is_confirmed; /* a write that expected none failed: not a wildcard */
+    bool matches;      /* they equal the desired records */
+    bool is_intact;    /* their values equal the last applied ones */
+    bool has_applied;  /* they include a last applied value */
+    bool is_changed;   /* the spec has changed since they last matched */
     bool is_deleting;
     bool may_adopt;     /* spec.adopt */
     bool keeps_records; /* spec.deletionPolicy is Retain */
@@ -25,13 +25,13 @@ struct record_state {
 
 enum record_action {
     RECORD_IN_SYNC, /* nothing to do */
-    RECORD_WRITE,    /* write; if not owned, only if none exist */
-    RECORD_REPAIR,     /* write, to repair drift */
+    RECORD_WRITE,   /* write; if not owned, only if none exist */
+    RECORD_REPAIR,  /* write, to repair drift */
     RECORD_REMOVE,
-    RECORD_REPORT,     /* only report drift */
-    RECORD_REJECT,   /* not owned, and spec.adopt is not set */
-    RECORD_ABANDON,  /* release, leaving externally replaced records */
-    RECORD_RELEASE,   /* remove the finalizer */
+    RECORD_REPORT,  /* only report drift */
+    RECORD_REJECT,  /* not owned, and spec.adopt is not set */
+    RECORD_ABANDON, /* release, leaving externally replaced records */
+    RECORD_RELEASE, /* remove the finalizer */
 };
 enum record_action record_decide(const struct record_state *state);
 

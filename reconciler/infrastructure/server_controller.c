@@ -24,21 +24,21 @@
 enum {
     REFRESH_MS = 30000,
     RETRY_MS = 10000,
-    TIMEOUT_S = 600,         /* provisioning is slow */
+    TIMEOUT_S = 600,            /* provisioning is slow */
     REFRESH_TIMEOUT_MS = 60000, /* short: a hung refresh hides the machine's state */
 };
-#define GROUP     "infra.tutti.dev"
-#define FINALIZER "infra.tutti.dev/server"
-#define RUN       "run"
-#define PROVISIONED      "status.provisioned"
-#define REFRESHES "refreshes"
-#define MACHINE   "machine" /* drift field of a machine that is not running */
+#define GROUP       "infra.tutti.dev"
+#define FINALIZER   "infra.tutti.dev/server"
+#define RUN         "run"
+#define PROVISIONED "status.provisioned"
+#define REFRESHES   "refreshes"
+#define MACHINE     "machine" /* drift field of a machine that is not running */
 
 struct server_pass {
-    struct tt_pass *pass;       /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view view;
-    struct tt_object object;    /* mutable copy, for status and finalizers */
-    struct tt_effect_row run;   /* latest run */
+    struct tt_object object;  /* mutable copy, for status and finalizers */
+    struct tt_effect_row run; /* latest run */
     struct server_state state;
     struct firewall firewall;   /* desired, applied and observed rules */
     struct firewall_diff rules; /* valid if firewall.is_known */
@@ -49,7 +49,8 @@ struct server_pass {
 static bool set_provisioned(struct server_pass *server)
 {
     yyjson_mut_doc *doc = server->object.doc;
-    return tt_json_set(doc, server->object.root, PROVISIONED, yyjson_mut_bool(doc, server->state.may_exist));
+    return tt_json_set(doc, server->object.root, PROVISIONED,
+                       yyjson_mut_bool(doc, server->state.may_exist));
 }
 
 /* ---- effects ---- */
@@ -82,11 +83,12 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
         TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
         TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")));
     bool is_refresh = strcmp(verb, "look") == 0;
-    bool has_rules = is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;
+    bool has_rules =
+        is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;
     if (input != NULL && has_rules &&
         !tt_json_set(doc, input, "firewall",
                      is_refresh ? yyjson_val_mut_copy(doc, server->firewall.applied)
-                             : firewall_provider_rules(&server->firewall, doc))) {
+                                : firewall_provider_rules(&server->firewall, doc))) {
         return NULL;
     }
     if (aws == NULL) {
@@ -105,12 +107,14 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
 
 /* Records in the request, outside the provider's input, which rules this run applies. A refresh
  * carries the applied rules forward. */
-static bool record_firewall(const struct server_pass *server, yyjson_mut_val *request, bool is_refresh)
+static bool record_firewall(const struct server_pass *server, yyjson_mut_val *request,
+                            bool is_refresh)
 {
     yyjson_mut_doc *doc = server->object.doc;
     yyjson_mut_val *applied = is_refresh ? yyjson_val_mut_copy(doc, server->firewall.applied)
-                                   : firewall_copy_desired(&server->firewall, doc);
-    bool has_none = (is_refresh ? server->firewall.applied == NULL : server->firewall.desired == NULL);
+                                         : firewall_copy_desired(&server->firewall, doc);
+    bool has_none =
+        (is_refresh ? server->firewall.applied == NULL : server->firewall.desired == NULL);
     return has_none || tt_json_put(doc, request, TT_STR("firewall"), applied);
 }
 
@@ -127,7 +131,8 @@ static int run(struct server_pass *server, const char *verb, struct tt_err *err)
 {
     bool is_refresh = strcmp(verb, "look") == 0;
     yyjson_mut_val *request = request_of(server, verb);
-    if (request == NULL || !set_provisioned(server) || !record_firewall(server, request, is_refresh)) {
+    if (request == NULL || !set_provisioned(server) ||
+        !record_firewall(server, request, is_refresh)) {
         return TT_TOO_LARGE(err, "the server status");
     }
     const struct tt_effect effect = {.name = RUN,
@@ -135,7 +140,8 @@ static int run(struct server_pass *server, const char *verb, struct tt_err *err)
                                      .request = request,
                                      .timeout_ms = timeout_ms(server, is_refresh)};
     int r = tt_effect_begin(server->pass, &server->view, &effect, err);
-    return r == TT_OK ? tt_pass_update_status(server->pass, &server->view, &server->object, err) : r;
+    return r == TT_OK ? tt_pass_update_status(server->pass, &server->view, &server->object, err)
+                      : r;
 }
 
 /* ---- observed state ---- */
@@ -153,7 +159,7 @@ static uint64_t left_ms(const struct server_pass *server)
 static enum server_run last_run(const struct server_pass *server)
 {
     struct tt_str verb = tt_json_get_str(server->run.request, "do");
-    return server->run.state == TT_EFFECT_NONE       ? SERVER_RUN_NONE
+    return server->run.state == TT_EFFECT_NONE     ? SERVER_RUN_NONE
            : tt_str_starts(verb, TT_STR("delete")) ? SERVER_RUN_DELETE
            : tt_str_starts(verb, TT_STR("look"))   ? SERVER_RUN_REFRESH
                                                    : SERVER_RUN_APPLY;
@@ -165,7 +171,8 @@ static void read_firewall(struct server_pass *server)
     yyjson_val *reported = yyjson_obj_get(server->run.result, "firewall");
     bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
     server->firewall.applied = yyjson_obj_get(server->run.request, "firewall");
-    server->firewall.observed = is_refresh ? reported : tt_json_get(server->run.request, "input.firewall");
+    server->firewall.observed =
+        is_refresh ? reported : tt_json_get(server->run.request, "input.firewall");
     server->firewall.is_known =
         server->state.has_succeeded && (is_refresh ? reported != NULL : yyjson_is_true(reported));
 }
@@ -196,8 +203,8 @@ static bool evaluate_drift(struct server_pass *server)
     }
     state->drift = tt_drift_policy_of(server->view.root);
     state->is_down = server->down.len > 0 || was_down(server);
-    state->needs_repair =
-        server->rules.needs_repair || (server->drift.differences != NULL && state->drift == TT_DRIFT_REPAIR);
+    state->needs_repair = server->rules.needs_repair ||
+                          (server->drift.differences != NULL && state->drift == TT_DRIFT_REPAIR);
     return ok;
 }
 
@@ -215,8 +222,8 @@ static bool evaluate(struct server_pass *server)
     bool ok = evaluate_drift(server);
     server->state.is_applied = firewall_is_applied(&server->firewall);
     server->state.can_refresh = server->state.last == SERVER_RUN_REFRESH || server->state.is_down ||
-                        yyjson_is_true(yyjson_obj_get(server->run.result, REFRESHES)) ||
-                        yyjson_is_true(yyjson_obj_get(server->run.result, "looks"));
+                                yyjson_is_true(yyjson_obj_get(server->run.result, REFRESHES)) ||
+                                yyjson_is_true(yyjson_obj_get(server->run.result, "looks"));
     return ok;
 }
 
@@ -231,8 +238,8 @@ static bool report_created(struct server_pass *server, struct tt_str address)
         tt_str_eq(when, tt_view_str(&server->view, "status.provisionTime"))) {
         return true;
     }
-    tt_pass_event(server->pass, &server->view, TT_EVENT_NORMAL, "Created", "created a machine at %.*s",
-                  TT_STR_ARG(address));
+    tt_pass_event(server->pass, &server->view, TT_EVENT_NORMAL, "Created",
+                  "created a machine at %.*s", TT_STR_ARG(address));
     return tt_json_set_str(server->object.doc, server->object.root, "status.provisionTime", when);
 }
 
@@ -278,13 +285,17 @@ static struct tt_condition running_condition(const struct server_pass *server)
 {
     bool is_drifted = server->drift.differences != NULL && server->state.drift == TT_DRIFT_REPORT;
     if (!server->state.can_refresh && server->state.drift != TT_DRIFT_REPAIR) {
-        return (struct tt_condition){"Ready", "True", "Running",
-                                     TT_STR("the provider reported the machine ready; it has no read-only refresh, so the machine is not checked again")};
+        return (struct tt_condition){
+            "Ready", "True", "Running",
+            TT_STR("the provider reported the machine ready; it has no read-only refresh, so the "
+                   "machine is not checked again")};
     }
-    return is_drifted ? (struct tt_condition){"Ready", "True", "Drifted",
-                                              TT_STR("the machine is ready, but its firewall has drifted: see status.drift")}
-                      : (struct tt_condition){"Ready", "True", "Running",
-                                              TT_STR("the provider reports that the machine is ready")};
+    return is_drifted
+               ? (struct tt_condition){"Ready", "True", "Drifted",
+                                       TT_STR("the machine is ready, but its firewall has drifted: "
+                                              "see status.drift")}
+               : (struct tt_condition){"Ready", "True", "Running",
+                                       TT_STR("the provider reports that the machine is ready")};
 }
 
 static bool report_running(struct server_pass *server)
@@ -300,14 +311,14 @@ static bool report_running(struct server_pass *server)
 /* Reports an externally terminated machine that is not repaired, or whose repair is queued. */
 static bool report_down(struct server_pass *server)
 {
-    char *message = tt_arena_printf(server->pass->arena, "%.*s%s", TT_STR_ARG(server->down),
-                                    server->state.drift == TT_DRIFT_REPAIR ? "; " TT_DRIFT_QUEUED_MESSAGE
-                                    : server->state.drift == TT_DRIFT_REPORT
-                                        ? ", which was not requested through this Server"
-                                        : " (ignored by spec.driftPolicy)");
-    const struct tt_condition ready = {"Ready", "False",
-                                       server->state.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
-                                       tt_str_c(message)};
+    char *message = tt_arena_printf(
+        server->pass->arena, "%.*s%s", TT_STR_ARG(server->down),
+        server->state.drift == TT_DRIFT_REPAIR   ? "; " TT_DRIFT_QUEUED_MESSAGE
+        : server->state.drift == TT_DRIFT_REPORT ? ", which was not requested through this Server"
+                                                 : " (ignored by spec.driftPolicy)");
+    const struct tt_condition ready = {
+        "Ready", "False", server->state.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
+        tt_str_c(message)};
     return message != NULL && set_drift(server) &&
            tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
@@ -320,13 +331,13 @@ static bool report_failure(struct server_pass *server)
     bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
     bool is_certain = yyjson_is_obj(server->run.result) && !server->run.is_repeated;
     bool is_in_doubt = is_refresh ? was_running
-                               : !server->state.is_deleting && was_running &&
-                                     server_is_in_doubt(server->run.code, is_certain);
+                                  : !server->state.is_deleting && was_running &&
+                                        server_is_in_doubt(server->run.code, is_certain);
     const struct tt_condition ready = {.type = "Ready",
                                        .status = is_in_doubt ? "Unknown" : "False",
-                                       .reason = is_in_doubt || is_refresh ? "Unreachable"
-                                                 : server->state.is_deleting    ? "DeleteFailed"
-                                                                        : "CreateFailed",
+                                       .reason = is_in_doubt || is_refresh   ? "Unreachable"
+                                                 : server->state.is_deleting ? "DeleteFailed"
+                                                                             : "CreateFailed",
                                        .message = server->run.message};
     return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
@@ -336,8 +347,8 @@ static int update_status(struct server_pass *server, struct tt_err *err)
     yyjson_mut_doc *doc = server->object.doc;
     int64_t generation = tt_view_i64(&server->view, "metadata.generation", 0);
     bool ok = (!server->state.has_succeeded ? report_failure(server)
-               : server->down.len > 0    ? report_down(server)
-                                       : report_running(server)) &&
+               : server->down.len > 0       ? report_down(server)
+                                            : report_running(server)) &&
               set_provisioned(server) &&
               tt_json_set(doc, server->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
@@ -358,7 +369,8 @@ static int repair(struct server_pass *server, struct tt_err *err)
     bool is_due = false;
     struct tt_str cause =
         server->down.len > 0 ? server->down : TT_STR("the firewall was changed externally");
-    int r = tt_drift_acquire_slot(server->pass, &server->view, &server->object, cause, &is_due, err);
+    int r =
+        tt_drift_acquire_slot(server->pass, &server->view, &server->object, cause, &is_due, err);
     if (r != TT_OK || !is_due) {
         return r == TT_OK ? update_status(server, err) : r;
     }
@@ -405,7 +417,8 @@ static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
         r = tt_effect_get(pass, &server.view, RUN, &server.run, err);
     }
     if (r == TT_OK) {
-        r = firewall_desired_rules(pass, &server.view, server.object.doc, &server.firewall.desired, err);
+        r = firewall_desired_rules(pass, &server.view, server.object.doc, &server.firewall.desired,
+                                   err);
     }
     return r == TT_OK ? reconcile_machine(&server, err) : r;
 }

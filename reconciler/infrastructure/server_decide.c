@@ -19,7 +19,8 @@ enum server_action server_decide(const struct server_state *state)
     if (state->is_deleting) {
         return decide_deletion(state);
     }
-    if (!has_run || (!state->is_applied && !state->is_down)) { /* a lost machine waits for a repair slot */
+    /* A lost machine waits for a repair slot. */
+    if (!has_run || (!state->is_applied && !state->is_down)) {
         return SERVER_APPLY;
     }
     if (state->is_recent) {

@@ -17,19 +17,19 @@ struct server_state {
     enum server_run last;       /* the provider's last operation */
     bool has_succeeded;         /* the last run succeeded */
     bool is_recent;             /* the last run is not stale yet */
-    bool is_applied;               /* the desired state was applied, or attempted */
-    bool can_refresh;              /* the provider has a read-only refresh */
+    bool is_applied;            /* the desired state was applied, or attempted */
+    bool can_refresh;           /* the provider has a read-only refresh */
     bool is_down;               /* found deleted or stopped after it had run */
-    bool needs_repair;             /* some drift has the policy Repair */
+    bool needs_repair;          /* some drift has the policy Repair */
     enum tt_drift_policy drift; /* policy for an externally terminated machine */
 };
 
 enum server_action {
-    SERVER_APPLY,  /* create the machine unless it exists */
-    SERVER_REFRESH,   /* read its state without changing it */
-    SERVER_REPAIR,   /* apply, to repair drift */
+    SERVER_APPLY,   /* create the machine unless it exists */
+    SERVER_REFRESH, /* read its state without changing it */
+    SERVER_REPAIR,  /* apply, to repair drift */
     SERVER_DELETE,
-    SERVER_REPORT,   /* only report the last run's result */
+    SERVER_REPORT,  /* only report the last run's result */
     SERVER_RELEASE, /* remove the finalizer */
 };
 enum server_action server_decide(const struct server_state *state);

@@ -30,8 +30,8 @@ struct software_pass {
 /* One Software object that targets the Server. */
 struct software {
     struct tt_view view;
-    struct tt_object object;      /* mutable copy, for status and finalizers */
-    struct tt_effect_row run;     /* latest run */
+    struct tt_object object;  /* mutable copy, for status and finalizers */
+    struct tt_effect_row run; /* latest run */
     struct software_state state;
 };
 
@@ -147,7 +147,7 @@ static void evaluate(struct software_pass *host, struct software *software)
         .is_deleting = tt_view_is_deleting(&software->view),
         .is_running = software->run.state == TT_EFFECT_OPEN,
         .is_applied = tt_json_get_i64(software->run.request, "generation", -1) == generation &&
-                   is_of_this_machine(host, software),
+                      is_of_this_machine(host, software),
         .is_recent = left_ms(host, software) > 0,
         .is_server_ready = exists && is_usable(&host->server),
         .is_server_busy = host->is_busy};
@@ -198,7 +198,8 @@ static int report_result(struct software_pass *host, struct software *software, 
     int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
     const struct tt_condition ready =
         is_installed
-            ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("the software is installed")}
+            ? (struct tt_condition){"Ready", "True", "Installed",
+                                    TT_STR("the software is installed")}
             : (struct tt_condition){"Ready", "False", "InstallFailed", software->run.message};
     bool ok =
         (!is_installed || (report_changes(host, software) &&
@@ -211,7 +212,8 @@ static int report_result(struct software_pass *host, struct software *software, 
     return ok ? save(host, software, err) : TT_TOO_LARGE(err, "the software status");
 }
 
-static int report_no_server(struct software_pass *host, struct software *software, struct tt_err *err)
+static int report_no_server(struct software_pass *host, struct software *software,
+                            struct tt_err *err)
 {
     const struct tt_condition ready = {"Ready", "False", "ServerNotReady",
                                        host->server.item == NULL
@@ -234,7 +236,8 @@ static int release(struct software_pass *host, struct software *software, struct
 static int reconcile_one(struct software_pass *host, struct software *software, struct tt_err *err)
 {
     evaluate(host, software);
-    if (!software->state.is_deleting && !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
+    if (!software->state.is_deleting &&
+        !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
         return tt_pass_add_finalizer(host->pass, &software->view, &software->object, FINALIZER,
                                      err);
     }

@@ -16,8 +16,8 @@ enum {
     SHARE_MAX = 512,
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
-    REQUESTS_MAX = 4096, /* across all checks; excess probes skip the round */
-    FLAP_DELAY_MS = 1000,     /* delay for a change in the first round */
+    REQUESTS_MAX = 4096,  /* across all checks; excess probes skip the round */
+    FLAP_DELAY_MS = 1000, /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
 #define HEALTHY   "Healthy"
@@ -30,12 +30,12 @@ struct check_effector {
 struct work;
 struct target {
     struct work *work;
-    yyjson_val *server;     /* from the request: name, address, optional port and path */
-    const char *health;     /* static; NULL if unknown */
-    uint32_t successes, failures;     /* consecutive successes and failures */
-    struct tt_probe *probe; /* pending probe, or NULL */
-    bool is_late;           /* its round has ended: counts as failed */
-    char why[WHY_SIZE];     /* the last failure */
+    yyjson_val *server;           /* from the request: name, address, optional port and path */
+    const char *health;           /* static; NULL if unknown */
+    uint32_t successes, failures; /* consecutive successes and failures */
+    struct tt_probe *probe;       /* pending probe, or NULL */
+    bool is_late;                 /* its round has ended: counts as failed */
+    char why[WHY_SIZE];           /* the last failure */
 };
 struct work {
     struct tt_effect_call *call;     /* the dispatcher's, until tt_effect_done */
@@ -43,11 +43,11 @@ struct work {
     struct tt_timer round;           /* starts the next round */
     struct target *targets;          /* in the call's arena */
     size_t count;
-    size_t pending_count;                /* pending probes */
-    unsigned rounds;                 /* started so far */
-    bool has_changes;                   /* a server's health has changed */
-    bool is_flapping;                   /* a known health changed in the first round */
-    bool is_ending;                  /* no new probes are started */
+    size_t pending_count; /* pending probes */
+    unsigned rounds;      /* started so far */
+    bool has_changes;     /* a server's health has changed */
+    bool is_flapping;     /* a known health changed in the first round */
+    bool is_ending;       /* no new probes are started */
 };
 
 static int64_t option(const struct work *work, const char *name)
@@ -219,7 +219,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     struct target *targets = tt_arena_alloc(call->arena, (count + 1) * sizeof *targets);
     if (targets == NULL || count > SERVERS_MAX) {
         const struct tt_effect_end rejection = {.code = TT_ETOOLARGE,
-                                              .message = TT_STR("too many servers to check")};
+                                                .message = TT_STR("too many servers to check")};
         tt_effect_done(call, &rejection);
         return;
     }

@@ -29,10 +29,10 @@ struct work {
     struct dns_record_set set;      /* desired records; in the call's arena */
     struct dns_record_set expected; /* a write's prerequisites */
     struct dns_key key;             /* in the call's arena */
-    bool is_query;                   /* the pending message is a query */
+    bool is_query;                  /* the pending message is a query */
     bool needs_write;               /* an update follows or is pending */
     bool is_written;                /* the update may have reached the server */
-    struct dns_message request;       /* the pending message */
+    struct dns_message request;     /* the pending message */
     uint8_t prefix[PREFIX_SIZE];    /* its length */
     struct tt_buf received;         /* the response, with its length prefix */
     int code;                       /* outcome of the call */
@@ -55,7 +55,7 @@ static const struct tt_sm_def machine = {"dns", states, 3, is_sane};
 /* ---- completion ---- */
 
 static void complete(struct tt_effect_call *call, int code, struct tt_str result,
-                const struct tt_err *err)
+                     const struct tt_err *err)
 {
     const struct tt_effect_end end = {.code = code,
                                       .result = result,
@@ -171,8 +171,9 @@ static void sent(uv_write_t *write, int status)
 static void send_message(struct work *work, bool is_query)
 {
     dns_message_free(&work->request);
-    int r = is_query ? dns_query(&work->set, &work->key, &work->request, &work->err)
-                    : dns_update(&work->set, &work->expected, &work->key, &work->request, &work->err);
+    int r = is_query
+                ? dns_query(&work->set, &work->key, &work->request, &work->err)
+                : dns_update(&work->set, &work->expected, &work->key, &work->request, &work->err);
     if (r != TT_OK) {
         finish(work, r);
         return;
@@ -196,7 +197,8 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     struct work *work = ctx;
     work->dial = NULL;
     if (code != TT_OK) {
-        finish(work, TT_FAIL(&work->err, code, "cannot reach the name server: %s", tt_err_cause(err)));
+        finish(work,
+               TT_FAIL(&work->err, code, "cannot reach the name server: %s", tt_err_cause(err)));
         return;
     }
     int r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
@@ -224,7 +226,9 @@ static int read_entry(struct tt_effect_call *call, const char *entry, const char
     }
     value = tt_str_trim(value);
     *ret = r == TT_OK ? tt_arena_strndup(call->arena, value.ptr, value.len) : NULL;
-    return r == TT_OK && *ret == NULL ? TT_FAIL(err, TT_ETOOLARGE, "the TSIG key exceeds the size limit") : r;
+    return r == TT_OK && *ret == NULL
+               ? TT_FAIL(err, TT_ETOOLARGE, "the TSIG key exceeds the size limit")
+               : r;
 }
 
 static int read_key(struct tt_effect_call *call, struct dns_key *ret, struct tt_err *err)

@@ -184,7 +184,8 @@ int dns_query(const struct dns_record_set *set, const struct dns_key *key,
     if (owner == NULL) {
         return TT_FAIL(err, TT_EINVALID, "%s is not a valid name", name);
     }
-    ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0); /* takes ownership of the name */
+    /* Takes ownership of the name. */
+    ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0);
     return packet != NULL ? finish(packet, set, key, ret_message, err)
                           : TT_FAIL(err, TT_EINVALID, "cannot build a query for %s", name);
 }
@@ -208,9 +209,10 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
         r = push_records(changes, set, name, err);
     }
     ldns_rdf *zone = r == TT_OK ? ldns_dname_new_frm_str(set->zone) : NULL;
+    /* Takes ownership of the zone; copies the lists. */
     ldns_pkt *packet = zone != NULL
                            ? ldns_update_pkt_new(zone, LDNS_RR_CLASS_IN, conditions, changes, NULL)
-                           : NULL; /* takes ownership of the zone; copies the lists */
+                           : NULL;
     ldns_rr_list_deep_free(conditions);
     ldns_rr_list_deep_free(changes);
     if (r != TT_OK) {
@@ -347,8 +349,8 @@ int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct 
     return r;
 }
 
-static void read_code(ldns_pkt_rcode code, const struct dns_message *request, struct tt_arena *arena,
-                      struct dns_response *response)
+static void read_code(ldns_pkt_rcode code, const struct dns_message *request,
+                      struct tt_arena *arena, struct dns_response *response)
 {
     const char *hint = "";
     switch (code) {
@@ -376,13 +378,14 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *request, st
     char *name = ldns_pkt_rcode2str(code);
     response->outcome = DNS_REJECTED;
     response->message = tt_arena_printf(arena, "the name server returned %s for the zone %s%s",
-                                      name != NULL ? name : "an error", request->set->zone, hint);
-    response->message = response->message != NULL ? response->message : "the name server rejected the request";
+                                        name != NULL ? name : "an error", request->set->zone, hint);
+    response->message =
+        response->message != NULL ? response->message : "the name server rejected the request";
     LDNS_FREE(name);
 }
 
 static int check_response(const struct dns_message *request, struct tt_str bytes, ldns_pkt *packet,
-                        struct tt_err *err)
+                          struct tt_err *err)
 {
     const struct dns_key *key = request->key;
     if (ldns_pkt_id(packet) != request->id || !ldns_pkt_qr(packet)) {
@@ -413,7 +416,7 @@ static const ldns_rr_list *section_of(const ldns_pkt *packet, ldns_rr_type type)
 }
 
 int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
-               struct dns_response *ret_response, struct tt_err *err)
+                 struct dns_response *ret_response, struct tt_err *err)
 {
     const struct dns_record_set *set = request->set;
     ldns_pkt *packet = NULL;

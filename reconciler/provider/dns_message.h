@@ -29,11 +29,11 @@ struct dns_key {
 };
 struct dns_message {
     const struct dns_record_set *set; /* borrowed; also used to parse the response */
-    const struct dns_key *key;          /* borrowed; also verifies the response */
-    uint8_t *bytes;                     /* allocated by libldns */
+    const struct dns_key *key;        /* borrowed; also verifies the response */
+    uint8_t *bytes;                   /* allocated by libldns */
     size_t size;
-    uint16_t id;                        /* the response must match it */
-    void *mac;                          /* TSIG MAC, covered by the response's; from libldns */
+    uint16_t id; /* the response must match it */
+    void *mac;   /* TSIG MAC, covered by the response's; from libldns */
 };
 void dns_message_free(struct dns_message *message);
 
@@ -47,15 +47,15 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
                struct tt_err *err) TT_MUST_USE;
 
 enum dns_outcome {
-    DNS_DONE,    /* includes NXDOMAIN for a query */
-    DNS_CHANGED, /* the prerequisites failed */
+    DNS_DONE,     /* includes NXDOMAIN for a query */
+    DNS_CHANGED,  /* the prerequisites failed */
     DNS_REJECTED, /* see `message` */
 };
 struct dns_response {
     enum dns_outcome outcome;
-    const char *message;      /* the reason for a rejection; in the arena */
-    uint32_t ttl;             /* for a query */
-    struct tt_str *values;    /* for a query: sorted, canonical; in the arena */
+    const char *message;   /* the reason for a rejection; in the arena */
+    uint32_t ttl;          /* for a query */
+    struct tt_str *values; /* for a query: sorted, canonical; in the arena */
     size_t value_count;
     /* The exact record data in hex, sorted; in the arena. Unlike `values`, it preserves TXT string
      * boundaries and letter case, which servers compare too. */
@@ -63,7 +63,7 @@ struct dns_response {
     size_t rdata_count; /* exceeds value_count if records differ only that way */
 };
 int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
-               struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
+                 struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
 /* Returns the set's values in canonical form and sorted, for comparison with a response. */
 int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_response *ret,
                struct tt_err *err) TT_MUST_USE;

@@ -28,22 +28,23 @@
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 5 };
 
 struct guard {
-    const char *dir;      /* working directory, removed on exit */
-    uint64_t timeout_ms;  /* until SIGTERM */
-    uint64_t cpu_s;       /* 0: no limit */
-    uint64_t memory_size; /* 0: no limit */
-    char **program;       /* argv, NULL-terminated */
-    pid_t pid;            /* the child and its process group */
-    int signals;          /* signalfd for SIGCHLD and SIGTERM */
-    uint64_t deadline_ms; /* monotonic time of the next signal */
+    const char *dir;          /* working directory, removed on exit */
+    uint64_t timeout_ms;      /* until SIGTERM */
+    uint64_t cpu_s;           /* 0: no limit */
+    uint64_t memory_size;     /* 0: no limit */
+    char **program;           /* argv, NULL-terminated */
+    pid_t pid;                /* the child and its process group */
+    int signals;              /* signalfd for SIGCHLD and SIGTERM */
+    uint64_t deadline_ms;     /* monotonic time of the next signal */
     enum guard_outcome ended; /* GUARD_EXITED unless the guard terminated it */
-    bool is_orphaned;        /* the server has died */
+    bool is_orphaned;         /* the server has died */
 };
 
 static void report(enum guard_outcome outcome, int value)
 {
     const struct guard_report message = {.outcome = (int32_t)outcome, .value = value};
-    TT_IGNORE(write(TT_GUARD_REPORT_FD, &message, sizeof message) < 0); /* fails only if the server has died */
+    /* Fails only if the server has died. */
+    TT_IGNORE(write(TT_GUARD_REPORT_FD, &message, sizeof message) < 0);
 }
 
 static void limit(int resource, uint64_t value)
@@ -159,7 +160,8 @@ int tt_guard_run(int argc, char **argv)
     if (!read_arguments(argc, argv, &guard) || fcntl(TT_GUARD_REPORT_FD, F_SETFD, FD_CLOEXEC) < 0) {
         return EXIT_FAILURE; /* only process.c starts the guard */
     }
-    (void)close_range(TT_GUARD_REPORT_FD + 1, UINT32_MAX, 0); /* descriptors inherited from the server */
+    /* Descriptors inherited from the server. */
+    (void)close_range(TT_GUARD_REPORT_FD + 1, UINT32_MAX, 0);
     (void)signal(SIGPIPE, SIG_IGN); /* the server may die before the report */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     guard.signals = open_signals();

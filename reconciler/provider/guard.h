@@ -20,8 +20,8 @@ enum guard_outcome {
     GUARD_NOT_STARTED, /* value: errno */
 };
 struct guard_report {
-    int32_t outcome;   /* enum guard_outcome */
-    int32_t value; /* depends on the outcome */
+    int32_t outcome; /* enum guard_outcome */
+    int32_t value;   /* depends on the outcome */
 };
 
 /* Runs the guard with the arguments DIR TIMEOUT_MS CPU_S MEMORY_SIZE PROGRAM [ARGUMENT...]. Returns

@@ -33,16 +33,16 @@ struct work {
     struct tt_loop *loop;        /* borrowed */
     struct tt_sm sm;             /* enum state */
     bool is_watch;               /* otherwise a write */
-    bool is_cancelled;                /* completes with the current state */
-    struct tt_timer timer; /* poll interval and exchange timeout; always open */
-    struct tt_dial *dial;  /* while DIALLING */
-    uv_tcp_t socket;       /* open from DIALLING to HANGING_UP */
+    bool is_cancelled;           /* completes with the current state */
+    struct tt_timer timer;       /* poll interval and exchange timeout; always open */
+    struct tt_dial *dial;        /* while DIALLING */
+    uv_tcp_t socket;             /* open from DIALLING to HANGING_UP */
     uv_write_t write;
-    struct tt_buf line;    /* the commands to send */
-    struct tt_buf response;  /* received so far */
-    struct tt_buf result;     /* a watch's observed state, or a write's result */
-    int code;              /* outcome of the call */
-    struct tt_err err;     /* error of the call */
+    struct tt_buf line;     /* the commands to send */
+    struct tt_buf response; /* received so far */
+    struct tt_buf result;   /* a watch's observed state, or a write's result */
+    int code;               /* outcome of the call */
+    struct tt_err err;      /* error of the call */
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -184,7 +184,8 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     uv_buf_t line = uv_buf_init(work->line.ptr, (unsigned)work->line.len);
     work->dial = NULL;
     if (code != TT_OK) {
-        hang_up(work, TT_FAIL(&work->err, code, "cannot reach the load balancer: %s", tt_err_cause(err)));
+        hang_up(work,
+                TT_FAIL(&work->err, code, "cannot reach the load balancer: %s", tt_err_cause(err)));
         return;
     }
     tt_sm_move(&work->sm, TALKING);
@@ -233,8 +234,9 @@ static bool read_request(struct work *work)
     yyjson_val *request = work->call->request;
     struct tt_str backend = tt_json_get_str(request, "section");
     work->is_watch = tt_str_eq_c(tt_json_get_str(request, "do"), "watch");
-    return work->is_watch ? haproxy_write_query(&work->line, backend)
-                          : haproxy_write_commands(&work->line, backend, yyjson_obj_get(request, "orders"));
+    return work->is_watch
+               ? haproxy_write_query(&work->line, backend)
+               : haproxy_write_commands(&work->line, backend, yyjson_obj_get(request, "orders"));
 }
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)

@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 
-#define TYPE_SERVER "4"    /* "show stat" filter: servers only, no totals */
+#define TYPE_SERVER "4"         /* "show stat" filter: servers only, no totals */
 enum { FAST_CHECK_FACTOR = 4 }; /* check frequency multiplier for a suspect server */
 
 /* ---- the table ---- */
@@ -120,8 +120,9 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
     }
     if (!tt_str_starts(response, TT_STR("# ")) || tt_str_find(response, '\0') >= 0 ||
         !tt_str_cut(&response, '\n', &line) || !read_titles(tt_str_skip(line, 2), &table)) {
-        return TT_FAIL(err, TT_EPROTO,
-                       "the endpoint is not the runtime API of HAProxy 2.5 or later with \"level admin\"");
+        return TT_FAIL(
+            err, TT_EPROTO,
+            "the endpoint is not the runtime API of HAProxy 2.5 or later with \"level admin\"");
     }
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
@@ -168,7 +169,8 @@ struct target {
 };
 
 /* Appends a command for the server; `fmt` formats the arguments after its name. */
-static void put_command(const struct target *to, const char *command, const char *fmt, ...) TT_PRINTF(3, 4);
+static void put_command(const struct target *to, const char *command, const char *fmt, ...)
+    TT_PRINTF(3, 4);
 static void put_command(const struct target *to, const char *command, const char *fmt, ...)
 {
     va_list args;
@@ -202,20 +204,20 @@ static void add(const struct target *to, yyjson_val *command, struct tt_str ip)
     long long period_s = (long long)tt_json_get_i64(command, "check.periodSeconds", 1);
     long long fast_ms = period_s * 1000 / FAST_CHECK_FACTOR;
     put_command(to, "add server",
-        "%s%.*s%s:%lld weight %lld check inter %llds fall %lld rise %lld fastinter %lldms "
-        "downinter %lldms observe layer4 error-limit 1 on-error fastinter",
-        is_v6 ? "[" : "", TT_STR_ARG(ip), is_v6 ? "]" : "",
-        (long long)tt_json_get_i64(command, "port", 0),
-        (long long)tt_json_get_i64(command, "weight", 1), period_s,
-        (long long)tt_json_get_i64(command, "check.failureThreshold", 1),
-        (long long)tt_json_get_i64(command, "check.successThreshold", 1), fast_ms, fast_ms);
+                "%s%.*s%s:%lld weight %lld check inter %llds fall %lld rise %lld fastinter %lldms "
+                "downinter %lldms observe layer4 error-limit 1 on-error fastinter",
+                is_v6 ? "[" : "", TT_STR_ARG(ip), is_v6 ? "]" : "",
+                (long long)tt_json_get_i64(command, "port", 0),
+                (long long)tt_json_get_i64(command, "weight", 1), period_s,
+                (long long)tt_json_get_i64(command, "check.failureThreshold", 1),
+                (long long)tt_json_get_i64(command, "check.successThreshold", 1), fast_ms, fast_ms);
     enter(to);
 }
 
 static void set(const struct target *to, yyjson_val *command, struct tt_str ip)
 {
     put_command(to, "set server", "addr %.*s port %lld", TT_STR_ARG(ip),
-        (long long)tt_json_get_i64(command, "port", 0));
+                (long long)tt_json_get_i64(command, "port", 0));
     put_command(to, "set server", "weight %lld", (long long)tt_json_get_i64(command, "weight", 1));
 }
 
@@ -257,7 +259,7 @@ bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend, yyjson_va
 static bool is_success(struct tt_str line)
 {
     static const char *const messages[] = {"New server registered", "Server deleted", "IP changed",
-                                         "no need to change", "port changed"};
+                                           "no need to change", "port changed"};
     for (size_t i = 0; i < sizeof messages / sizeof messages[0]; i++) {
         if (tt_str_starts(line, tt_str_c(messages[i]))) {
             return true;

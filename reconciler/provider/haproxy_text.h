@@ -34,7 +34,8 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
  *   cut    closes its connections first, then acts like leave
  *
  * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
-bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend, yyjson_val *commands) TT_MUST_USE;
+bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend,
+                            yyjson_val *commands) TT_MUST_USE;
 /* Returns the first error in the response to commands, or an empty string. */
 struct tt_str haproxy_first_error(struct tt_str response);
 

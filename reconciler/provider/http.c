@@ -153,7 +153,8 @@ static size_t read_headers(struct work *work, yyjson_val *input,
 }
 
 /* Returns an optional key of the Secret, or "". */
-static struct tt_str secret_value(struct tt_effect_call *call, struct tt_str secret, const char *name)
+static struct tt_str secret_value(struct tt_effect_call *call, struct tt_str secret,
+                                  const char *name)
 {
     struct tt_str value = TT_STR(""), ns = tt_json_get_str(call->request, "namespace");
     return tt_effect_secret(call, ns, secret, tt_str_c(name), &value, NULL) == TT_OK ? value
@@ -189,9 +190,9 @@ static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
     request->ca_pem = secret_value(call, name, "ca.crt");
     request->user = secret_value(call, name, is_signed ? "accessKeyId" : "username");
     request->secret = secret_value(call, name,
-                            is_signed               ? "secretAccessKey"
-                            : request->user.len > 0 ? "password"
-                                                    : "token");
+                                   is_signed               ? "secretAccessKey"
+                                   : request->user.len > 0 ? "password"
+                                                           : "token");
     request->auth = auth_of(request);
     return request->auth != TT_WEB_AUTH_NONE || (request->ca_pem.len > 0 && !is_signed)
                ? TT_OK
@@ -208,10 +209,10 @@ static int send_request(struct tt_web_effector *self, struct work *work, struct 
     struct tt_web_header headers[TT_WEB_HEADERS_MAX];
     struct tt_str url = tt_json_get_str(input, "ApiEndpoint");
     if (!tt_egress_allows(url, self->hosts)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "calls to %s%.*s are not allowed: add the host to the servers' --egress option",
-                       tt_egress_is_plain(url) ? "http://" : "https://",
-                       TT_STR_ARG(tt_egress_host(url)));
+        return TT_FAIL(
+            err, TT_EFORBIDDEN,
+            "calls to %s%.*s are not allowed: add the host to the servers' --egress option",
+            tt_egress_is_plain(url) ? "http://" : "https://", TT_STR_ARG(tt_egress_host(url)));
     }
     if (body != NULL) {
         write_body(work, body);

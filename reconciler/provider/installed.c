@@ -44,7 +44,8 @@ int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *aren
     }
     if (!is_trusted(dir, S_IFDIR) || !is_trusted(path, S_IFREG)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "the provider %.*s and its directory must be owned by root or the server's user, and writable only by their owner",
+                       "the provider %.*s and its directory must be owned by root or the server's "
+                       "user, and writable only by their owner",
                        TT_STR_ARG(name));
     }
     *ret_path = path;

@@ -13,11 +13,11 @@ enum { URL_SIZE_MAX = 4096, RESPONSE_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
 struct tt_probe {
     void (*done)(void *ctx, const char *why);
     void *ctx;
-    struct tt_web_call *call;                 /* HTTP probe */
-    struct tt_dial *dial;                     /* TCP probe, while connecting */
-    uv_tcp_t socket;                          /* TCP probe, until closed */
-    bool is_connected;                         /* the TCP probe succeeded */
-    char why[WHY_SIZE];                       /* the failure message */
+    struct tt_web_call *call; /* HTTP probe */
+    struct tt_dial *dial;     /* TCP probe, while connecting */
+    uv_tcp_t socket;          /* TCP probe, until closed */
+    bool is_connected;        /* the TCP probe succeeded */
+    char why[WHY_SIZE];       /* the failure message */
 };
 
 /* ---- TCP probes ---- */
@@ -69,12 +69,14 @@ static void responded(void *ctx, const struct tt_web_result *end)
 {
     struct tt_probe *probe = ctx;
     bool is_good = end->code == TT_OK && end->status >= 200 && end->status < 400;
-    (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u", end->status);
+    (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u",
+                   end->status);
     probe->done(probe->ctx, is_good ? NULL : end->code != TT_OK ? end->message : probe->why);
     tt_free(probe);
 }
 
-static int send_get(struct tt_probe *probe, const struct tt_probe_request *request, struct tt_err *err)
+static int send_get(struct tt_probe *probe, const struct tt_probe_request *request,
+                    struct tt_err *err)
 {
     bool is_v6 = tt_str_find(request->host, ':') >= 0;
     TT_AUTO_BUF struct tt_buf url;

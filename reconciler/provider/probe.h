@@ -15,9 +15,10 @@ struct tt_probe_request {
     struct tt_web_client *web; /* borrowed; for HTTP probes */
     struct tt_str host;        /* an IP address or host name */
     uint16_t port;
-    struct tt_str path;        /* HTTP path and query; "": a TCP probe */
-    void (*done)(void *ctx, const char *why); /* called once, asynchronously; why is NULL on success */
-    void *ctx;                                /* must stay valid until done */
+    struct tt_str path; /* HTTP path and query; "": a TCP probe */
+    /* Called once, asynchronously; why is NULL on success. */
+    void (*done)(void *ctx, const char *why);
+    void *ctx; /* must stay valid until done */
 };
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err) TT_MUST_USE;

@@ -34,7 +34,7 @@ struct tt_process_runner {
     struct tt_loop *loop; /* borrowed */
     char *dir;            /* owned copy */
     size_t calls_max;
-    size_t call_count;    /* running calls */
+    size_t call_count; /* running calls */
 };
 
 struct tt_process_call {
@@ -45,12 +45,12 @@ struct tt_process_call {
     uv_pipe_t pipes[PIPES];           /* closed in CLOSING */
     size_t handle_count;              /* open handles */
     uv_write_t write;
-    struct tt_buf texts[PIPES];       /* data read from PIPE_OUT, PIPE_LOG, PIPE_REPORT */
-    bool is_truncated[PIPES];               /* the beginning was dropped */
-    size_t output_size_max;           /* for PIPE_OUT and PIPE_LOG */
-    bool is_cancelled;                /* SIGTERM was sent, possibly before the guard was ready */
-    struct tt_err err;                /* why the guard could not be started */
-    void (*on_output)(void *ctx, struct tt_str out);               /* may be NULL */
+    struct tt_buf texts[PIPES]; /* data read from PIPE_OUT, PIPE_LOG, PIPE_REPORT */
+    bool is_truncated[PIPES];   /* the beginning was dropped */
+    size_t output_size_max;     /* for PIPE_OUT and PIPE_LOG */
+    bool is_cancelled;          /* SIGTERM was sent, possibly before the guard was ready */
+    struct tt_err err;          /* why the guard could not be started */
+    void (*on_output)(void *ctx, struct tt_str out); /* may be NULL */
     void (*done)(void *ctx, const struct tt_process_end *end);
     void *ctx;
 };
@@ -107,7 +107,7 @@ static struct tt_str tail_of(struct tt_process_call *call, enum pipe_index which
 }
 
 static int report_to_error(const struct tt_process_call *call, const struct guard_report *report,
-                   struct tt_err *err)
+                           struct tt_err *err)
 {
     switch (report->outcome) {
     case GUARD_EXITED:
@@ -268,7 +268,7 @@ static void send_input(struct tt_process_call *call, struct tt_str input)
 /* ---- starting ---- */
 
 static int create_dir(struct tt_process_call *call, const struct tt_process_request *request,
-                    struct tt_err *err)
+                      struct tt_err *err)
 {
     char *dir = tt_xasprintf("%s/tutti-program-XXXXXX", call->runner->dir);
     if (mkdtemp(dir) == NULL) {
@@ -428,7 +428,8 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
     tt_sm_init(&call->sm, &machine, RUNNING);
     r = spawn(call, request);
     if (r != 0) {
-        TT_IGNORE(TT_FAIL_UV(&call->err, r, "start the program's guard")); /* reported through done */
+        /* Reported through done. */
+        TT_IGNORE(TT_FAIL_UV(&call->err, r, "start the program's guard"));
         close_all(call);
     } else {
         for (size_t i = PIPE_OUT; i < PIPES; i++) {

@@ -37,12 +37,12 @@ struct tt_process_file {
 };
 
 struct tt_process_end {
-    int code;            /* see the header comment */
-    int exit_status;     /* if code is TT_OK */
-    struct tt_str out;   /* the tail of stdout */
-    struct tt_str log;   /* the tail of stderr */
-    bool is_out_truncated;     /* `out` is truncated */
-    const char *message; /* the error, unless code is TT_OK */
+    int code;              /* see the header comment */
+    int exit_status;       /* if code is TT_OK */
+    struct tt_str out;     /* the tail of stdout */
+    struct tt_str log;     /* the tail of stderr */
+    bool is_out_truncated; /* `out` is truncated */
+    const char *message;   /* the error, unless code is TT_OK */
 };
 
 struct tt_process_request {
@@ -60,7 +60,7 @@ struct tt_process_request {
     /* Called with the accumulated stdout whenever the process writes more. May be NULL. */
     void (*on_output)(void *ctx, struct tt_str out);
     void (*done)(void *ctx, const struct tt_process_end *end);
-    void *ctx;                                                 /* must stay valid until done */
+    void *ctx; /* must stay valid until done */
 };
 
 struct tt_process_config {

@@ -28,10 +28,10 @@ struct program_effector {
     struct tt_process_runner *runner; /* valid from open to close */
 };
 struct work {
-    struct tt_effect_call *call;   /* the dispatcher's, until tt_effect_done */
-    struct tt_process_call *child; /* while running */
-    bool is_cancelled;   /* timed out, or leadership was lost */
-    struct tt_buf input; /* for stdin */
+    struct tt_effect_call *call;             /* the dispatcher's, until tt_effect_done */
+    struct tt_process_call *child;           /* while running */
+    bool is_cancelled;                       /* timed out, or leadership was lost */
+    struct tt_buf input;                     /* for stdin */
     struct tt_process_file files[FILES_MAX]; /* Secret files, in the call's arena */
     size_t file_count;
 };
@@ -71,12 +71,13 @@ static bool is_response(const struct work *work, const struct tt_process_end *en
 }
 
 static int check_exit(const struct tt_process_end *end, bool has_response, bool is_overdue,
-                 struct tt_err *err)
+                      struct tt_err *err)
 {
     struct tt_str reason = last_line(end->log);
     if (is_overdue) {
         return TT_FAIL(err, TT_ETIMEOUT,
-                       "the program timed out and was killed; it will be retried. Check the service that it calls, or increase spec.timeoutSeconds%s%.*s",
+                       "the program timed out and was killed; it will be retried. Check the "
+                       "service that it calls, or increase spec.timeoutSeconds%s%.*s",
                        reason.len > 0 ? ". Last output: " : "", TT_STR_ARG(reason));
     }
     if (end->code != TT_OK) {
@@ -89,9 +90,9 @@ static int check_exit(const struct tt_process_end *end, bool has_response, bool 
                                         end->exit_status);
     }
     return has_response ? TT_OK
-                      : TT_FAIL(err, TT_ETIMEOUT,
-                                "the program did not write one JSON object of at most %d KiB",
-                                RESPONSE_SIZE_MAX >> 10);
+                        : TT_FAIL(err, TT_ETIMEOUT,
+                                  "the program did not write one JSON object of at most %d KiB",
+                                  RESPONSE_SIZE_MAX >> 10);
 }
 
 static void done(void *ctx, const struct tt_process_end *end)
@@ -101,10 +102,11 @@ static void done(void *ctx, const struct tt_process_end *end)
     tt_err_init(&err);
     bool has_response = is_response(work, end);
     int r = check_exit(end, has_response, work->is_cancelled && end->code == TT_ETIMEOUT, &err);
-    struct tt_str fallback = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE; /* it exited by itself */
+    /* It exited by itself. */
+    struct tt_str fallback = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE;
     const struct tt_effect_end outcome = {.code = code_of(work->call, r),
-                                         .result = has_response ? end->out : fallback,
-                                         .message = tt_str_c(r ? tt_err_cause(&err) : "")};
+                                          .result = has_response ? end->out : fallback,
+                                          .message = tt_str_c(r ? tt_err_cause(&err) : "")};
     tt_effect_done(work->call, &outcome);
     tt_buf_fini(&work->input);
     tt_free(work);
@@ -169,7 +171,8 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
                                                    .files = work->files,
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),
-                                                   .timeout_ms = UINT32_MAX, /* the dispatcher cancels it */
+                                                   /* The dispatcher cancels it. */
+                                                   .timeout_ms = UINT32_MAX,
                                                    .output_size_max = RESPONSE_SIZE_MAX,
                                                    .done = done,
                                                    .ctx = work};

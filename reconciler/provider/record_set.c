@@ -32,7 +32,7 @@ int record_set_read(struct tt_effect_call *call, const char *values, struct dns_
 }
 
 bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
-                     struct tt_arena *arena)
+                        struct tt_arena *arena)
 {
     struct dns_response desired = {.value_count = 0};
     if (dns_values(set, arena, &desired, NULL) != TT_OK ||
@@ -49,7 +49,7 @@ bool record_set_matches(const struct dns_record_set *set, const struct dns_respo
 }
 
 void record_set_write_result(const struct dns_record_set *set, const struct dns_response *observed,
-                     struct tt_arena *arena, struct tt_buf *json)
+                             struct tt_arena *arena, struct tt_buf *json)
 {
     struct tt_json_writer w;
     struct dns_response desired = {.value_count = 0};

@@ -14,11 +14,11 @@ int record_set_read(struct tt_effect_call *call, const char *values, struct dns_
                     struct tt_err *err) TT_MUST_USE;
 /* Reports whether the observed records match the set. */
 bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
-                     struct tt_arena *arena);
+                        struct tt_arena *arena);
 /* Writes the result of a refresh: {"values": [...], "rdata": [...], "ttl": 300, "wanted": [...],
  * "matches": true}. A write passes `rdata` back as `expected`. `wanted` holds the desired values in
  * canonical form, for comparison with `values`; it is absent if they are invalid. */
 void record_set_write_result(const struct dns_record_set *set, const struct dns_response *observed,
-                     struct tt_arena *arena, struct tt_buf *json);
+                             struct tt_arena *arena, struct tt_buf *json);
 
 #endif

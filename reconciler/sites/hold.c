@@ -34,7 +34,7 @@ bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now)
     bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* defaults to 1 */
     return (had_pods && tt_json_mut_get_i64(now, "spec.replicas", 1) == 0) ||
            is_resource_removed(tt_json_get(before, "spec.resources"),
-                        tt_json_mut_get(now, "spec.resources"));
+                               tt_json_mut_get(now, "spec.resources"));
 }
 
 bool hold_is_mass(const struct hold *hold)

@@ -18,9 +18,9 @@
 enum { HOLD_CODE_SIZE = 9 };
 struct hold {
     struct tt_str site;        /* the site's name; borrowed */
-    uint32_t total;              /* works that the site has */
-    uint32_t disrupted;             /* those to be deleted, stopped or replaced */
-    uint32_t checksum;              /* of the desired state; computed only if needed */
+    uint32_t total;            /* works that the site has */
+    uint32_t disrupted;        /* those to be deleted, stopped or replaced */
+    uint32_t checksum;         /* of the desired state; computed only if needed */
     char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
 };

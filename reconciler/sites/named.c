@@ -12,7 +12,7 @@ enum { CREATED_MAX = 65536 };
 
 struct reader {
     struct tt_str ns;                /* of the Stack */
-    struct tt_map *created[2];          /* owned; names, indexed like data_kinds */
+    struct tt_map *created[2];       /* owned; names, indexed like data_kinds */
     const struct named_visit *visit; /* borrowed */
     struct tt_err *err;              /* may be NULL */
 };
@@ -62,7 +62,9 @@ static int record_created(struct reader *reader, yyjson_mut_val *val)
             r = tt_map_set(reader->created[i], name, reader, NULL);
         }
     }
-    return r == TT_OK ? r : TT_FAIL(reader->err, TT_ETOOLARGE, "the Stack has too many ConfigMaps or Secrets");
+    return r == TT_OK
+               ? r
+               : TT_FAIL(reader->err, TT_ETOOLARGE, "the Stack has too many ConfigMaps or Secrets");
 }
 
 /* Visits the name, unless it is not a valid object name. */
@@ -80,7 +82,7 @@ static int visit_reference(struct reader *reader, struct tt_str text)
     }
     for (size_t i = 0; r == TT_OK && i < 2; i++) {
         bool matches = tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].kind)) ||
-                        tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].plural));
+                       tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].plural));
         if (matches && tt_map_get(reader->created[i], reference.name) == NULL) {
             r = visit_name(reader->visit, data_kinds[i].plural, reference.name);
         }
@@ -101,10 +103,11 @@ static int visit_text(struct reader *reader, yyjson_mut_val *val)
 
 int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit, struct tt_err *err)
 {
-    struct reader reader = {.ns = tt_json_mut_get_str(stack, "metadata.namespace"),
-                            .created = {tt_map_new(CREATED_MAX, NULL), tt_map_new(CREATED_MAX, NULL)},
-                            .visit = visit,
-                            .err = err};
+    struct reader reader = {
+        .ns = tt_json_mut_get_str(stack, "metadata.namespace"),
+        .created = {tt_map_new(CREATED_MAX, NULL), tt_map_new(CREATED_MAX, NULL)},
+        .visit = visit,
+        .err = err};
     yyjson_mut_val *resources = tt_json_mut_get(stack, "spec.resources");
     int r = walk(&reader, resources, record_created);
     r = r == TT_OK ? walk(&reader, resources, visit_text) : r;
@@ -168,7 +171,8 @@ static int visit_function(const struct named_visit *visit, struct tt_str text)
     return visit_name(visit, "functions", tt_str_c(object));
 }
 
-int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit, bool *ret_is_dynamic)
+int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit,
+                           bool *ret_is_dynamic)
 {
     bool is_dynamic = false;
     int r = TT_OK;

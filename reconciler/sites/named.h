@@ -25,6 +25,6 @@ int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit,
 /* Visits the dependencies of a StateMachine's manifest, possibly more than once. Sets
  * *ret_is_dynamic if some names are known only at run time. */
 int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit,
-                     bool *ret_is_dynamic) TT_MUST_USE;
+                           bool *ret_is_dynamic) TT_MUST_USE;
 
 #endif

@@ -24,7 +24,7 @@ struct placement_controller {
      * Placement. */
     struct tt_index *placements;
     struct placement_cache cache; /* `settled` is owned */
-    uint64_t delay_ms;              /* delay for batching changes */
+    uint64_t delay_ms;            /* delay for batching changes */
 };
 
 static void enqueue_namespace(void *ctx, struct tt_str key)
@@ -43,7 +43,8 @@ static void set_found(void *ctx, struct tt_str key)
 
 /* Writes the parts of a Site that affect placement: its readiness, labels and annotations
  * (confirmations). */
-static void write_signature(struct tt_observer *observer, const struct tt_item *item, struct tt_buf *buf)
+static void write_signature(struct tt_observer *observer, const struct tt_item *item,
+                            struct tt_buf *buf)
 {
     struct tt_view view;
     tt_buf_init(buf, SIGNATURE_SIZE_MAX);

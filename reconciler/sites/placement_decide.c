@@ -29,29 +29,29 @@
 /* A selected site and its assignment for one workload. */
 struct candidate {
     struct placement_site_state state; /* zero unless it was requested */
-    bool is_claimed;                     /* an earlier Placement has claimed it here */
-    bool is_running;                    /* the site runs a share */
+    bool is_claimed;                   /* an earlier Placement has claimed it here */
+    bool is_running;                   /* the site runs a share */
     size_t rank;                       /* its order among the running sites */
-    int64_t replicas;                   /* assigned replicas */
+    int64_t replicas;                  /* assigned replicas */
 };
 struct decider {
-    const struct placement_input *in; /* borrowed */
-    struct placement_bindings bindings;   /* the result so far */
-    struct tt_map *seen;              /* owned; the key_of keys of the bindings */
-    struct tt_buf key;                /* owned; buffer of key_of */
-    yyjson_val *placement;            /* the current Placement */
+    const struct placement_input *in;   /* borrowed */
+    struct placement_bindings bindings; /* the result so far */
+    struct tt_map *seen;                /* owned; the key_of keys of the bindings */
+    struct tt_buf key;                  /* owned; buffer of key_of */
+    yyjson_val *placement;              /* the current Placement */
     size_t placement_index;
-    yyjson_val **selected;              /* its selected sites */
-    size_t *waves;                    /* by index of selected */
-    size_t *site_indexes;                   /* by index of selected: index in in->sites */
-    tt_i128 *reserved;                   /* by site: CPU of assigned pods not yet running */
-    size_t wave;                      /* of the current site */
-    bool is_lost;                     /* the current site is lost */
-    bool has_no_share;                   /* the current site has no replicas, but others do */
+    yyjson_val **selected; /* its selected sites */
+    size_t *waves;         /* by index of selected */
+    size_t *site_indexes;  /* by index of selected: index in in->sites */
+    tt_i128 *reserved;     /* by site: CPU of assigned pods not yet running */
+    size_t wave;           /* of the current site */
+    bool is_lost;          /* the current site is lost */
+    bool has_no_share;     /* the current site has no replicas, but others do */
     size_t selected_count;
-    struct candidate *candidates;     /* by index of selected, for the current workload */
-    size_t running_count;             /* candidates that run a share */
-    struct tt_err *err;               /* may be NULL */
+    struct candidate *candidates; /* by index of selected, for the current workload */
+    size_t running_count;         /* candidates that run a share */
+    struct tt_err *err;           /* may be NULL */
 };
 
 static struct tt_str name_of(yyjson_val *object)
@@ -107,7 +107,7 @@ static bool is_site_allowed(yyjson_val *placement, yyjson_val *site)
 }
 
 int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
-                      bool *ret_selects, struct tt_err *err)
+                           bool *ret_selects, struct tt_err *err)
 {
     int r = selects(arena, tt_json_get(placement, "spec.sites"), site, ret_selects, err);
     if (r == TT_OK) {
@@ -141,7 +141,7 @@ static struct tt_str key_of(struct decider *decider, yyjson_val *site, const cha
 }
 
 static bool is_bound(struct decider *decider, yyjson_val *site, const char *resource,
-                      struct tt_str name)
+                     struct tt_str name)
 {
     return tt_map_get(decider->seen, key_of(decider, site, resource, name)) != NULL;
 }
@@ -157,14 +157,14 @@ static int add(struct decider *decider, yyjson_val *site, const char *resource, 
     }
     decider->bindings.items[decider->bindings.count++] =
         (struct placement_binding){.site = name_of(site),
-                                .resource = resource,
-                                .name = name,
-                                .placement = decider->placement_index,
-                                .wave = decider->wave,
-                                .is_lost = decider->is_lost,
-                                .is_stranded = decider->is_lost && decider->running_count == 0,
-                                .has_no_share = decider->has_no_share,
-                                .object = object};
+                                   .resource = resource,
+                                   .name = name,
+                                   .placement = decider->placement_index,
+                                   .wave = decider->wave,
+                                   .is_lost = decider->is_lost,
+                                   .is_stranded = decider->is_lost && decider->running_count == 0,
+                                   .has_no_share = decider->has_no_share,
+                                   .object = object};
     decider->bindings.has_stacks |= strcmp(resource, "stacks") == 0;
     decider->bindings.wave_count = tt_size_max(decider->bindings.wave_count, decider->wave + 1);
     return tt_map_set(decider->seen, tt_buf_view(&decider->key), decider, decider->err);
@@ -233,7 +233,8 @@ static int add_pull_secrets(struct decider *decider, yyjson_val *site, yyjson_mu
 
 static bool is_history(struct tt_str annotation)
 {
-    return tt_str_eq_c(annotation, TT_LAST_APPLIED) || tt_str_eq_c(annotation, TT_STACK_ANNOTATION) ||
+    return tt_str_eq_c(annotation, TT_LAST_APPLIED) ||
+           tt_str_eq_c(annotation, TT_STACK_ANNOTATION) ||
            tt_str_starts(annotation, TT_STR("deployment.kubernetes.io/"));
 }
 
@@ -347,7 +348,8 @@ static void reserve_cpu(struct decider *decider, yyjson_val *workload)
     }
 }
 
-static void subtract_reserved(const struct decider *decider, size_t at, struct placement_site_state *site)
+static void subtract_reserved(const struct decider *decider, size_t at,
+                              struct placement_site_state *site)
 {
     tt_i128 rest = site->score - decider->reserved[decider->site_indexes[at]];
     if (tt_str_eq_c(tt_json_get_str(decider->placement, "spec.prefer"), "Capacity")) {
@@ -358,8 +360,8 @@ static void subtract_reserved(const struct decider *decider, size_t at, struct p
 static bool is_before(const struct placement_site_state *a, const struct placement_site_state *b)
 {
     return a->is_assigned != b->is_assigned ? a->is_assigned
-           : a->is_assigned            ? a->since_ms < b->since_ms
-                                  : a->score > b->score;
+           : a->is_assigned                 ? a->since_ms < b->since_ms
+                                            : a->score > b->score;
 }
 
 /* Returns the best site that is not running, claimed or lost, or NULL. Ties go to the first by
@@ -482,7 +484,7 @@ static int assign_replicas(struct decider *decider, yyjson_val *workload)
     const struct placement_input *in = decider->in;
     int64_t desired = tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
     bool needs_state = desired != INT64_MAX || is_divided(decider) ||
-                    tt_json_get(decider->placement, "spec.failover") != NULL;
+                       tt_json_get(decider->placement, "spec.failover") != NULL;
     const char *resource = placed_of(workload)->plural;
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
@@ -490,7 +492,8 @@ static int assign_replicas(struct decider *decider, yyjson_val *workload)
         *site = (struct candidate){
             .is_claimed = is_bound(decider, decider->selected[i], resource, name_of(workload))};
         r = needs_state && !site->is_claimed
-                ? in->site_state(in->ctx, decider->placement, decider->selected[i], workload, &site->state)
+                ? in->site_state(in->ctx, decider->placement, decider->selected[i], workload,
+                                 &site->state)
                 : TT_OK;
         subtract_reserved(decider, i, &site->state);
     }
@@ -568,14 +571,15 @@ static int add_copy(void *ctx, const char *resource, struct tt_str name)
 }
 
 static int add_dependencies(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest,
-                     bool *ret_is_dynamic)
+                            bool *ret_is_dynamic)
 {
     struct dependency_ctx dep = {decider, site};
     const struct named_visit visit = {add_copy, &dep};
     struct tt_str kind = tt_json_mut_get_str(manifest, "kind");
-    return tt_str_eq_c(kind, "Stack")          ? named_by_stack(manifest, &visit, decider->err)
-           : tt_str_eq_c(kind, "StateMachine") ? named_by_state_machine(manifest, &visit, ret_is_dynamic)
-                                               : add_pod_dependencies(decider, site, manifest);
+    return tt_str_eq_c(kind, "Stack") ? named_by_stack(manifest, &visit, decider->err)
+           : tt_str_eq_c(kind, "StateMachine")
+               ? named_by_state_machine(manifest, &visit, ret_is_dynamic)
+               : add_pod_dependencies(decider, site, manifest);
 }
 
 static int bind_workload(struct decider *decider, yyjson_val *workload, size_t at)
@@ -634,8 +638,8 @@ static int select_sites(struct decider *decider)
     decider->selected_count = 0;
     for (size_t i = 0; r == TT_OK && i < sites->count; i++) {
         bool is_selected = false;
-        r = placement_selects_site(decider->in->arena, decider->placement, sites->items[i], &is_selected,
-                              decider->err);
+        r = placement_selects_site(decider->in->arena, decider->placement, sites->items[i],
+                                   &is_selected, decider->err);
         if (is_selected) {
             r = find_wave(decider, sites->items[i], &decider->waves[decider->selected_count]);
             decider->site_indexes[decider->selected_count] = i;

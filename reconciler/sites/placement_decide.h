@@ -21,7 +21,7 @@ struct placement_list {
 };
 /* The state of a workload at a selected site. */
 struct placement_site_state {
-    bool is_assigned;       /* delivered to the site and not withdrawn */
+    bool is_assigned;  /* delivered to the site and not withdrawn */
     uint64_t since_ms; /* when it was delivered */
     int64_t replicas;  /* assigned replicas */
     int64_t ready;     /* ready replicas, as last reported */
@@ -36,17 +36,17 @@ struct placement_input {
     const struct tt_kinds *kinds;     /* for patches */
     struct placement_list sites;      /* all Sites */
     struct placement_list placements; /* the namespace's Placements */
-    struct placement_list workloads;      /* the namespace's selectable workloads */
+    struct placement_list workloads;  /* the namespace's selectable workloads */
     struct placement_list functions;  /* the namespace's Functions, which may name Secrets */
     /* Returns a site's state. Called only if the Placement sets a count, divides replicas or
      * enables failover. Fails with TT_EUNAVAILABLE if the Delivery cannot be decrypted; any other
      * error means that a limit was exceeded. */
     int (*site_state)(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *workload,
-                 struct placement_site_state *ret_state);
+                      struct placement_site_state *ret_state);
     /* Returns the Secret name last delivered with a Function that the hub lacks; in the arena, or
      * empty. Fails like site_state. */
     int (*delivered_secret)(void *ctx, yyjson_val *site, struct tt_str function,
-                       struct tt_str *ret_secret);
+                            struct tt_str *ret_secret);
     void *ctx;
 };
 struct placement_binding {
@@ -56,16 +56,16 @@ struct placement_binding {
     size_t placement;       /* index of the Placement */
     size_t wave;            /* the site's rollout wave; 0: first */
     bool is_lost;           /* the site keeps it while others take over */
-    bool is_stranded;           /* with is_lost: no other site takes over */
-    bool is_dynamic;           /* some dependencies are known only at run time */
-    bool has_no_share;         /* zero replicas, as there are fewer than sites */
+    bool is_stranded;       /* with is_lost: no other site takes over */
+    bool is_dynamic;        /* some dependencies are known only at run time */
+    bool has_no_share;      /* zero replicas, as there are fewer than sites */
     yyjson_mut_val *object; /* a workload's manifest; NULL: copy the stored object */
 };
 struct placement_bindings {
     struct placement_binding *items; /* unique per site and object */
     size_t count;
-    size_t wave_count;            /* highest wave + 1 */
-    bool has_stacks;              /* some binding is a Stack */
+    size_t wave_count; /* highest wave + 1 */
+    bool has_stacks;   /* some binding is a Stack */
     /* Number of Placements processed. Also set on failure, when it is the index of the failing
      * one. */
     size_t processed;
@@ -74,7 +74,7 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
                      struct tt_err *err) TT_MUST_USE;
 /* Determines whether the Placement selects the site, by labels and name. */
 int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
-                      bool *ret_selects, struct tt_err *err) TT_MUST_USE;
+                           bool *ret_selects, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the Placement applies to this kind. */
 bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);
 /* Reports whether the site-controlled fields (spec.local) include spec.replicas. */

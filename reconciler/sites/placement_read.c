@@ -48,7 +48,8 @@ static bool begin(struct placement_objects *rows, struct tt_arena *lists)
 }
 
 /* Drops the sites whose namespace does not exist or is being deleted. */
-static int drop_without_namespace(struct tt_pass *pass, struct placement_objects *sites, struct tt_err *err)
+static int drop_without_namespace(struct tt_pass *pass, struct placement_objects *sites,
+                                  struct tt_err *err)
 {
     size_t kept = 0;
     for (size_t i = 0; i < sites->count; i++) {
@@ -70,7 +71,8 @@ static int drop_without_namespace(struct tt_pass *pass, struct placement_objects
     return TT_OK;
 }
 
-static bool is_kind_placed(const struct placement_objects *placements, const struct tt_placed *placed)
+static bool is_kind_placed(const struct placement_objects *placements,
+                           const struct tt_placed *placed)
 {
     bool found = false;
     for (size_t i = 0; i < placements->count && !found; i++) {
@@ -80,13 +82,13 @@ static bool is_kind_placed(const struct placement_objects *placements, const str
 }
 
 static int read_workloads(struct tt_pass *pass, struct tt_str ns, struct placement_rows *rows,
-                      struct tt_err *err)
+                          struct tt_err *err)
 {
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < TT_PLACED_COUNT; i++) {
         const struct tt_object_ref workloads = {.group = tt_str_c(tt_placed[i].group),
-                                            .resource = tt_str_c(tt_placed[i].plural),
-                                            .ns = ns};
+                                                .resource = tt_str_c(tt_placed[i].plural),
+                                                .ns = ns};
         if (tt_placed[i].is_workload && is_kind_placed(&rows->placements, &tt_placed[i])) {
             r = read_more(pass, &rows->workloads, &workloads, err);
         }
@@ -114,8 +116,8 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
     const struct tt_object_ref placements = {
         .group = TT_STR(GROUP), .resource = TT_STR("placements"), .ns = ns};
     struct placement_rows *rows = ret_rows;
-    bool ok =
-        begin(&rows->sites, lists) && begin(&rows->placements, lists) && begin(&rows->workloads, lists);
+    bool ok = begin(&rows->sites, lists) && begin(&rows->placements, lists) &&
+              begin(&rows->workloads, lists);
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
     r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;

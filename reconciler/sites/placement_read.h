@@ -21,7 +21,7 @@ struct placement_objects {
 struct placement_rows {
     struct placement_objects sites;      /* by name; only those whose namespace exists */
     struct placement_objects placements; /* by name */
-    struct placement_objects workloads;      /* by kind, then by name */
+    struct placement_objects workloads;  /* by kind, then by name */
     struct placement_objects functions;  /* by name; empty unless StateMachines are placed */
 };
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,

@@ -40,30 +40,30 @@ struct location {
 };
 enum comparison {
     NOT_COMPARED = 0, /* not compared yet */
-    UP_TO_DATE,        /* up to date, or nothing to deliver */
-    OUT_OF_DATE,     /* must be written */
+    UP_TO_DATE,       /* up to date, or nothing to deliver */
+    OUT_OF_DATE,      /* must be written */
 };
 struct placement_pass {
-    struct tt_pass *pass;       /* borrowed */
-    struct tt_str ns;           /* the key; borrowed */
-    struct unreachable_clock clock;    /* for site reachability */
-    struct placement_rows rows; /* the stored objects */
-    yyjson_mut_doc *doc;        /* holds the workloads' manifests */
-    struct tt_arena *scratch;   /* owned; holds one dependency's manifest */
+    struct tt_pass *pass;           /* borrowed */
+    struct tt_str ns;               /* the key; borrowed */
+    struct unreachable_clock clock; /* for site reachability */
+    struct placement_rows rows;     /* the stored objects */
+    yyjson_mut_doc *doc;            /* holds the workloads' manifests */
+    struct tt_arena *scratch;       /* owned; holds one dependency's manifest */
     /* Owned. Holds large, mostly empty lists. The pass's arena is wiped at its end, which would
      * touch their unused pages. */
     struct tt_arena *lists;
     struct placement_bindings bindings; /* the desired state */
-    struct location *locations;           /* by binding */
-    struct settled *settled;        /* borrowed; bindings that can be skipped */
-    size_t cursor;                    /* cursor; from cursor_end on, all were visited */
-    struct tally *tallies;          /* by Placement */
-    enum comparison *results;              /* by binding */
-    struct hold *holds;             /* by site */
-    struct tt_map *holds_by_site;   /* owned; holds by site name */
-    struct tt_map *returned;        /* owned; Deliveries whose site is failing back */
-    struct orphan *orphans;         /* in the arena */
-    const char *held;               /* message of a held change, or NULL; in the arena */
+    struct location *locations;         /* by binding */
+    struct settled *settled;            /* borrowed; bindings that can be skipped */
+    size_t cursor;                      /* cursor; from cursor_end on, all were visited */
+    struct tally *tallies;              /* by Placement */
+    enum comparison *results;           /* by binding */
+    struct hold *holds;                 /* by site */
+    struct tt_map *holds_by_site;       /* owned; holds by site name */
+    struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
+    struct orphan *orphans;             /* in the arena */
+    const char *held;                   /* message of a held change, or NULL; in the arena */
 };
 
 /* ---- reading ---- */
@@ -99,31 +99,31 @@ static int peek(struct placement_pass *run, const struct tt_object_ref *ref,
 
 /* Reads an object's Delivery for a site. The view is valid until the next peek. */
 static int peek_delivery(struct placement_pass *run, yyjson_val *site, const char *plural,
-                     struct tt_str name, struct tt_view *ret_delivery)
+                         struct tt_str name, struct tt_view *ret_delivery)
 {
     const char *full = tt_arena_printf(run->pass->arena, "%.*s.%s.%.*s", TT_STR_ARG(run->ns),
                                        plural, TT_STR_ARG(name));
     const struct tt_object_ref ref =
         delivery_ref(run, tt_json_get_str(site, "metadata.name"), full);
     int r = full != NULL && ref.ns.len > 0 ? peek(run, &ref, ret_delivery, NULL) : TT_ETOOLARGE;
-    return r == TT_OK && ret_delivery->item != NULL && ret_delivery->root == NULL
-               ? TT_EUNAVAILABLE /* its state at the site is unknown */
-               : r;
+    /* Its state at the site is unknown. */
+    return r == TT_OK && ret_delivery->item != NULL && ret_delivery->root == NULL ? TT_EUNAVAILABLE
+                                                                                  : r;
 }
 
 static int site_state(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *workload,
-                 struct placement_site_state *ret_state)
+                      struct placement_site_state *ret_state)
 {
     struct placement_pass *run = ctx;
     const struct tt_placed *placed =
         tt_placed_kind(tt_json_get_str(workload, "apiVersion"), tt_json_get_str(workload, "kind"));
     struct tt_view delivery;
-    int r =
-        peek_delivery(run, site, placed->plural, tt_json_get_str(workload, "metadata.name"), &delivery);
+    int r = peek_delivery(run, site, placed->plural, tt_json_get_str(workload, "metadata.name"),
+                          &delivery);
     if (r == TT_OK) {
-        uint64_t again_ms = unreachable_evaluate(placement, site, delivery.root, &run->clock, ret_state);
-        bool is_first =
-            run->pass->requeue_after_ms == 0 || again_ms < run->pass->requeue_after_ms;
+        uint64_t again_ms =
+            unreachable_evaluate(placement, site, delivery.root, &run->clock, ret_state);
+        bool is_first = run->pass->requeue_after_ms == 0 || again_ms < run->pass->requeue_after_ms;
         run->pass->requeue_after_ms =
             again_ms > 0 && is_first ? again_ms : run->pass->requeue_after_ms;
     }
@@ -131,7 +131,7 @@ static int site_state(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson
 }
 
 static int delivered_secret(void *ctx, yyjson_val *site, struct tt_str function,
-                       struct tt_str *ret_secret)
+                            struct tt_str *ret_secret)
 {
     struct placement_pass *run = ctx;
     struct tt_view delivery;
@@ -197,8 +197,8 @@ static struct tt_object_ref source_ref(const struct placement_pass *run,
 
 /* Reports whether the object belongs to a Stack that is delivered to the same site and will create
  * it there. */
-static bool is_created_by_stack(const struct placement_pass *run, const struct placement_binding *binding,
-                          yyjson_val *object)
+static bool is_created_by_stack(const struct placement_pass *run,
+                                const struct placement_binding *binding, yyjson_val *object)
 {
     struct tt_str name = tt_stack_mark(object), ns;
     bool may_be = run->bindings.has_stacks && tt_str_cut(&name, '/', &ns), is = false;
@@ -240,7 +240,8 @@ struct delivery {
 };
 
 /* Returns the site-controlled fields, or NULL. */
-static yyjson_val *local_of(const struct placement_pass *run, const struct placement_binding *binding)
+static yyjson_val *local_of(const struct placement_pass *run,
+                            const struct placement_binding *binding)
 {
     return binding->object != NULL
                ? tt_json_get(run->rows.placements.items[binding->placement], "spec.local")
@@ -290,7 +291,7 @@ static bool is_moved(const struct placement_binding *binding)
 
 /* Reports whether the Delivery already matches the binding. */
 static bool is_delivered(const struct placement_pass *run, const struct tt_view *view,
-                       const struct placement_binding *binding, yyjson_mut_val *desired)
+                         const struct placement_binding *binding, yyjson_mut_val *desired)
 {
     yyjson_val *local = local_of(run, binding), *delivered = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
@@ -301,19 +302,20 @@ static bool is_delivered(const struct placement_pass *run, const struct tt_view 
 
 /* Records an Event on the Placement for a failover or failback. */
 static void record_failover(struct placement_pass *run, const struct placement_binding *binding,
-                      const struct tt_view *delivery)
+                            const struct tt_view *delivery)
 {
     bool was_moved = yyjson_is_true(tt_json_get(delivery->root, "spec.moved"));
     bool is_rejected = tt_str_eq_c(tt_view_str(delivery, "status.state"), "Refused");
     const struct tt_view *placement = &run->rows.placements.views[binding->placement];
     if (is_moved(binding) && !was_moved) {
         tt_pass_event(run->pass, placement, TT_EVENT_WARNING, "SiteLost",
-                      "%.*s %s: its share of %.*s fails over to the other sites", TT_STR_ARG(binding->site),
-                      is_rejected ? "refuses" : "is unreachable", TT_STR_ARG(binding->name));
+                      "%.*s %s: its share of %.*s fails over to the other sites",
+                      TT_STR_ARG(binding->site), is_rejected ? "refuses" : "is unreachable",
+                      TT_STR_ARG(binding->name));
     } else if (was_moved && !is_moved(binding)) {
         tt_pass_event(run->pass, placement, TT_EVENT_NORMAL, "SiteRecovered",
-                      "%.*s has recovered and runs its share of %.*s again", TT_STR_ARG(binding->site),
-                      TT_STR_ARG(binding->name));
+                      "%.*s has recovered and runs its share of %.*s again",
+                      TT_STR_ARG(binding->site), TT_STR_ARG(binding->name));
     }
 }
 
@@ -342,8 +344,8 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
 }
 
 /* Returns the expected replicas, which are the site's own if it controls that field. */
-static int64_t replicas_of(const struct placement_pass *run, const struct placement_binding *binding,
-                           const struct tt_view *view)
+static int64_t replicas_of(const struct placement_pass *run,
+                           const struct placement_binding *binding, const struct tt_view *view)
 {
     return placement_has_local_replicas(local_of(run, binding))
                ? tt_view_i64(view, "status.replicas", 0)
@@ -384,7 +386,7 @@ static enum settled_state cached_state(const struct placement_pass *run, size_t 
 }
 
 static int load_delivery(struct placement_pass *run, size_t at, struct delivery *delivery,
-                struct tt_err *err)
+                         struct tt_err *err)
 {
     const struct location *location = &run->locations[at];
     delivery->ref = location->ref;
@@ -403,7 +405,7 @@ static int load_delivery(struct placement_pass *run, size_t at, struct delivery 
 /* Counts the workload as disrupted if its pods would be replaced or removed. Replicas that move to
  * other sites, or that the site controls, do not count. */
 static void count_disrupted(struct placement_pass *run, const struct placement_binding *binding,
-                       const struct tt_view *view)
+                            const struct tt_view *view)
 {
     yyjson_mut_val *pods = tt_json_mut_get(binding->object, "spec.template");
     yyjson_val *before = tt_json_get(view->root, "spec.object");
@@ -411,9 +413,11 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
         return;
     }
     bool replaces_pods = pods != NULL && !is_same_text(tt_json_get(before, "spec.template"), pods);
-    bool may_scale_to_zero = binding->has_no_share || placement_has_local_replicas(local_of(run, binding));
+    bool may_scale_to_zero =
+        binding->has_no_share || placement_has_local_replicas(local_of(run, binding));
     struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    hold->disrupted += replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
+    hold->disrupted +=
+        replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
 }
 
 /* Compares a binding with its Delivery, and updates the tally and the site's hold. */
@@ -485,11 +489,12 @@ static size_t cursor_end(const struct placement_pass *run)
 }
 
 static int visit_at(struct placement_pass *run, size_t cursor,
-                     int (*visit)(struct placement_pass *run, size_t at, struct tt_err *err),
-                     struct tt_err *err)
+                    int (*visit)(struct placement_pass *run, size_t at, struct tt_err *err),
+                    struct tt_err *err)
 {
     size_t at = cursor % run->bindings.count;
-    return run->bindings.items[at].wave == cursor / run->bindings.count ? visit(run, at, err) : TT_OK;
+    return run->bindings.items[at].wave == cursor / run->bindings.count ? visit(run, at, err)
+                                                                        : TT_OK;
 }
 
 static int only_compare(struct placement_pass *run, size_t at, struct tt_err *err)
@@ -553,8 +558,8 @@ static int withdraw_all(struct placement_pass *run, struct tt_err *err)
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
  * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
  * Delivery loses spec.moved; that disrupts nothing. */
-static int handle_obsolete(struct placement_pass *run, const struct tt_view *view, struct hold *hold,
-                    struct tt_err *err)
+static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
+                           struct hold *hold, struct tt_err *err)
 {
     bool is_done = tt_str_eq_c(tt_view_str(view, "status.state"), "Removed") &&
                    tt_view_i64(view, "status.observedGeneration", 0) ==
@@ -662,10 +667,12 @@ static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *e
     yyjson_val *annotations = tt_json_get(site->root, "metadata.annotations");
     hold_evaluate(hold, tt_json_str_of(yyjson_obj_get(annotations, key)));
     if (hold->is_held) {
-        run->held = tt_arena_printf(run->pass->arena,
-                                     "%u of %u workloads at %.*s would be deleted, stopped or restarted. To confirm, run: tuttictl site confirm %.*s %.*s=%s",
-                                     hold->disrupted, hold->total, TT_STR_ARG(hold->site),
-                                     TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
+        run->held =
+            tt_arena_printf(run->pass->arena,
+                            "%u of %u workloads at %.*s would be deleted, stopped or restarted. To "
+                            "confirm, run: tuttictl site confirm %.*s %.*s=%s",
+                            hold->disrupted, hold->total, TT_STR_ARG(hold->site),
+                            TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
         tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
     }
     return TT_OK;
@@ -705,7 +712,8 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
         r = evaluate_hold(run, i, err);
     }
-    if (r == TT_OK && run->cursor >= cursor_end(run)) { /* constant changes must not starve withdrawals */
+    /* Constant changes must not starve withdrawals. */
+    if (r == TT_OK && run->cursor >= cursor_end(run)) {
         r = withdraw_all(run, err);
     }
     r = r == TT_OK ? deliver_all(run, err) : r;
@@ -720,7 +728,8 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->rows.placements.count; i++) {
         const struct tt_view *placement = &run->rows.placements.views[i];
         r = tally_count(&run->tallies[i], &sites, placement->root, err);
-        r = r == TT_OK ? tally_update_status(&run->tallies[i], run->pass, placement, run->held, err) : r;
+        r = r == TT_OK ? tally_update_status(&run->tallies[i], run->pass, placement, run->held, err)
+                       : r;
     }
     return r;
 }
@@ -734,7 +743,8 @@ static int report_failure(struct placement_pass *run, struct tt_err *err)
     struct tt_str cause = tt_str_c(tt_err_cause(err)); /* may be truncated within a character */
     const char *failure =
         tt_arena_printf(run->pass->arena,
-                        "changes to this namespace are not propagated, because the Placement %.*s cannot be applied: %.*s",
+                        "changes to this namespace are not propagated, because the Placement %.*s "
+                        "cannot be applied: %.*s",
                         TT_STR_ARG(name), TT_STR_ARG(tt_utf8_head(cause, cause.len)));
     for (size_t i = 0; i < run->rows.placements.count; i++) {
         run->tallies[i].failure = failure;
@@ -751,7 +761,7 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
     }
     run->tallies = tally_begin(run->pass->arena, run->rows.placements.count);
     r = run->tallies != NULL ? decide(run, err)
-                              : TT_TOO_LARGE(err, "the namespace's placement data");
+                             : TT_TOO_LARGE(err, "the namespace's placement data");
     if (r == TT_EBADREQUEST) {
         return report_failure(run, err);
     }
@@ -763,10 +773,10 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
                         struct tt_err *err)
 {
     struct placement_pass run = {.pass = pass,
-                                  .ns = key,
-                                  .clock = {pass->now_ms, cache->since_ms},
-                                  .settled = cache->settled,
-                                  .cursor = settled_cursor(cache->settled, key)};
+                                 .ns = key,
+                                 .clock = {pass->now_ms, cache->since_ms},
+                                 .settled = cache->settled,
+                                 .cursor = settled_cursor(cache->settled, key)};
     run.scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     tt_arena_hold_secret(run.scratch);
     run.lists = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);

@@ -11,7 +11,7 @@
 
 /* State that a leader keeps between passes. Each new leader starts empty. */
 struct placement_cache {
-    uint64_t since_ms; /* Unix time of this leader's first pass; 0: none yet */
+    uint64_t since_ms;       /* Unix time of this leader's first pass; 0: none yet */
     struct settled *settled; /* owned by the controller */
 };
 /* Reconciles the namespace `key`. */

@@ -6,7 +6,7 @@
 enum { SETTLED_MAX = 1 << 18, CURSORS_MAX = 1 << 16 };
 
 struct found {
-    uint64_t revision;        /* when the state was observed */
+    uint64_t revision; /* when the state was observed */
     enum settled_state state;
 };
 struct settled {
@@ -30,7 +30,7 @@ void settled_free(struct settled *settled)
 }
 
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
-                  const struct tt_version *version)
+                    const struct tt_version *version)
 {
     struct found *entry = tt_map_get(settled->entries, delivery);
     if (entry == NULL) {

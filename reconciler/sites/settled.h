@@ -22,7 +22,7 @@ void settled_free(struct settled *settled);
 /* Records the state observed in `version`. `delivery` is the Delivery's store key, here and
  * below. */
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
-                  const struct tt_version *version);
+                    const struct tt_version *version);
 void settled_remove(struct settled *settled, struct tt_str delivery); /* the Delivery was deleted */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
                                  const struct tt_object_ref *source,

@@ -13,7 +13,8 @@ enum { HEARTBEAT_TIMEOUT_MS = 30000 };
 #define GROUP "site.tutti.dev"
 
 /* Records a heartbeat. Returns false if the size limit is exceeded. */
-static bool record_heartbeat(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+static bool record_heartbeat(struct tt_pass *pass, const struct tt_view *site,
+                             struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
                                        TT_STR("the site is sending heartbeats")};
@@ -27,21 +28,24 @@ static bool record_heartbeat(struct tt_pass *pass, const struct tt_view *site, s
            tt_pass_set_condition(pass, site, object, &ready);
 }
 
-static bool check_timeout(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+static bool check_timeout(struct tt_pass *pass, const struct tt_view *site,
+                          struct tt_object *object)
 {
     const struct tt_condition missed = {
         "Ready", "Unknown", "HeartbeatMissed",
-        TT_STR("the site has stopped sending heartbeats; its workloads keep running, but their state is unknown")};
+        TT_STR("the site has stopped sending heartbeats; its workloads keep running, but their "
+               "state is unknown")};
     const struct tt_condition not_joined = {"Ready", "Unknown", "NotJoined",
-                                         TT_STR("the site has not sent a heartbeat yet")};
+                                            TT_STR("the site has not sent a heartbeat yet")};
     uint64_t heartbeat_ms = 0;
-    bool has_heartbeat = tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
+    bool has_heartbeat =
+        tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
     if (has_heartbeat && heartbeat_ms + HEARTBEAT_TIMEOUT_MS > pass->now_ms) {
         pass->requeue_after_ms = heartbeat_ms + HEARTBEAT_TIMEOUT_MS - pass->now_ms;
         return true;
     }
     return has_heartbeat ? tt_pass_set_condition(pass, site, object, &missed)
-                     : tt_object_set_condition(object, &not_joined, pass->now_ms, false);
+                         : tt_object_set_condition(object, &not_joined, pass->now_ms, false);
 }
 
 /* Creates the namespace for the site's Deliveries. Deleting it removes them without notifying the
@@ -51,8 +55,9 @@ static int ensure_namespace(struct tt_pass *pass, struct tt_str site, struct tt_
     const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
     struct tt_view view;
-    int r = name != NULL ? tt_pass_get(pass, &ref, &view, err)
-                         : TT_FAIL(err, TT_ETOOLARGE, "the site's namespace exceeds the size limit");
+    int r = name != NULL
+                ? tt_pass_get(pass, &ref, &view, err)
+                : TT_FAIL(err, TT_ETOOLARGE, "the site's namespace exceeds the size limit");
     if (r != TT_OK || view.item != NULL) {
         return r;
     }
@@ -91,7 +96,8 @@ static void site_observe(struct tt_controller *self, const struct tt_change *cha
     struct tt_str prefix = TT_STR(TT_SITE_NAMESPACE);
     if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") && change->item == NULL &&
         tt_str_starts(ref->name, prefix)) {
-        tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0); /* recreate the namespace */
+        /* Recreate the namespace. */
+        tt_observe_add(observer, tt_str_skip(ref->name, prefix.len), 0);
     }
 }
 

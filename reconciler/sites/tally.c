@@ -22,7 +22,8 @@ static bool is_observed(const struct tt_view *delivery)
 /* Returns the ready replicas, clamped to the site's share because its report is untrusted. */
 static int64_t ready_of(const struct tally_report *report)
 {
-    int64_t ready = report->is_current ? tt_view_i64(report->delivery, "status.readyReplicas", 0) : 0;
+    int64_t ready =
+        report->is_current ? tt_view_i64(report->delivery, "status.readyReplicas", 0) : 0;
     return ready < 0 ? 0 : ready < report->replicas ? ready : report->replicas;
 }
 
@@ -30,10 +31,10 @@ static int64_t ready_of(const struct tally_report *report)
  * start. */
 static struct tt_str lag_of(const struct tally_report *report, bool is_applied, bool is_settled)
 {
-    return !is_applied                         ? TT_STR("not applied yet")
-           : ready_of(report) < report->replicas   ? TT_STR("has pods that are not ready")
+    return !is_applied                           ? TT_STR("not applied yet")
+           : ready_of(report) < report->replicas ? TT_STR("has pods that are not ready")
            : report->replicas > 0 && !is_settled ? TT_STR("has pods that are not updated yet")
-                                               : TT_STR("");
+                                                 : TT_STR("");
 }
 
 static enum settled_state unconfirmed(const struct tally_report *report)
@@ -42,12 +43,13 @@ static enum settled_state unconfirmed(const struct tally_report *report)
 }
 
 static void record_dynamic(struct tally *tally, struct tt_arena *arena,
-                      const struct placement_binding *binding)
+                           const struct placement_binding *binding)
 {
     if (binding->is_dynamic && tally->dynamic == NULL) {
         tally->dynamic = tt_arena_printf(arena,
-                                      "the sites are up to date; the objects that %s/%.*s names at run time with .$ must exist at the sites",
-                                      binding->resource, TT_STR_ARG(binding->name));
+                                         "the sites are up to date; the objects that %s/%.*s names "
+                                         "at run time with .$ must exist at the sites",
+                                         binding->resource, TT_STR_ARG(binding->name));
     }
 }
 
@@ -69,16 +71,17 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
     }
     record_dynamic(tally, arena, binding);
     struct tt_str rejection = is_confirmed ? tt_view_str(delivery, "status.message") : TT_STR("");
-    struct tt_str why = rejection.len > REJECTION_SIZE_MAX ? TT_STR("rejected; see its Delivery for the reason")
-                        : rejection.len > 0              ? rejection
-                                                       : lag_of(report, is_applied, is_settled);
+    struct tt_str why = rejection.len > REJECTION_SIZE_MAX
+                            ? TT_STR("rejected; see its Delivery for the reason")
+                        : rejection.len > 0 ? rejection
+                                            : lag_of(report, is_applied, is_settled);
     const char **message = rejection.len > 0 ? &tally->rejection : &tally->lagging;
     if (why.len > 0 && *message == NULL) {
         *message = tt_arena_printf(arena, "%.*s: %s/%.*s: %.*s", TT_STR_ARG(binding->site),
-                                binding->resource, TT_STR_ARG(binding->name), TT_STR_ARG(why));
+                                   binding->resource, TT_STR_ARG(binding->name), TT_STR_ARG(why));
     }
     return is_confirmed ? (is_settled && why.len == 0 ? SETTLED_DONE : SETTLED_NOT)
-                       : unconfirmed(report);
+                        : unconfirmed(report);
 }
 
 void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report)
@@ -88,11 +91,12 @@ void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct ta
     *(is_stranded ? &tally->stranded : &tally->lost) = tt_arena_printf(
         arena, "%s the workloads of %.*s until it recovers%s%.*s",
         is_stranded ? "no site runs" : "other sites run", TT_STR_ARG(report->binding->site),
-        rejection.len > 0 ? "; it reports: " : "", TT_STR_ARG(tt_utf8_head(rejection, REJECTION_SIZE_MAX)));
+        rejection.len > 0 ? "; it reports: " : "",
+        TT_STR_ARG(tt_utf8_head(rejection, REJECTION_SIZE_MAX)));
 }
 
-void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_binding *binding,
-                     enum settled_state state)
+void tally_add_known(struct tally *tally, struct tt_arena *arena,
+                     const struct placement_binding *binding, enum settled_state state)
 {
     const struct tt_view none = {.item = NULL};
     const struct tally_report report = {.binding = binding, .delivery = &none};
@@ -106,11 +110,12 @@ void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct p
 
 /* Records an unreachable site. Its heartbeat time does not change while it is unreachable, so the
  * status is written only once. */
-static void add_unreachable(struct tally *tally, const struct tally_sites *sites, const struct tt_view *site,
-                 bool is_lost)
+static void add_unreachable(struct tally *tally, const struct tally_sites *sites,
+                            const struct tt_view *site, bool is_lost)
 {
     struct tt_str heartbeat = tt_view_str(site, "status.lastHeartbeatTime");
-    if (heartbeat.len > 0 && (tally->last_heartbeat.len == 0 || tt_str_cmp(heartbeat, tally->last_heartbeat) < 0)) {
+    if (heartbeat.len > 0 &&
+        (tally->last_heartbeat.len == 0 || tt_str_cmp(heartbeat, tally->last_heartbeat) < 0)) {
         tally->last_heartbeat = heartbeat; /* timestamps of one format sort as text */
     }
     if (!is_lost) {
@@ -118,11 +123,13 @@ static void add_unreachable(struct tally *tally, const struct tally_sites *sites
             tt_arena_printf(sites->arena, "%.*s is unreachable: showing its last reported state",
                             TT_STR_ARG(site->ref.name));
     }
-    tally->unreachable_sites = tally->unreachable_sites != NULL ? tally->unreachable_sites : yyjson_mut_arr(sites->doc);
+    tally->unreachable_sites =
+        tally->unreachable_sites != NULL ? tally->unreachable_sites : yyjson_mut_arr(sites->doc);
     if (yyjson_mut_arr_size(tally->unreachable_sites) < UNREACHABLE_MAX) {
         yyjson_mut_val *entry = TT_JSON_BUILD(sites->doc, "{name: %, lastHeartbeatTime: %?}",
-                                                TT_IN(site->ref.name), TT_IN(heartbeat));
-        (void)yyjson_mut_arr_append(tally->unreachable_sites, entry); /* omitted if the arena is full */
+                                              TT_IN(site->ref.name), TT_IN(heartbeat));
+        /* Omitted if the arena is full. */
+        (void)yyjson_mut_arr_append(tally->unreachable_sites, entry);
     }
 }
 
@@ -163,7 +170,7 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
         tally->sites += is_selected;
         if (is_selected && !tt_view_condition_true(site, "Ready", NULL)) {
             add_unreachable(tally, sites, site,
-                 unreachable_is_overdue(placement, site->root, sites->clock, &again_ms));
+                            unreachable_is_overdue(placement, site->root, sites->clock, &again_ms));
         }
     }
     /* The site selector may itself be the failure; it then selects no sites. */
@@ -200,11 +207,11 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     }
     return (struct tt_condition){"Ready", "True", "Placed",
                                  tally->dynamic != NULL ? tt_str_c(tally->dynamic)
-                                                     : TT_STR("all sites are up to date")};
+                                                        : TT_STR("all sites are up to date")};
 }
 
-int tally_update_status(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
-               const char *held, struct tt_err *err)
+int tally_update_status(const struct tally *tally, struct tt_pass *pass,
+                        const struct tt_view *placement, const char *held, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(pass, placement, &object, err);
@@ -236,7 +243,8 @@ int tally_update_status(const struct tally *tally, struct tt_pass *pass, const s
         ok = tt_json_set(object.doc, object.root, "status.unreachableSites",
                          tt_json_copy(object.doc, tally->unreachable_sites)) &&
              (tally->last_heartbeat.len == 0 ||
-              tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime", tally->last_heartbeat));
+              tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime",
+                              tally->last_heartbeat));
     }
     return ok ? tt_pass_update_status(pass, placement, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "the Placement status exceeds the size limit");

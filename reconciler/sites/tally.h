@@ -14,32 +14,32 @@
 /* The aggregate for one Placement. Each message is in the arena, or NULL if it does not apply. */
 struct tally {
     int64_t sites, objects, applied, replicas, ready; /* as in the status */
-    size_t wave;         /* the first unsettled wave; later ones wait */
-    const char *failure; /* why the namespace is blocked */
-    const char *rejection; /* the first object that a site rejected */
-    const char *lagging; /* an object that is not up to date yet */
-    const char *unreachable;  /* an unreachable site */
-    const char *lost;    /* a site that has failed over */
-    const char *stranded;    /* a lost site without a substitute */
-    const char *dynamic;    /* dependencies that are known only at run time */
-    const char *unknown; /* a name in spec.siteNames without a Site */
-    struct tt_str last_heartbeat; /* of the longest unreachable site; "" if none */
+    size_t wave;                       /* the first unsettled wave; later ones wait */
+    const char *failure;               /* why the namespace is blocked */
+    const char *rejection;             /* the first object that a site rejected */
+    const char *lagging;               /* an object that is not up to date yet */
+    const char *unreachable;           /* an unreachable site */
+    const char *lost;                  /* a site that has failed over */
+    const char *stranded;              /* a lost site without a substitute */
+    const char *dynamic;               /* dependencies that are known only at run time */
+    const char *unknown;               /* a name in spec.siteNames without a Site */
+    struct tt_str last_heartbeat;      /* of the longest unreachable site; "" if none */
     yyjson_mut_val *unreachable_sites; /* status.unreachableSites; NULL: none */
 };
 /* A binding and its Delivery's status. */
 struct tally_report {
     const struct placement_binding *binding; /* borrowed */
-    const struct tt_view *delivery;    /* borrowed; item is NULL if it does not exist yet */
-    bool is_current;                      /* the Delivery's spec is up to date */
-    int64_t replicas;                  /* desired replicas at the site */
+    const struct tt_view *delivery;          /* borrowed; item is NULL if it does not exist yet */
+    bool is_current;                         /* the Delivery's spec is up to date */
+    int64_t replicas;                        /* desired replicas at the site */
 };
 /* All Sites, sorted by name. */
 struct tally_sites {
-    const struct tt_view *views;    /* borrowed, like all members */
+    const struct tt_view *views; /* borrowed, like all members */
     size_t count;
     const struct unreachable_clock *clock;
-    struct tt_arena *arena;         /* for messages */
-    yyjson_mut_doc *doc;            /* for lists */
+    struct tt_arena *arena; /* for messages */
+    yyjson_mut_doc *doc;    /* for lists */
 };
 /* Allocates `count` empty tallies. Returns NULL if the arena is full. */
 struct tally *tally_begin(struct tt_arena *arena, size_t count);
@@ -48,8 +48,8 @@ struct tally *tally_begin(struct tt_arena *arena, size_t count);
 enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
                              const struct tally_report *report);
 /* Adds a dependency from its cached state, which must not be SETTLED_NOT. */
-void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_binding *binding,
-                     enum settled_state state);
+void tally_add_known(struct tally *tally, struct tt_arena *arena,
+                     const struct placement_binding *binding, enum settled_state state);
 /* Adds a binding whose site is lost, with or without a substitute. */
 void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report);
 /* Counts the Placement's sites, and finds unreachable sites and unknown site names. */
@@ -57,7 +57,8 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
                 struct tt_err *err) TT_MUST_USE;
 /* Writes the Placement's status. After a failure, the previous counts are kept. `held` is the
  * message of a change that awaits confirmation, or NULL. */
-int tally_update_status(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
-               const char *held, struct tt_err *err) TT_MUST_USE;
+int tally_update_status(const struct tally *tally, struct tt_pass *pass,
+                        const struct tt_view *placement, const char *held,
+                        struct tt_err *err) TT_MUST_USE;
 
 #endif

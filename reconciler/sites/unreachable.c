@@ -4,8 +4,8 @@
 #include "model/schema/quantity.h"
 #include "reconciler/engine/condition.h"
 
-bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site, const struct unreachable_clock *clock,
-                    uint64_t *ret_again_ms)
+bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
+                            const struct unreachable_clock *clock, uint64_t *ret_again_ms)
 {
     const struct tt_view view = {.root = site};
     int64_t after_s = tt_json_get_i64(placement, "spec.failover.afterSeconds", 0);
@@ -14,8 +14,8 @@ bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site, const struc
     if (after_s <= 0 || tt_view_condition_true(&view, "Ready", NULL)) {
         return false;
     }
-    (void)tt_time_parse(tt_json_get_str(site, "status.lastHeartbeatTime"),
-                        &heartbeat_ms); /* 0: never */
+    /* 0: never. */
+    (void)tt_time_parse(tt_json_get_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
     heartbeat_ms = heartbeat_ms > clock->since_ms ? heartbeat_ms : clock->since_ms;
     uint64_t lost_ms = heartbeat_ms + (uint64_t)after_s * 1000;
     *ret_again_ms = lost_ms > clock->now_ms ? lost_ms - clock->now_ms : 0;
@@ -71,7 +71,8 @@ static int64_t score_of(yyjson_val *placement, yyjson_val *site)
 }
 
 uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
-                    const struct unreachable_clock *clock, struct placement_site_state *ret_state)
+                              const struct unreachable_clock *clock,
+                              struct placement_site_state *ret_state)
 {
     const struct tt_view view = {.root = site};
     struct placement_site_state state = {.is_assigned = false};
@@ -90,11 +91,13 @@ uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_va
         state.replicas = tt_json_get_i64(delivery, "spec.object.spec.replicas", 0);
         state.ready = ready_of(delivery, state.replicas);
         state.is_settled = is_ready_now(delivery);
+        /* Always set by the hub. */
         (void)tt_time_parse(tt_json_get_str(delivery, "metadata.creationTimestamp"),
-                            &state.since_ms); /* always set by the hub */
+                            &state.since_ms);
     }
     if (tt_json_get(placement, "spec.failover") != NULL) {
-        bool has_waves = tt_json_get(placement, "spec.waves") != NULL; /* with waves, a rejection stops the rollout */
+        /* With waves, a rejection stops the rollout. */
+        bool has_waves = tt_json_get(placement, "spec.waves") != NULL;
         bool is_rejected = !has_waves && is_rejected_now(delivery);
         state.is_lost =
             was_moved ? !is_reachable || !is_ready_now(delivery) : state.is_lost || is_rejected;

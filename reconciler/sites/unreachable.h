@@ -21,11 +21,12 @@ struct unreachable_clock {
 };
 /* Reports whether the site has been unreachable for longer than the failover delay. *ret_again_ms
  * is the time until that may change, or 0 if only an event can change it. */
-bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site, const struct unreachable_clock *clock,
-                    uint64_t *ret_again_ms);
+bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
+                            const struct unreachable_clock *clock, uint64_t *ret_again_ms);
 /* Computes a workload's state at a site. `delivery` may be NULL. Returns the time until the state
  * may change, or 0. */
 uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
-                    const struct unreachable_clock *clock, struct placement_site_state *ret_state);
+                              const struct unreachable_clock *clock,
+                              struct placement_site_state *ret_state);
 
 #endif

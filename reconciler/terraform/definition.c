@@ -169,7 +169,8 @@ static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
     yyjson_mut_val *managed = is_data ? NULL : constant(doc, TT_STR(managed_text));
     yyjson_mut_val *arguments = schema_of(doc, type, ARGUMENTS), *only = yyjson_mut_arr(doc);
     struct tt_str description = TT_STR("Arguments, as described in the provider's documentation.");
-    bool ok = arguments != NULL && tt_json_put_str(doc, arguments, TT_STR("description"), description) &&
+    bool ok = arguments != NULL &&
+              tt_json_put_str(doc, arguments, TT_STR("description"), description) &&
               tt_json_set(doc, spec, "properties.arguments", arguments) &&
               yyjson_mut_arr_add_strncpy(doc, only, name.ptr, name.len) &&
               tt_json_set(doc, spec, "properties.type",

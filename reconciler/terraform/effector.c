@@ -25,8 +25,8 @@ enum {
 
 struct terraform_effector {
     struct tt_effector base;
-    const char *dir;         /* the providers directory, or NULL */
-    struct tf_host *host;    /* valid from open to close */
+    const char *dir;      /* the providers directory, or NULL */
+    struct tf_host *host; /* valid from open to close */
 };
 struct work {
     struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
@@ -36,8 +36,8 @@ struct work {
     struct tf_operation op;      /* once the session is ready */
     bool is_running;             /* op is in progress */
     bool is_cancelled;           /* the dispatcher cancelled the call */
-    bool is_aborted;            /* waiting only for the provider's exit reason */
-    bool is_preview;            /* nothing is changed or stored */
+    bool is_aborted;             /* waiting only for the provider's exit reason */
+    bool is_preview;             /* nothing is changed or stored */
 };
 
 static const char *const goals[] = {
@@ -65,7 +65,8 @@ static void fail_call(struct work *work, const struct tt_err *err)
 {
     bool is_inconclusive =
         work->is_preview && err->code == TT_EINVALID && !tf_operation_is_rejected(&work->op, err);
-    finish(work, is_inconclusive ? TT_EUNAVAILABLE : err->code, tt_str_c(tt_err_cause(err)), TT_STR_NONE);
+    finish(work, is_inconclusive ? TT_EUNAVAILABLE : err->code, tt_str_c(tt_err_cause(err)),
+           TT_STR_NONE);
 }
 
 /* Encrypts the state for the next request: {version, private, state}. */
@@ -93,7 +94,8 @@ static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *e
 
 /* Writes the result. `with_attributes` includes the visible attributes, which can be read again
  * later. */
-static int write_result(struct work *work, bool with_attributes, struct tt_buf *buf, struct tt_err *err)
+static int write_result(struct work *work, bool with_attributes, struct tt_buf *buf,
+                        struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
     struct tt_json_writer w;
@@ -126,8 +128,9 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
     }
     tt_json_c(&w, "action", actions[op->action]);
     tt_json_object_end(&w);
-    return tt_buf_ok(buf) ? TT_OK
-                          : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to store");
+    return tt_buf_ok(buf)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to store");
 }
 
 /* Completes a preview with what the plan cannot derive itself: {action, why}. */
@@ -152,7 +155,8 @@ static void report_preview(struct work *work)
     if (op->action == TF_REPLACE && may_replace) {
         tt_json_c(&w, "action", "replace");
     } else if (op->action == TF_REPLACE) {
-        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: the resource remains unchanged");
+        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: the resource "
+                       "remains unchanged");
     }
     if (op->action == TF_REPLACE) {
         tt_json_str(&w, "why", tt_buf_view(&why));
@@ -377,16 +381,16 @@ static int start_operation(struct work *work, struct tt_err *err)
     yyjson_val *request = work->call->request;
     struct tt_str goal = tt_json_get_str(request, "do");
     struct tf_operation *op = &work->op;
-    *op =
-        (struct tf_operation){.session = work->member.session,
-                              .arena = work->arena,
-                              .type_name = tt_json_get_str(request, "type"),
-                              .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
-                                                 (yyjson_obj_get(request, "import") != NULL ||
-                                                  yyjson_obj_get(request, "importSecret") != NULL),
-                              .import = tt_json_get_str(request, "import"),
-                              .done = done,
-                              .ctx = work};
+    *op = (struct tf_operation){.session = work->member.session,
+                                .arena = work->arena,
+                                .type_name = tt_json_get_str(request, "type"),
+                                .derives_arguments =
+                                    yyjson_obj_get(request, "arguments") == NULL &&
+                                    (yyjson_obj_get(request, "import") != NULL ||
+                                     yyjson_obj_get(request, "importSecret") != NULL),
+                                .import = tt_json_get_str(request, "import"),
+                                .done = done,
+                                .ctx = work};
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
@@ -471,7 +475,8 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_arena_hold_secret(work->arena);
     work->doc = tt_json_new(work->arena);
     if (may_exist(call)) {
-        finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"), TT_STR_NONE);
+        finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"),
+               TT_STR_NONE);
     } else if (join(self, work, &err) != TT_OK) {
         fail_call(work, &err);
     }

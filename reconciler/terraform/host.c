@@ -39,7 +39,7 @@ struct tf_host {
     struct tt_map *sessions;          /* owned: fingerprint → joinable session */
     struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
     struct tt_timer tick;             /* until close */
-    size_t refs;                /* one per session, plus one for the timer */
+    size_t refs;                      /* one per session, plus one for the timer */
 };
 
 struct tf_session {
@@ -70,12 +70,12 @@ static const struct {
 #define REPLY(name) &tutti__tfplugin__##name##_response__descriptor
     [TF_RPC_SCHEMA] = {SERVICE("GetSchema", "GetProviderSchema"), REPLY(schema)},
     [TF_RPC_VALIDATE_CONFIG] = {SERVICE("PrepareProviderConfig", "ValidateProviderConfig"),
-                                    REPLY(provider_config)},
+                                REPLY(provider_config)},
     [TF_RPC_CONFIGURE] = {SERVICE("Configure", "ConfigureProvider"), REPLY(diagnostics)},
     [TF_RPC_VALIDATE] = {SERVICE("ValidateResourceTypeConfig", "ValidateResourceConfig"),
-                      REPLY(diagnostics)},
+                         REPLY(diagnostics)},
     [TF_RPC_VALIDATE_DATA] = {SERVICE("ValidateDataSourceConfig", "ValidateDataResourceConfig"),
-                           REPLY(diagnostics)},
+                              REPLY(diagnostics)},
     [TF_RPC_UPGRADE] = {SERVICE("UpgradeResourceState", "UpgradeResourceState"), REPLY(upgrade)},
     [TF_RPC_READ] = {SERVICE("ReadResource", "ReadResource"), REPLY(read)},
     [TF_RPC_PLAN] = {SERVICE("PlanResourceChange", "PlanResourceChange"), REPLY(plan)},
@@ -466,8 +466,8 @@ static void on_tick(struct tt_timer *timer)
         struct tf_session *session = value;
         bool is_ready = tt_sm_state(&session->sm) == READY;
         if (!is_ready && now > session->since_ms + START_MS && session->err.code == TT_OK) {
-            TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider was not ready within %d s",
-                              START_MS / 1000));
+            TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE,
+                              "the provider was not ready within %d s", START_MS / 1000));
             tf_plugin_stop(session->plugin); /* plugin_ended notifies the members */
         } else if (is_ready && session->member_count == 0 && now > session->since_ms + IDLE_MS) {
             withdraw(session);

@@ -3,7 +3,18 @@
  * provider unchanged. */
 #include "reconciler/terraform/operation.h"
 
-enum step { IMPORT, UPGRADE, READ, VALIDATE, PLAN, PLAN_DELETION, APPLY, VALIDATE_DATA, DATA, DONE };
+enum step {
+    IMPORT,
+    UPGRADE,
+    READ,
+    VALIDATE,
+    PLAN,
+    PLAN_DELETION,
+    APPLY,
+    VALIDATE_DATA,
+    DATA,
+    DONE
+};
 
 #define NIL "\xc0" /* null in MessagePack */
 /* Limit for a new resource's state, which must fit into the next request, encrypted and with its
@@ -13,8 +24,8 @@ enum { PLANNED_SIZE_MAX = 100 << 10 };
 struct request_ctx {
     struct tf_operation *op; /* borrowed */
     enum step step;
-    struct tt_err *err;      /* borrowed */
-    char *type_name;         /* NUL-terminated */
+    struct tt_err *err; /* borrowed */
+    char *type_name;    /* NUL-terminated */
 };
 
 /* ---- values ---- */
@@ -33,12 +44,13 @@ static ProtobufCBinaryData binary(struct tt_str bytes)
 }
 
 static int copy_bytes(struct tf_operation *op, ProtobufCBinaryData bytes, struct tt_str *ret,
-                struct tt_err *err)
+                      struct tt_err *err)
 {
     char *copy =
         tt_arena_strndup(op->arena, bytes.len > 0 ? (const char *)bytes.data : "", bytes.len);
     *ret = tt_str(copy, bytes.len);
-    return copy != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the provider's response is too large");
+    return copy != NULL ? TT_OK
+                        : TT_FAIL(err, TT_ETOOLARGE, "the provider's response is too large");
 }
 
 static int write_value(struct tf_operation *op, yyjson_mut_val *value, struct tt_str *ret,
@@ -159,7 +171,7 @@ static int send_config(struct request_ctx *ctx)
     return send_call(ctx,
                      ctx->step == VALIDATE        ? TF_RPC_VALIDATE
                      : ctx->step == VALIDATE_DATA ? TF_RPC_VALIDATE_DATA
-                                               : TF_RPC_DATA,
+                                                  : TF_RPC_DATA,
                      &request.base);
 }
 
@@ -233,9 +245,10 @@ static int handle_import(struct tf_operation *op, enum step *ret_next, struct tt
             return r == TT_OK ? copy_bytes(op, found->private_, &op->private_bytes, err) : r;
         }
     }
-    return r != TT_OK ? r
-                      : TT_FAIL(err, TT_ENOTFOUND, "the provider found no resource with the ID %.*s",
-                                TT_STR_ARG(op->import));
+    return r != TT_OK
+               ? r
+               : TT_FAIL(err, TT_ENOTFOUND, "the provider found no resource with the ID %.*s",
+                         TT_STR_ARG(op->import));
 }
 
 static int handle_upgrade(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
@@ -254,8 +267,7 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
     r = r == TT_OK ? read_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
     r = r == TT_OK ? copy_bytes(op, reply->private_, &op->private_bytes, err) : r;
     if (r == TT_OK && !exists(op) && op->import.len > 0 && op->state_json.len == 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s",
-                       TT_STR_ARG(op->import));
+        return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s", TT_STR_ARG(op->import));
     }
     *ret_next = after_read(op);
     return r;
@@ -322,12 +334,13 @@ static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_e
     if (!record_changes(op, planned) || !record_forces(op, reply)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
     }
-    op->action = !exists(op)                           ? TF_CREATE
+    op->action = !exists(op)                             ? TF_CREATE
                  : yyjson_mut_arr_size(op->changes) == 0 ? TF_NOTHING
                  : yyjson_mut_arr_size(op->forces) > 0   ? TF_REPLACE
                                                          : TF_UPDATE;
     if (op->action == TF_CREATE && op->planned.len > PLANNED_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the resource's state would be %zu KiB, but the limit is %d",
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the resource's state would be %zu KiB, but the limit is %d",
                        op->planned.len >> 10, PLANNED_SIZE_MAX >> 10);
     }
     /* A resource that was deleted since the refresh is created by a new request without a state.
@@ -351,7 +364,8 @@ static int handle_apply(struct tf_operation *op, enum step *ret_next, struct tt_
 {
     const Tutti__Tfplugin__ApplyResponse *reply = (const void *)op->call.reply;
     if (read_value(op, reply->new_state, &op->state_bytes, &op->state, err) != TT_OK) {
-        return TT_FAIL(err, TT_ETIMEOUT, "the change was applied, but the provider's response cannot be decoded");
+        return TT_FAIL(err, TT_ETIMEOUT,
+                       "the change was applied, but the provider's response cannot be decoded");
     }
     int r = copy_bytes(op, reply->private_, &op->private_bytes, err);
     r = r == TT_OK ? tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) : r;
@@ -379,10 +393,10 @@ static const struct {
     /* Reads the response in op->call.reply and chooses the next step. */
     int (*handle)(struct tf_operation *op, enum step *ret_next, struct tt_err *err);
 } steps[DONE] = {
-    [IMPORT] = {send_import, handle_import},  [UPGRADE] = {send_upgrade, handle_upgrade},
-    [READ] = {send_read, handle_read},        [VALIDATE] = {send_config, handle_validate},
-    [PLAN] = {send_plan, handle_plan},        [PLAN_DELETION] = {send_plan, handle_plan_deletion},
-    [APPLY] = {send_apply, handle_apply},     [VALIDATE_DATA] = {send_config, handle_validate},
+    [IMPORT] = {send_import, handle_import}, [UPGRADE] = {send_upgrade, handle_upgrade},
+    [READ] = {send_read, handle_read},       [VALIDATE] = {send_config, handle_validate},
+    [PLAN] = {send_plan, handle_plan},       [PLAN_DELETION] = {send_plan, handle_plan_deletion},
+    [APPLY] = {send_apply, handle_apply},    [VALIDATE_DATA] = {send_config, handle_validate},
     [DATA] = {send_config, handle_data},
 };
 
@@ -394,9 +408,9 @@ static int start_step(struct tf_operation *op, enum step step, struct tt_err *er
     name = tt_str_skip(name,
                        tt_str_starts(name, TT_STR(TF_DATA_PREFIX)) ? sizeof TF_DATA_PREFIX - 1 : 0);
     struct request_ctx ctx = {.op = op,
-                         .step = step,
-                         .err = err,
-                         .type_name = tt_arena_strndup(op->arena, name.ptr, name.len)};
+                              .step = step,
+                              .err = err,
+                              .type_name = tt_arena_strndup(op->arena, name.ptr, name.len)};
     op->step = (int)step;
     op->call = (struct tt_unary){.done = on_response, .ctx = op};
     return ctx.type_name != NULL ? steps[step].send(&ctx)
@@ -406,7 +420,7 @@ static int start_step(struct tf_operation *op, enum step step, struct tt_err *er
 /* Converts an RPC error or undecodable response from a provider that is still running. For an
  * apply, the outcome is unknown (TT_ETIMEOUT). */
 static const struct tt_err *call_error(const struct tf_operation *op, const struct tt_err *err,
-                                    struct tt_err *own)
+                                       struct tt_err *own)
 {
     int code = err->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : err->code;
     TT_IGNORE(TT_FAIL(own, op->step == APPLY ? TT_ETIMEOUT : code, "%s", tt_err_cause(err)));
@@ -450,12 +464,12 @@ int tf_operation_start(struct tf_operation *op, struct tt_err *err)
         return r;
     }
     return start_step(op,
-              op->goal == TF_READ_DATA ? VALIDATE_DATA
-              : op->state_json.len > 0 ? UPGRADE
-              : op->goal == TF_DELETE  ? READ
-              : op->import.len > 0     ? IMPORT
-                                       : VALIDATE,
-              err);
+                      op->goal == TF_READ_DATA ? VALIDATE_DATA
+                      : op->state_json.len > 0 ? UPGRADE
+                      : op->goal == TF_DELETE  ? READ
+                      : op->import.len > 0     ? IMPORT
+                                               : VALIDATE,
+                      err);
 }
 
 bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err)

@@ -20,12 +20,12 @@ enum tf_action { TF_NOTHING, TF_CREATE, TF_UPDATE, TF_REPLACE };
 
 struct tf_operation {
     /* Inputs, set before tf_operation_start. */
-    struct tf_session *session;  /* joined and ready */
-    struct tt_arena *arena;      /* borrowed; will hold secrets */
+    struct tf_session *session; /* joined and ready */
+    struct tt_arena *arena;     /* borrowed; will hold secrets */
     enum tf_goal goal;
     struct tt_str type_name;     /* "time_static", "data.aws_ami" */
     yyjson_mut_val *arguments;   /* may be NULL */
-    bool derives_arguments;        /* derive missing arguments from the state */
+    bool derives_arguments;      /* derive missing arguments from the state */
     struct tt_str import;        /* ID to import, or empty */
     struct tt_str state_json;    /* the prior state, or empty */
     int64_t state_version;       /* schema version of state_json */
@@ -38,7 +38,7 @@ struct tf_operation {
     enum tf_action action;   /* the pending action */
     yyjson_mut_val *changes; /* names of the changed attributes */
     yyjson_mut_val *forces;  /* the changes that force a replacement */
-    yyjson_mut_val *derived;   /* arguments derived from the state, or NULL */
+    yyjson_mut_val *derived; /* arguments derived from the state, or NULL */
     bool is_applied;         /* an apply request was sent */
     bool is_lost;            /* a call got no response: exited or cancelled */
     /* Private. */

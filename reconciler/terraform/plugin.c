@@ -102,8 +102,8 @@ static void process_ended(void *ctx, const struct tt_process_end *result)
     bool is_requested = plugin->is_stopped && result->code != TT_OK && crash.len == 0;
     plugin->process = NULL;
     if (plugin->err.code == TT_OK && crash.len > 0) {
-        TT_IGNORE(TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %.*s",
-                          TT_STR_ARG(crash)));
+        TT_IGNORE(
+            TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %.*s", TT_STR_ARG(crash)));
     } else if (plugin->err.code == TT_OK && !is_requested) {
         TT_IGNORE(
             result->code != TT_OK

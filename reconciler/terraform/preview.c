@@ -22,8 +22,8 @@ static int read_provider(const struct tt_preview_subject *subject, struct tt_are
     yyjson_doc *doc = NULL;
     struct tt_str text;
     res->provider.ref = (struct tt_object_ref){.group = TT_STR("infra.tutti.dev"),
-                                                .resource = TT_STR("providers"),
-                                                .name = resource_provider_name(res)};
+                                               .resource = TT_STR("providers"),
+                                               .name = resource_provider_name(res)};
     const struct tt_item *item = find(subject, &res->provider.ref);
     if (item == NULL || !tt_item_json(NULL, item, arena, &text)) {
         return TT_OK;
@@ -35,8 +35,9 @@ static int read_provider(const struct tt_preview_subject *subject, struct tt_are
 }
 
 /* Reads the last run, which has the state. That state is encrypted for the run's row key. */
-static int read_run(const struct tt_preview_subject *subject, struct tt_effect_preview_request *query,
-                    struct tt_effect_row *run, struct tt_err *err)
+static int read_run(const struct tt_preview_subject *subject,
+                    struct tt_effect_preview_request *query, struct tt_effect_row *run,
+                    struct tt_err *err)
 {
     struct tt_str uid = tt_json_get_str(subject->stored, "metadata.uid");
     char *key = uid.len > 0 ? tt_arena_printf(query->arena, "t/" TT_EFFECT_TABLE "/%.*s." TF_RUN,
@@ -58,7 +59,7 @@ static int read_run(const struct tt_preview_subject *subject, struct tt_effect_p
 
 /* Parses the planned object into a view, like a stored one. */
 static int read_desired(const struct tt_preview_subject *subject, struct tt_arena *arena,
-                       struct resource_pass *res, struct tt_err *err)
+                        struct resource_pass *res, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
@@ -68,8 +69,8 @@ static int read_desired(const struct tt_preview_subject *subject, struct tt_aren
     int r = tt_buf_ok(&text) && res->object.doc != NULL
                 ? tt_json_read(arena, tt_buf_view(&text), &doc, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
-    res->view =
-        (struct tt_view){.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL, .ref = *subject->ref};
+    res->view = (struct tt_view){.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL,
+                                 .ref = *subject->ref};
     return r;
 }
 
@@ -95,8 +96,9 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     r = r == TT_OK ? read_provider(subject, query->arena, &res, err) : r;
     struct tt_str state = resource_state(&res.run);
     bool has_other_provider = state.len > 0 && !tt_str_eq(tt_json_get_str(res.run.request, "by"),
-                                                 resource_provider_name(&res));
-    if (r != TT_OK || res.provider.root == NULL || !resource_is_allowed(&res) || has_other_provider) {
+                                                          resource_provider_name(&res));
+    if (r != TT_OK || res.provider.root == NULL || !resource_is_allowed(&res) ||
+        has_other_provider) {
         return r; /* the object's status will report it */
     }
     yyjson_mut_doc *doc = res.object.doc;

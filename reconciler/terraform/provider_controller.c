@@ -65,7 +65,7 @@ static const char *source_of(const struct provider_pass *prov)
 /* Determines whether this Provider may write the definition and has not written it from this
  * executable yet. */
 static int needs_write(struct provider_pass *prov, const struct tt_view *definition, bool *ret,
-                  struct tt_err *err)
+                       struct tt_err *err)
 {
     struct tt_view owner = {.item = NULL};
     const struct tt_object_ref ref = {.group = TT_STR(GROUP),
@@ -115,7 +115,8 @@ static int create(struct provider_pass *prov, yyjson_val *text, struct tt_err *e
     TT_ASSERT(kind != NULL);
     int r = tt_json_mutable(prov->pass->arena, text, &doc, err);
     yyjson_mut_val *annotations = r == TT_OK ? yyjson_mut_obj(doc) : NULL;
-    if (annotations == NULL || !tt_json_put_str(doc, annotations, TT_STR(OWNER), prov->view.ref.name) ||
+    if (annotations == NULL ||
+        !tt_json_put_str(doc, annotations, TT_STR(OWNER), prov->view.ref.name) ||
         !tt_json_put_str(doc, annotations, TT_STR(SOURCE), tt_str_c(source_of(prov))) ||
         !tt_json_set(doc, yyjson_mut_doc_get_root(doc), "metadata.annotations", annotations)) {
         return TT_TOO_LARGE(err, "the provider status");
@@ -135,7 +136,8 @@ static int change(struct provider_pass *prov, const struct tt_view *definition, 
     yyjson_mut_val *annotations = tt_json_mut_get(object.root, "metadata.annotations");
     yyjson_mut_val *versions = yyjson_val_mut_copy(object.doc, tt_json_get(text, "spec.versions"));
     return tt_json_put_str(object.doc, annotations, TT_STR(OWNER), prov->view.ref.name) &&
-                   tt_json_put_str(object.doc, annotations, TT_STR(SOURCE), tt_str_c(source_of(prov))) &&
+                   tt_json_put_str(object.doc, annotations, TT_STR(SOURCE),
+                                   tt_str_c(source_of(prov))) &&
                    tt_json_set(object.doc, object.root, "spec.versions", versions)
                ? tt_pass_update_admitted(prov->pass, definition, &object, err)
                : TT_TOO_LARGE(err, "the provider status");
@@ -190,7 +192,8 @@ static int describe(struct provider_pass *prov, struct tt_err *err)
 static uint64_t left_ms(const struct provider_pass *prov)
 {
     uint64_t now = prov->pass->now_ms;
-    bool is_healthy = prov->run.code == TT_OK && yyjson_obj_get(prov->run.result, "problem") == NULL;
+    bool is_healthy =
+        prov->run.code == TT_OK && yyjson_obj_get(prov->run.result, "problem") == NULL;
     uint64_t keep_ms = is_healthy ? RESYNC_MS : tt_effect_backoff_ms(&prov->run, RETRY_MS);
     uint64_t age_ms = now >= prov->run.ended_ms ? now - prov->run.ended_ms : keep_ms;
     return prov->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
@@ -217,7 +220,7 @@ static int update_status(struct provider_pass *prov, struct tt_err *err)
     const struct tt_condition ready = {
         .type = "Ready",
         .status = is_healthy ? "True" : "False",
-        .reason = is_healthy                   ? "Running"
+        .reason = is_healthy                ? "Running"
                   : prov->run.code == TT_OK ? "NotConfigured"
                                             : "NotRunning",
         .message = is_healthy ? TT_STR("the provider accepts its configuration") : problem};

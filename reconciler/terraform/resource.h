@@ -15,17 +15,17 @@
 #define TF_RUN "run" /* the effect used for all operations */
 
 struct resource_pass {
-    struct tt_pass *pass;     /* borrowed; NULL in a preview */
+    struct tt_pass *pass; /* borrowed; NULL in a preview */
     struct tt_view view;
     struct tt_object object;  /* mutable copy; its document also holds requests */
     struct tt_view provider;  /* its Provider */
     struct tt_effect_row run; /* latest run */
-    yyjson_mut_val *request;     /* the next request, without `do` */
-    struct tt_str tf_state;      /* encrypted; empty if the resource does not exist */
-    struct tt_str lost_state;       /* the state before a refresh found nothing */
-    struct tt_str taint;       /* error of a partial create; see taint_of */
+    yyjson_mut_val *request;  /* the next request, without `do` */
+    struct tt_str tf_state;   /* encrypted; empty if the resource does not exist */
+    struct tt_str lost_state; /* the state before a refresh found nothing */
+    struct tt_str taint;      /* error of a partial create; see taint_of */
     struct resource_state state;
-    bool is_waiting;              /* waiting for a repair slot */
+    bool is_waiting; /* waiting for a repair slot */
 };
 
 /* Reports whether the Provider allows the object's namespace. */

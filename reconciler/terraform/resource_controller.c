@@ -23,7 +23,7 @@
 #include "reconciler/terraform/terraform.h"
 
 enum {
-    CHECK_S = 60, /* default of the Provider's spec.checkSeconds */
+    CHECK_S = 60,            /* default of the Provider's spec.checkSeconds */
     REFRESH_TIMEOUT_S = 300, /* default of its spec.timeoutSeconds */
     RETRY_MS = 10000,
     APPLY_MS = 7200000, /* applies can be slow, as for databases */
@@ -48,7 +48,7 @@ static bool field_equals(const struct resource_pass *res, const char *field, con
 /* Finds the Provider that created the resource, if the spec now names another and the creator still
  * exists. Switching would orphan the resource or confuse it with another. */
 static int find_creator(const struct resource_pass *res, struct tt_view *ret_creator,
-                      struct tt_err *err)
+                        struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("infra.tutti.dev"),
                                       .resource = TT_STR("providers"),
@@ -95,9 +95,9 @@ static enum resource_run last_run(const struct resource_pass *res)
 {
     struct tt_str verb = tt_json_get_str(res->run.request, "do");
     return res->run.state != TT_EFFECT_DONE ? RUN_NONE
-           : tt_str_eq_c(verb, "apply")      ? RUN_APPLY
-           : tt_str_eq_c(verb, "delete")     ? RUN_DELETE
-                                             : RUN_REFRESH;
+           : tt_str_eq_c(verb, "apply")     ? RUN_APPLY
+           : tt_str_eq_c(verb, "delete")    ? RUN_DELETE
+                                            : RUN_REFRESH;
 }
 
 static enum resource_pending pending(const struct resource_pass *res)
@@ -124,7 +124,7 @@ static struct tt_str taint_of(const struct resource_pass *res)
         return TT_STR("");
     }
     return is_creation && res->run.code != TT_OK ? res->run.message
-                                                  : tt_json_get_str(request, "flaw");
+                                                 : tt_json_get_str(request, "flaw");
 }
 
 /* Returns the Provider's configuration. It is part of the desired state, so changing it does not
@@ -189,8 +189,10 @@ static bool carry_state(struct resource_pass *res, bool is_refresh)
     struct tt_str state = was_lost ? res->lost_state : res->tf_state;
     return (state.len == 0 || tt_json_set_str(doc, res->request, "state", state)) &&
            (res->taint.len == 0 || tt_json_set_str(doc, res->request, "flaw", res->taint)) &&
-           (!res->state.is_unconfirmed || tt_json_set(doc, res->request, "unsure", yyjson_mut_true(doc))) &&
-           (!res->state.may_repeat || tt_json_set(doc, res->request, "again", yyjson_mut_true(doc)));
+           (!res->state.is_unconfirmed ||
+            tt_json_set(doc, res->request, "unsure", yyjson_mut_true(doc))) &&
+           (!res->state.may_repeat ||
+            tt_json_set(doc, res->request, "again", yyjson_mut_true(doc)));
 }
 
 static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
@@ -204,7 +206,8 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
     const struct tt_effect effect = {.name = TF_RUN,
                                      .class = "terraform",
                                      .request = res->request,
-                                     .timeout_ms = is_refresh ? (uint32_t)(timeout_s * 1000) : APPLY_MS};
+                                     .timeout_ms =
+                                         is_refresh ? (uint32_t)(timeout_s * 1000) : APPLY_MS};
     int r = ok ? tt_effect_begin(res->pass, &res->view, &effect, err)
                : TT_TOO_LARGE(err, "the resource status");
     /* The pass relies on the object, so nothing is created for one that is deleted concurrently. */
@@ -235,14 +238,19 @@ static struct tt_condition needs_replacement(const struct resource_pass *res)
 {
     TT_AUTO_BUF struct tt_buf forces;
     tt_buf_init(&forces, FORCES_SIZE_MAX);
-    const char *text = tt_arena_printf(res->pass->arena,
-                                       "the resource cannot be updated in place (see status.changes): %.*s forces a replacement. Set spec.replace: WhenNeeded to allow it",
-                                       TT_STR_ARG(forces_of(res, &forces)));
-    char *taint = res->taint.len == 0
-                     ? NULL
-                     : tt_arena_printf(res->pass->arena,
-                                       "the resource was only partly created. Set spec.replace: WhenNeeded to recreate it or, if it is healthy, set spec.import to its ID. Provider error: %.*s",
-                                       TT_STR_ARG(res->taint));
+    const char *text =
+        tt_arena_printf(res->pass->arena,
+                        "the resource cannot be updated in place (see status.changes): %.*s forces "
+                        "a replacement. Set spec.replace: WhenNeeded to allow it",
+                        TT_STR_ARG(forces_of(res, &forces)));
+    char *taint =
+        res->taint.len == 0
+            ? NULL
+            : tt_arena_printf(
+                  res->pass->arena,
+                  "the resource was only partly created. Set spec.replace: WhenNeeded to recreate "
+                  "it or, if it is healthy, set spec.import to its ID. Provider error: %.*s",
+                  TT_STR_ARG(res->taint));
     return (struct tt_condition){.type = "Ready",
                                  .status = "False",
                                  .reason = "NeedsReplacement",
@@ -254,12 +262,13 @@ static struct tt_condition drifted(const struct resource_pass *res)
 {
     bool is_missing = res->state.pending == PENDING_CREATE,
          is_ignored = res->state.drift == TT_DRIFT_IGNORE;
-    return (struct tt_condition){"Ready", is_ignored && !is_missing ? "True" : "False",
-                                 !is_ignored ? "Drifted"
-                                 : is_missing   ? "NotFound"
-                                             : "Synced",
-                                 is_missing ? TT_STR("the resource was deleted externally")
-                                         : TT_STR("the resource was changed externally: see status.drift")};
+    return (struct tt_condition){
+        "Ready", is_ignored && !is_missing ? "True" : "False",
+        !is_ignored  ? "Drifted"
+        : is_missing ? "NotFound"
+                     : "Synced",
+        is_missing ? TT_STR("the resource was deleted externally")
+                   : TT_STR("the resource was changed externally: see status.drift")};
 }
 
 static struct tt_condition ready_condition(const struct resource_pass *res)
@@ -309,9 +318,10 @@ static bool copy_result(struct resource_pass *res, const char *from, const char 
 static int write_arguments(struct resource_pass *res, yyjson_val *derived, struct tt_err *err)
 {
     yyjson_mut_doc *doc = res->object.doc;
+    /* The update requeues it. */
     return tt_json_set(doc, res->object.root, "spec.arguments", yyjson_val_mut_copy(doc, derived))
                ? tt_pass_update_admitted(res->pass, &res->view, &res->object, err)
-               : TT_TOO_LARGE(err, "the resource status"); /* the update requeues it */
+               : TT_TOO_LARGE(err, "the resource status");
 }
 
 /* Writes status.drift with attribute names only, because values may be secret. A failed run changes
@@ -360,14 +370,15 @@ static int update_status(struct resource_pass *res, struct tt_err *err)
 
 /* Reports a missing, disallowed or changed Provider. `creator` is from find_creator. */
 static int report_no_provider(struct resource_pass *res, const struct tt_view *creator,
-                            struct tt_err *err)
+                              struct tt_err *err)
 {
     bool exists = res->provider.item != NULL, has_creator = creator->item != NULL;
     char *message =
         tt_arena_printf(res->pass->arena,
-                        has_creator    ? "the Provider %.*s created this resource: specify that Provider, or import it into another object"
-                        : exists ? "the Provider %.*s does not allow this namespace"
-                                   : "the Provider %.*s does not exist",
+                        has_creator ? "the Provider %.*s created this resource: specify that "
+                                      "Provider, or import it into another object"
+                        : exists    ? "the Provider %.*s does not allow this namespace"
+                                    : "the Provider %.*s does not exist",
                         TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",
@@ -384,11 +395,12 @@ static int report_no_provider(struct resource_pass *res, const struct tt_view *c
 static int acquire_slot(struct resource_pass *res, bool *ret_may, struct tt_err *err)
 {
     *ret_may = true;
-    if (res->state.last == RUN_DELETE || resource_drift_action(&res->state) != TT_DRIFT_ACTION_REPAIR) {
+    if (res->state.last == RUN_DELETE ||
+        resource_drift_action(&res->state) != TT_DRIFT_ACTION_REPAIR) {
         return TT_OK;
     }
     int r = tt_drift_acquire_slot(res->pass, &res->view, &res->object, drifted(res).message,
-                               ret_may, err);
+                                  ret_may, err);
     if (r == TT_OK && *ret_may) {
         return write_drift(res) ? TT_OK : TT_TOO_LARGE(err, "the resource status");
     }
@@ -463,7 +475,7 @@ static int sync_resource(struct resource_pass *res, struct tt_err *err)
         return tt_pass_add_finalizer(res->pass, &res->view, &res->object, FINALIZER, err);
     }
     return resource_decide(&res->state) == RESOURCE_RELEASE ? release(res, err)
-                                                         : act_with_provider(res, err);
+                                                            : act_with_provider(res, err);
 }
 
 /* The key is "NAMESPACE/PLURAL/NAME". */

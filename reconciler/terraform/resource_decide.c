@@ -13,17 +13,18 @@ static enum resource_action decide_deletion(const struct resource_state *state)
     if (!state->is_unconfirmed || state->may_repeat) {
         return RESOURCE_RELEASE;
     }
-    return state->has_import && !(state->last == RUN_REFRESH && state->is_recent && state->is_same_request)
+    return state->has_import &&
+                   !(state->last == RUN_REFRESH && state->is_recent && state->is_same_request)
                ? RESOURCE_REFRESH
                : RESOURCE_REPORT;
 }
 
 enum tt_drift_action resource_drift_action(const struct resource_state *state)
 {
-    return tt_drift_decide(
-        &(struct tt_drift_state){.differs = state->has_succeeded && state->pending != PENDING_NOTHING,
-                                     .is_changed = !state->is_applied,
-                                     .policy = state->drift});
+    return tt_drift_decide(&(struct tt_drift_state){.differs = state->has_succeeded &&
+                                                               state->pending != PENDING_NOTHING,
+                                                    .is_changed = !state->is_applied,
+                                                    .policy = state->drift});
 }
 
 /* Decides after a successful refresh or apply. */

@@ -14,16 +14,16 @@ enum resource_pending { PENDING_NOTHING, PENDING_CREATE, PENDING_UPDATE, PENDING
 
 struct resource_state {
     bool is_deleting;
-    bool is_retained;                  /* a data source, or deletionPolicy is Retain */
-    bool exists;                 /* the provider has returned a state */
-    bool existed;                /* it existed until a refresh, which may be wrong */
-    bool is_unconfirmed;                /* the outcome of a create is unknown */
+    bool is_retained;              /* a data source, or deletionPolicy is Retain */
+    bool exists;                   /* the provider has returned a state */
+    bool existed;                  /* it existed until a refresh, which may be wrong */
+    bool is_unconfirmed;           /* the outcome of a create is unknown */
     bool has_import;               /* an import is pending */
     bool may_repeat;               /* an unconfirmed create may be repeated */
     bool may_replace;              /* it may be deleted and recreated */
     enum resource_run last;        /* the provider's last operation */
     bool has_succeeded;            /* the last run succeeded */
-    bool is_same_request;             /* the last run was for the current desired state */
+    bool is_same_request;          /* the last run was for the current desired state */
     bool is_recent;                /* the last run is not stale yet */
     enum resource_pending pending; /* the action that a successful run reported */
     bool is_applied;               /* the current spec was fully applied before */
@@ -33,10 +33,10 @@ struct resource_state {
 enum tt_drift_action resource_drift_action(const struct resource_state *state);
 
 enum resource_action {
-    RESOURCE_REFRESH,   /* read the resource and plan */
-    RESOURCE_APPLY,  /* create or update */
+    RESOURCE_REFRESH, /* read the resource and plan */
+    RESOURCE_APPLY,   /* create or update */
     RESOURCE_DELETE,
-    RESOURCE_REPORT,   /* only report the state */
+    RESOURCE_REPORT,  /* only report the state */
     RESOURCE_RELEASE, /* remove the finalizer */
 };
 enum resource_action resource_decide(const struct resource_state *state);

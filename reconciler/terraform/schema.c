@@ -44,9 +44,9 @@ static int decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                   struct tt_arena *arena, ProtobufCMessage **ret, struct tt_err *err)
 {
     *ret = tt_unary_decode(type, bytes, arena);
-    return *ret != NULL ? TT_OK
-                        : TT_FAIL(err, TT_EPROTO,
-                                  "the provider's schema is malformed or too large");
+    return *ret != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EPROTO, "the provider's schema is malformed or too large");
 }
 
 int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, struct tt_err *err)
@@ -59,7 +59,8 @@ int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, s
                                     ? diagnostic->attribute->steps[0]->attribute_name
                                     : "";
             return TT_FAIL(err, TT_EINVALID, "%s%s%s%s%s", where, where[0] != '\0' ? ": " : "",
-                           diagnostic->summary, diagnostic->detail[0] != '\0' ? ": " : "", diagnostic->detail);
+                           diagnostic->summary, diagnostic->detail[0] != '\0' ? ": " : "",
+                           diagnostic->detail);
         }
     }
     return TT_OK;
@@ -67,7 +68,7 @@ int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, s
 
 /* Reads the response's diagnostics and capabilities. */
 static int read_metadata(struct tf_description *description, struct tt_arena *arena,
-                        struct tt_err *err)
+                         struct tt_err *err)
 {
     struct tt_wire in = tt_wire_of(tt_bytes_view(description->response));
     struct tt_str bytes;

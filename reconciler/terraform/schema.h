@@ -14,7 +14,7 @@
 
 struct tf_description {
     struct tt_bytes *response; /* owned */
-    bool plans_deletion;     /* the provider has the plan_destroy capability */
+    bool plans_deletion;       /* the provider has the plan_destroy capability */
 };
 /* Creates a description from a copy of `response`. */
 int tf_description_new(struct tt_str response, struct tf_description **ret_description,
@@ -25,7 +25,7 @@ void tf_description_free(void *description); /* accepts NULL */
 
 struct tf_schema {
     const struct tf_type *type;
-    int64_t version;            /* schema version of stored states */
+    int64_t version; /* schema version of stored states */
 };
 /* Decodes the schema of a resource, of a data source ("data.aws_ami") or, for "", of the provider's
  * configuration. */

@@ -269,7 +269,8 @@ static int derive_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjso
     const struct tf_type *ruled = tf_type_nested(field->type);
     if (field->is_sensitive) {
         return TT_FAIL(err, TT_EINVALID,
-                       "%.*s is sensitive and cannot be stored in the spec: provide it with spec.argumentSecrets",
+                       "%.*s is sensitive and cannot be stored in the spec: provide it with "
+                       "spec.argumentSecrets",
                        TT_STR_ARG(tt_str_head(field->name, NAME_SHOWN_MAX)));
     }
     if (ruled == field->type) {
@@ -284,7 +285,7 @@ static int derive_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjso
 }
 
 int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
-                   yyjson_mut_val *given, struct tt_err *err)
+                       yyjson_mut_val *given, struct tt_err *err)
 {
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
@@ -308,7 +309,7 @@ int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_m
 static bool could_match(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set);
 
 static bool items_could_match(const struct tf_type *item_type, yyjson_mut_val *prior,
-                         yyjson_mut_val *set)
+                              yyjson_mut_val *set)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
@@ -373,7 +374,7 @@ static bool has_configured(const struct tf_type *type, yyjson_mut_val *value)
         const struct tf_field *field = &type->fields[k];
         yyjson_mut_val *part = tt_json_member(value, field->name);
         found = !is_null(part) && (!field->is_computed || (tf_type_nested(field->type) != NULL &&
-                                                              has_configured(field->type, part)));
+                                                           has_configured(field->type, part)));
     }
     return found;
 }
@@ -458,7 +459,7 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
 /* ---- redacting ---- */
 
 static yyjson_mut_val *redact_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
-                                  yyjson_mut_val *value)
+                                    yyjson_mut_val *value)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;

@@ -16,7 +16,7 @@ int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val 
 /* Derives arguments from `state`: adds each non-computed attribute that the object `given` lacks.
  * Sensitive values cannot be stored in a spec, so TT_EINVALID names one that `given` lacks. */
 int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
-                   yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
+                       yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
 /* Returns the proposed new state: the configuration, with unset computed attributes taken from
  * `prior` (null for a new resource). Returns NULL if the arena is full. */
 yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *prior,

@@ -9,8 +9,8 @@ enum { NESTING_SINGLE = 1, NESTING_LIST, NESTING_SET, NESTING_MAP, NESTING_GROUP
 
 struct builder {
     struct tt_arena *arena;
-    unsigned depth;         /* of the type being built */
-    struct tt_err *err;     /* borrowed */
+    unsigned depth;     /* of the type being built */
+    struct tt_err *err; /* borrowed */
 };
 
 static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type **ret);

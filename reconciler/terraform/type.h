@@ -29,7 +29,7 @@ struct tf_type {
     const struct tf_type *item;    /* element type of a list, set or map */
     const struct tf_field *fields; /* of an object or, unnamed, of a tuple */
     size_t field_count;
-    bool has_schema;                /* a block or nested attribute */
+    bool has_schema; /* a block or nested attribute */
 };
 struct tf_field {
     struct tt_str name;         /* Terraform's spelling, such as "instance_type" */
@@ -37,11 +37,11 @@ struct tf_field {
     const struct tf_type *type; /* never NULL */
     bool is_required;
     bool is_optional;
-    bool is_computed;           /* the provider sets it if the user does not */
-    bool is_sensitive;          /* never displayed */
-    bool is_write_only;         /* never stored in the state */
-    bool is_block;              /* if absent, an empty collection instead of null */
-    bool is_group;              /* a single block that is always present */
+    bool is_computed;   /* the provider sets it if the user does not */
+    bool is_sensitive;  /* never displayed */
+    bool is_write_only; /* never stored in the state */
+    bool is_block;      /* if absent, an empty collection instead of null */
+    bool is_group;      /* a single block that is always present */
 };
 
 /* Builds the type of a resource, data source or provider configuration. */

@@ -84,9 +84,9 @@ void tf_mark_unknown(yyjson_mut_val *value)
 /* ---- reading ---- */
 
 struct reader {
-    struct tt_str left;  /* not read yet */
+    struct tt_str left; /* not read yet */
     yyjson_mut_doc *doc;
-    unsigned depth;      /* nesting of dynamic values */
+    unsigned depth; /* nesting of dynamic values */
 };
 
 enum shape {
@@ -282,7 +282,7 @@ static yyjson_mut_val *read_scalar(struct reader *in, const struct tf_type *type
 /* ---- canonical set order ---- */
 
 struct sorted {
-    struct tt_buf text;    /* the sort key */
+    struct tt_buf text; /* the sort key */
     yyjson_mut_val *value;
 };
 

@@ -32,7 +32,7 @@ struct event_log {
     uint64_t newest;           /* newest observed revision */
     uint64_t before;           /* `newest` at the last reset */
     uint64_t lost;             /* total changes dropped or possibly missed */
-    uint64_t reported;             /* losses reported so far, including write failures */
+    uint64_t reported;         /* losses reported so far, including write failures */
 };
 /* The output for one change. */
 struct batch {
@@ -40,7 +40,7 @@ struct batch {
     struct tt_observer *observer; /* borrowed */
     const struct tt_view *view;   /* the Execution */
     struct tt_str arn;
-    int64_t after, last;          /* event ids in (after, last] */
+    int64_t after, last; /* event ids in (after, last] */
     struct tt_buf lines;
 };
 
@@ -59,8 +59,9 @@ static bool matches_level(struct tt_str level, struct tt_str type)
         is_error = is_error || tt_str_ends(type, tt_str_c(ends[i]));
     }
     return tt_str_eq_c(level, "All") ||
-           (is_error && (tt_str_eq_c(level, "Error") ||
-                       (tt_str_eq_c(level, "Fatal") && tt_str_starts(type, TT_STR("Execution")))));
+           (is_error &&
+            (tt_str_eq_c(level, "Error") ||
+             (tt_str_eq_c(level, "Fatal") && tt_str_starts(type, TT_STR("Execution")))));
 }
 
 /* ---- lines ---- */
@@ -116,8 +117,7 @@ static bool write_row(struct batch *batch, const struct tt_item *row)
     bool ok =
         tt_journal_expand(&text, row->value.bytes, batch->view->root, NULL, scratch, NULL) == TT_OK;
     tt_buf_char(&text, ']');
-    ok = ok && tt_buf_ok(&text) &&
-              tt_json_read(scratch, tt_buf_view(&text), &doc, NULL) == TT_OK;
+    ok = ok && tt_buf_ok(&text) && tt_json_read(scratch, tt_buf_view(&text), &doc, NULL) == TT_OK;
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, count, event)
     {
         int64_t id = tt_json_get_i64(event, "id", 0);
@@ -174,8 +174,8 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
                             tt_workflow_title(view->root));
 }
 
-static void log_change(struct event_log *log, struct tt_observer *observer, const struct tt_view *view,
-                 int64_t after)
+static void log_change(struct event_log *log, struct tt_observer *observer,
+                       const struct tt_view *view, int64_t after)
 {
     struct batch batch = {
         .log = log,

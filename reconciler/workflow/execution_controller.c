@@ -19,11 +19,11 @@
 
 enum {
     RUNS_MAX = 256,                     /* executions with a commit in flight */
-    NESTED_MAX = 10000,                  /* see step_may_start_child */
+    NESTED_MAX = 10000,                 /* see step_may_start_child */
     INDEX_MAX = 100000,                 /* root executions that have nested ones */
     TERM_SIZE = TT_OBJECT_KEY_SIZE_MAX, /* namespace/name */
-    DEPTH_MAX = 8, /* nesting limit; stops infinite recursion */
-    TASKS_SIZE_MAX = 384 << 10, /* leaves space for the pass's other writes */
+    DEPTH_MAX = 8,                      /* nesting limit; stops infinite recursion */
+    TASKS_SIZE_MAX = 384 << 10,         /* leaves space for the pass's other writes */
     /* The write rate of an execution that never waits: 0.5 MB/s, a few thousand transitions. */
     SHARE_BYTES_PER_MS = 512,
 };
@@ -61,7 +61,8 @@ static int write_row(const struct execution_step *step, const char *table, struc
 
 /* Stores a snapshot of the StateMachine unless this revision has one. It relies on the
  * StateMachine, which the cleanup of unused snapshots requires (state_machine_controller.c). */
-static int snapshot_machine(const struct execution_step *step, const struct tt_view *machine, struct tt_err *err)
+static int snapshot_machine(const struct execution_step *step, const struct tt_view *machine,
+                            struct tt_err *err)
 {
     struct tt_str id = tt_journal_machine_id(&step->object), existing;
     int r = tt_pass_rely(step->pass, machine, err);
@@ -113,7 +114,8 @@ static int after_step(struct execution_step *step, struct tt_err *err)
     if (!tt_journal_step(&step->journal, &step->now)) {
         return TT_TOO_LARGE(err, "the execution status");
     }
-    if (step->wake_ms > 0 && step->wake_ms <= now_ms) { /* runnable now: yield to other executions */
+    /* Runnable now: yield to other executions. */
+    if (step->wake_ms > 0 && step->wake_ms <= now_ms) {
         step->wake_ms = now_ms + 1 + step->journal.history.len / SHARE_BYTES_PER_MS;
     }
     return tasks_update(step, err);
@@ -121,7 +123,8 @@ static int after_step(struct execution_step *step, struct tt_err *err)
 
 /* Fails the execution with an error that no state can catch, such as an oversized result or
  * unreadable state. */
-static int fail_execution(struct execution_step *step, const char *error, struct tt_str cause, struct tt_err *err)
+static int fail_execution(struct execution_step *step, const char *error, struct tt_str cause,
+                          struct tt_err *err)
 {
     char *copy = tt_arena_strndup(step->pass->arena, cause.ptr, cause.len);
     step->now = (struct tt_asl_outcome){.status = TT_ASL_FAILED,
@@ -131,7 +134,8 @@ static int fail_execution(struct execution_step *step, const char *error, struct
     return after_step(step, err);
 }
 
-int step_advance(struct execution_step *step, const struct tt_asl_signal *signal, struct tt_err *err)
+int step_advance(struct execution_step *step, const struct tt_asl_signal *signal,
+                 struct tt_err *err)
 {
     struct tt_err why;
     tt_err_init(&why);
@@ -176,7 +180,8 @@ static bool has_inline_definition(const struct execution_step *step)
 /* Finds the StateMachine or version to run; ret_machine->item is NULL if there is none. A valid
  * alias was resolved to a version at creation. A version left by an earlier StateMachine of the
  * same name does not count. */
-static int find_machine(const struct execution_step *step, struct tt_view *ret_machine, struct tt_err *err)
+static int find_machine(const struct execution_step *step, struct tt_view *ret_machine,
+                        struct tt_err *err)
 {
     const struct tt_object_ref ref = tt_journal_machine(&step->object);
     if (has_inline_definition(step)) {
@@ -210,15 +215,15 @@ static int start(struct execution_step *step, struct tt_err *err)
     }
     if (tt_view_i64(&step->view, "spec.depth", 0) > DEPTH_MAX) {
         return fail_execution(step, "States.Runtime", TT_STR("executions are nested too deeply"),
-                       err);
+                              err);
     }
     if (machine.item == NULL) {
         bool is_plain = tt_view_str(&step->view, "spec.alias").len == 0 &&
                         tt_view_i64(&step->view, "spec.version", 0) == 0;
         return fail_execution(step, "States.Runtime",
-                       is_plain ? TT_STR("the StateMachine does not exist")
-                                : TT_STR("the StateMachine has no such version or alias"),
-                       err);
+                              is_plain ? TT_STR("the StateMachine does not exist")
+                                       : TT_STR("the StateMachine has no such version or alias"),
+                              err);
     }
     r = compile_machine(step, machine.root, &why);
     if (r == TT_OK) {
@@ -231,7 +236,9 @@ static int start(struct execution_step *step, struct tt_err *err)
     }
     r = after_step(step, err);
     bool has_state = step->now.state.len > 0; /* running, or it can be redriven */
-    return r == TT_OK && has_state && !has_inline_definition(step) ? snapshot_machine(step, &machine, err) : r;
+    return r == TT_OK && has_state && !has_inline_definition(step)
+               ? snapshot_machine(step, &machine, err)
+               : r;
 }
 
 /* Loads the wake time and history size of an execution without tasks. An unknown wake time defaults
@@ -273,8 +280,8 @@ static int load(struct execution_step *step, struct tt_err *err)
     if (tt_json_read(arena, machine, &machine_doc, NULL) ||
         tt_json_parse(arena, tasks, TT_JSON_DUPLICATES_REJECT, NULL, &tasks_doc, NULL) ||
         compile_machine(step, yyjson_doc_get_root(machine_doc), NULL) != TT_OK) {
-        return fail_execution(step, "States.Runtime", TT_STR("the execution's stored state is missing or unreadable"),
-                       err);
+        return fail_execution(step, "States.Runtime",
+                              TT_STR("the execution's stored state is missing or unreadable"), err);
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(tasks_doc);
     yyjson_mut_val *list = tt_json_copy(step->object.doc, tt_json_member(root, TT_STR("tasks")));
@@ -356,7 +363,7 @@ static int commit(struct execution_step *step, struct tt_err *err)
     int r = TT_OK;
     if (!tasks_fit(step)) {
         r = fail_execution(step, "States.DataLimitExceeded",
-                    TT_STR("the input of the pending tasks exceeds the size limit"), err);
+                           TT_STR("the input of the pending tasks exceeds the size limit"), err);
     }
     r = r == TT_OK ? tasks_sync(step, err) : r;
     if (r != TT_OK || !step->has_stepped) {
@@ -410,7 +417,7 @@ static bool is_redriven(const struct execution_step *step)
 static int redrive(struct execution_step *step, struct tt_err *err)
 {
     static const char *const cleared[] = {"status.completionTime", "status.error", "status.cause",
-                                       "status.conditions"};
+                                          "status.conditions"};
     const struct tt_asl_signal again = {.kind = TT_ASL_REDRIVE};
     int64_t count = tt_view_i64(&step->view, "spec.redrive", 0);
     for (size_t i = 0; i < sizeof cleared / sizeof cleared[0]; i++) {
@@ -429,7 +436,8 @@ static int redrive(struct execution_step *step, struct tt_err *err)
 int step_expire(struct execution_step *step, struct tt_err *err)
 {
     bool is_removed = false;
-    if (!tt_journal_set_finalizer(&step->object, false)) { /* only in the copy, to find other finalizers */
+    /* Only in the copy, to find other finalizers. */
+    if (!tt_journal_set_finalizer(&step->object, false)) {
         return TT_TOO_LARGE(err, "the execution status");
     }
     if (yyjson_mut_arr_size(tt_json_mut_get(step->object.root, "metadata.finalizers")) > 0) {
@@ -533,7 +541,7 @@ bool step_may_start_child(const struct execution_step *step)
 }
 
 static void index_nested(const struct execution_controller *self, const struct tt_view *view,
-                        bool exists)
+                         bool exists)
 {
     char text[TERM_SIZE];
     if (tt_view_i64(view, "spec.depth", 0) < 2) {
@@ -554,7 +562,8 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
     r = r == TT_OK ? sync_execution(&step, err) : r;
     if (r == TT_EBUSY) { /* a partial step must never commit */
-        r = TT_FAIL(err, TT_ETOOLARGE, "a step of the execution exceeds the transaction size limit");
+        r = TT_FAIL(err, TT_ETOOLARGE,
+                    "a step of the execution exceeds the transaction size limit");
     }
     tt_journal_close(&step.journal);
     tt_asl_machine_free(step.machine);
@@ -563,8 +572,9 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
 
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms)
 {
-    bool is_idle = !tt_view_is_deleting(view) && tt_view_i64(view, "status.observedGeneration", -1) ==
-                                                   tt_view_i64(view, "metadata.generation", 0);
+    bool is_idle =
+        !tt_view_is_deleting(view) && tt_view_i64(view, "status.observedGeneration", -1) ==
+                                          tt_view_i64(view, "metadata.generation", 0);
     if (!is_idle || !tt_time_parse(tt_view_str(view, "status.wakeTime"), ret_wake_ms)) {
         *ret_wake_ms = 0;
     }
@@ -575,7 +585,7 @@ bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms)
  * passes for a large number of waiting executions. Finished ones are left to
  * expiry_controller.c. */
 static void observe_execution(const struct execution_controller *self, struct tt_observer *observer,
-                           const struct tt_change *change, const struct tt_object_ref *ref)
+                              const struct tt_change *change, const struct tt_object_ref *ref)
 {
     const struct tt_item *item = change->item != NULL ? change->item : change->prev;
     struct tt_view view;

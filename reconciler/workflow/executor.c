@@ -86,7 +86,7 @@ bool executor_has_activity(void *context, struct tt_str resource)
 /* ---- backing objects ---- */
 
 static yyjson_mut_val *task_spec(const struct execution_step *step, const struct tt_asl_task *task,
-                            struct tt_str deadline)
+                                 struct tt_str deadline)
 {
     yyjson_mut_doc *doc = step->object.doc;
     return TT_JSON_BUILD(
@@ -96,8 +96,8 @@ static yyjson_mut_val *task_spec(const struct execution_step *step, const struct
         TT_IN(deadline));
 }
 
-static yyjson_mut_val *approval_spec(const struct execution_step *step, const struct tt_asl_task *task,
-                                struct tt_str deadline)
+static yyjson_mut_val *approval_spec(const struct execution_step *step,
+                                     const struct tt_asl_task *task, struct tt_str deadline)
 {
     yyjson_mut_doc *doc = step->object.doc;
     yyjson_mut_val *assignees = tt_json_member(task->input, TT_STR("assignees"));
@@ -145,8 +145,8 @@ static struct tt_str title_of(const struct execution_step *step, const struct tt
 }
 
 /* Builds the spec of a child Execution. */
-static yyjson_mut_val *execution_spec(const struct execution_step *step, const struct tt_asl_task *task,
-                           struct tt_str title)
+static yyjson_mut_val *execution_spec(const struct execution_step *step,
+                                      const struct tt_asl_task *task, struct tt_str title)
 {
     yyjson_mut_doc *doc = step->object.doc;
     yyjson_mut_val *input = tt_json_member(task->input, TT_STR("Input"));
@@ -158,15 +158,14 @@ static yyjson_mut_val *execution_spec(const struct execution_step *step, const s
         TT_IN(machine_of(step, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
         TT_IN(input != NULL ? tt_json_copy(doc, input) : yyjson_mut_obj(doc)),
         TT_IN(tt_view_i64(&step->view, "spec.depth", 0) + 1), TT_IN(step_root_name(&step->view)));
-    bool ok =
-        ttl_s < 0 || tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s);
+    bool ok = ttl_s < 0 || tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s);
     return ok ? spec : NULL;
 }
 
 /* Whether a name is unused, taken by another execution, or taken by the one with this title. */
 enum name_use { FREE, ANOTHERS, SAME };
-static enum name_use look_up(const struct execution_step *step, struct tt_str name, struct tt_str machine,
-                          struct tt_str title)
+static enum name_use look_up(const struct execution_step *step, struct tt_str name,
+                             struct tt_str machine, struct tt_str title)
 {
     const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
                                       .resource = TT_STR("executions"),
@@ -184,19 +183,19 @@ static enum name_use look_up(const struct execution_step *step, struct tt_str na
 
 /* Returns the object name for an execution title by the same rule as the API, so that an existing
  * execution is found. */
-static struct tt_str name_for_title(const struct execution_step *step, struct tt_str machine, struct tt_str title)
+static struct tt_str name_for_title(const struct execution_step *step, struct tt_str machine,
+                                    struct tt_str title)
 {
     struct tt_arena *arena = step->pass->arena;
     struct tt_str name = tt_workflow_object_name(arena, title, TT_STR("")),
                   other = tt_workflow_object_name(arena, title, machine);
     enum name_use use = look_up(step, name, machine, title);
-    return use == ANOTHERS || (use == FREE && look_up(step, other, machine, title) == SAME)
-               ? other
-               : name;
+    return use == ANOTHERS || (use == FREE && look_up(step, other, machine, title) == SAME) ? other
+                                                                                            : name;
 }
 
-static const char *name_of(const struct execution_step *step, const struct tt_asl_task *task, size_t executor,
-                           struct tt_str title)
+static const char *name_of(const struct execution_step *step, const struct tt_asl_task *task,
+                           size_t executor, struct tt_str title)
 {
     struct tt_str prefix = tt_journal_task_prefix(&step->object),
                   uid = tt_str_head(tt_view_uid(&step->view), 8);
@@ -224,9 +223,9 @@ yyjson_mut_val *executor_record(const struct execution_step *step, const struct 
         return object_task_record(step, task);
     }
     struct tt_str title = executor == MACHINE ? title_of(step, task) : TT_STR("");
-    yyjson_mut_val *spec = executor == WORKER   ? task_spec(step, task, tt_str(text, size))
+    yyjson_mut_val *spec = executor == WORKER     ? task_spec(step, task, tt_str(text, size))
                            : executor == APPROVER ? approval_spec(step, task, tt_str(text, size))
-                                            : execution_spec(step, task, title);
+                                                  : execution_spec(step, task, title);
     const char *name = name_of(step, task, executor, title);
     struct tt_str sync =
         tt_str_skip(task->resource, executor == MACHINE ? sizeof NESTED - 1 : SIZE_MAX);
@@ -271,7 +270,8 @@ static bool fail(struct tt_asl_signal *signal, struct tt_str error, struct tt_st
     return true;
 }
 
-static bool begin(const struct execution_step *step, yyjson_mut_val *task, struct tt_asl_signal *signal)
+static bool begin(const struct execution_step *step, yyjson_mut_val *task,
+                  struct tt_asl_signal *signal)
 {
     signal->kind = TT_ASL_TASK_STARTED;
     return tt_json_member(task, TT_STR("started")) == NULL &&
@@ -279,8 +279,8 @@ static bool begin(const struct execution_step *step, yyjson_mut_val *task, struc
                        yyjson_mut_true(step->object.doc));
 }
 
-static bool poll_worker(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                        struct tt_asl_signal *signal)
+static bool poll_worker(const struct execution_step *step, yyjson_mut_val *task,
+                        const struct tt_view *view, struct tt_asl_signal *signal)
 {
     yyjson_mut_doc *doc = step->object.doc;
     struct tt_str phase = tt_view_str(view, "status.phase");
@@ -304,7 +304,7 @@ static bool poll_worker(const struct execution_step *step, yyjson_mut_val *task,
 }
 
 static bool poll_approval(const struct execution_step *step, const struct tt_view *view,
-                        struct tt_asl_signal *signal)
+                          struct tt_asl_signal *signal)
 {
     struct tt_str decision = tt_view_str(view, "status.decision");
     struct tt_str by = tt_view_str(view, "status.by"),
@@ -316,8 +316,9 @@ static bool poll_approval(const struct execution_step *step, const struct tt_vie
         return fail(signal, TT_STR("Rejected"), tt_str_c(cause != NULL ? cause : ""));
     }
     signal->kind = TT_ASL_TASK_SUCCEEDED;
-    signal->output = serialize(step, TT_JSON_BUILD(step->object.doc, "{decision: %, by: %, comment: %}",
-                                              TT_IN(decision), TT_IN(by), TT_IN(comment)));
+    signal->output =
+        serialize(step, TT_JSON_BUILD(step->object.doc, "{decision: %, by: %, comment: %}",
+                                      TT_IN(decision), TT_IN(by), TT_IN(comment)));
     return decision.len > 0;
 }
 
@@ -337,7 +338,8 @@ static int64_t start_of(const struct tt_view *view)
 }
 
 /* Returns a payload as a JSON string for .sync and as a value for .sync:2. */
-static struct tt_json_in payload(const struct execution_step *step, yyjson_mut_val *task, yyjson_val *value)
+static struct tt_json_in payload(const struct execution_step *step, yyjson_mut_val *task,
+                                 yyjson_val *value)
 {
     return value != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "sync"), ".sync")
                ? tt_json_in_text(step_json(step, value))
@@ -353,13 +355,13 @@ static struct tt_str machine_title(yyjson_mut_val *task, const struct tt_view *v
 
 /* Builds the StartExecution response. */
 static struct tt_str start_response(const struct execution_step *step, yyjson_mut_val *task,
-                             const struct tt_view *view)
+                                    const struct tt_view *view)
 {
-    return serialize(step,
-                TT_JSON_BUILD(step->object.doc, "{ExecutionArn: %, StartDate: %}",
-                              TT_IN(tt_execution_arn(step->pass->arena, machine_title(task, view),
-                                                     tt_workflow_title(view->root))),
-                              TT_IN(start_of(view))));
+    return serialize(
+        step, TT_JSON_BUILD(step->object.doc, "{ExecutionArn: %, StartDate: %}",
+                            TT_IN(tt_execution_arn(step->pass->arena, machine_title(task, view),
+                                                   tt_workflow_title(view->root))),
+                            TT_IN(start_of(view))));
 }
 
 /* Builds the DescribeExecution response, which Step Functions uses as the task result. */
@@ -383,14 +385,13 @@ static struct tt_str describe(const struct execution_step *step, yyjson_mut_val 
         TT_IN(tt_workflow_status(view->root)), TT_IN(time_of(view, "status.completionTime")),
         payload(step, task, tt_json_get(view->root, "spec.input")), payload(step, task, output),
         TT_IN(tt_view_str(view, "status.error")), TT_IN(tt_view_str(view, "status.cause")));
-    bool ok =
-        output == NULL || tt_json_put(doc, out, TT_STR("OutputDetails"),
-                                      TT_JSON_BUILD(doc, "{Included: %}", TT_IN((bool)true)));
+    bool ok = output == NULL || tt_json_put(doc, out, TT_STR("OutputDetails"),
+                                            TT_JSON_BUILD(doc, "{Included: %}", TT_IN((bool)true)));
     return serialize(step, ok ? out : NULL);
 }
 
-static bool submit(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                   struct tt_asl_signal *signal)
+static bool submit(const struct execution_step *step, yyjson_mut_val *task,
+                   const struct tt_view *view, struct tt_asl_signal *signal)
 {
     signal->kind = TT_ASL_TASK_SUBMITTED;
     signal->output = start_response(step, task, view);
@@ -399,8 +400,8 @@ static bool submit(const struct execution_step *step, yyjson_mut_val *task, cons
                        yyjson_mut_true(step->object.doc));
 }
 
-static bool poll_child(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                         struct tt_asl_signal *signal)
+static bool poll_child(const struct execution_step *step, yyjson_mut_val *task,
+                       const struct tt_view *view, struct tt_asl_signal *signal)
 {
     struct tt_str kind, name, uid, phase = tt_view_str(view, "status.phase");
     if (!has_recorded_uid(task, view) || !tt_view_controller(view, &kind, &name, &uid) ||
@@ -423,8 +424,8 @@ static bool poll_child(const struct execution_step *step, yyjson_mut_val *task, 
     return true;
 }
 
-bool executor_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-               struct tt_asl_signal *signal)
+bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
+                   const struct tt_view *view, struct tt_asl_signal *signal)
 {
     if (executor_is_builtin(task)) {
         return object_task_poll(step, task, view, signal);
@@ -462,8 +463,8 @@ bool executor_poll(const struct execution_step *step, yyjson_mut_val *task, cons
 
 /* ---- cancellation ---- */
 
-int executor_cancel(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                 struct tt_err *err)
+int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_view *view, struct tt_err *err)
 {
     struct tt_object object;
     struct tt_str uid, name, kind;

@@ -22,12 +22,12 @@
 #include "reconciler/workflow/workflow.h"
 
 enum {
-    TAKEN_MAX = 64,            /* executions per pass */
-    TEXT_SIZE_MAX = 4 << 20,   /* bytes of their objects; the last may exceed it */
-    ROWS_BESIDE = 4,           /* writes per execution besides its history */
-    STALE_MAX = 64 << 20,      /* bytes pinned by stale entries */
-    YOUNG_MS = 60 * 1000,      /* exempt from early eviction for this long */
-    RECHECK_MS = 30 * 1000, /* interval of the limit check */
+    TAKEN_MAX = 64,          /* executions per pass */
+    TEXT_SIZE_MAX = 4 << 20, /* bytes of their objects; the last may exceed it */
+    ROWS_BESIDE = 4,         /* writes per execution besides its history */
+    STALE_MAX = 64 << 20,    /* bytes pinned by stale entries */
+    YOUNG_MS = 60 * 1000,    /* exempt from early eviction for this long */
+    RECHECK_MS = 30 * 1000,  /* interval of the limit check */
     NAMESPACES_MAX = 1 << 20,
     KEPT_MAX = 1000000,
     OBJECT_SIZE = 1280,    /* bytes of a typical object */
@@ -42,10 +42,10 @@ struct due {
 /* A min-heap by at_ms. The entries that the last pass took follow it in the array, because their
  * commit may have failed. */
 struct heap {
-    struct due *items;  /* owned */
-    size_t count;       /* excluding taken entries */
+    struct due *items; /* owned */
+    size_t count;      /* excluding taken entries */
     size_t taken_count;
-    size_t capacity;        /* of `items` */
+    size_t capacity; /* of `items` */
 };
 
 /* The finished executions of a namespace. */
@@ -59,7 +59,7 @@ struct ns_queue {
 
 struct expiry {
     struct tt_controller controller; /* first member */
-    struct tt_map *queues;          /* owned; namespace to struct ns_queue */
+    struct tt_map *queues;           /* owned; namespace to struct ns_queue */
     struct tt_executions_kept max;   /* for all namespaces together */
     uint64_t size;                   /* bytes of all queued objects */
 };
@@ -336,7 +336,7 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
 
 /* Accounts for the stale entry that a change of a finished execution leaves behind. */
 static void count_stale(const struct expiry *expiry, const struct tt_item *prev, struct tt_str ns,
-                       struct tt_observer *observer)
+                        struct tt_observer *observer)
 {
     struct ns_queue *queue = tt_map_get(expiry->queues, ns);
     if (queue != NULL &&
@@ -376,9 +376,10 @@ static void expiry_observe(struct tt_controller *self, const struct tt_change *c
     if (change->prev != NULL) {
         count_stale(expiry_of(self), change->prev, ref->ns, observer);
     }
+    /* Only the spec can request deletion. */
     if (!tt_observe_view(observer, change->item, &view) || !step_is_idle(&view, &due.wall_ms) ||
         due.wall_ms == 0 || !tt_time_parse(tt_view_str(&view, "status.completionTime"), &end_ms) ||
-        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) { /* only the spec can request deletion */
+        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) {
         return;
     }
     struct ns_queue *queue = queue_of(expiry_of(self), ref->ns);
@@ -403,8 +404,9 @@ static void expiry_free(struct tt_controller *self)
 struct tt_executions_kept tt_executions_kept_max(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), page_size = sysconf(_SC_PAGESIZE);
-    uint64_t memory = pages > 0 && page_size > 0 ? (uint64_t)pages * (uint64_t)page_size
-                                                 : UINT64_MAX; /* unknown */
+    /* unknown. */
+    uint64_t memory =
+        pages > 0 && page_size > 0 ? (uint64_t)pages * (uint64_t)page_size : UINT64_MAX;
     size_t count = (size_t)tt_u64_min(KEPT_MAX, memory / 4 / EXECUTION_SIZE);
     return (struct tt_executions_kept){.count = count, .size = (uint64_t)count * OBJECT_SIZE};
 }

@@ -27,8 +27,9 @@ static void parse_name(struct function_task *ret, struct tt_str text)
 {
     ptrdiff_t at = text.len > 0 ? tt_str_find_str(text, TT_STR(MARK)) : -1;
     ret->qualifier = tt_str_skip(text, at >= 0 ? (size_t)at + sizeof MARK - 1 : 0);
+    /* The name becomes part of a URL. */
     if (!tt_str_cut(&ret->qualifier, ':', &ret->name) ||
-        !tt_workflow_function(ret->name, ret->object)) { /* the name becomes part of a URL */
+        !tt_workflow_function(ret->name, ret->object)) {
         ret->name = TT_STR("");
     }
 }

@@ -9,8 +9,8 @@ enum {
     REMOVED_MAX = 64,          /* rows removed by a cleanup pass */
 };
 
-static int find_rows(const struct execution_step *step, struct tt_buf *ret_from, struct tt_buf *ret_to,
-                     struct tt_err *err)
+static int find_rows(const struct execution_step *step, struct tt_buf *ret_from,
+                     struct tt_buf *ret_to, struct tt_err *err)
 {
     tt_buf_init(ret_from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(ret_to, TT_OBJECT_KEY_SIZE_MAX);
@@ -22,7 +22,8 @@ static int find_rows(const struct execution_step *step, struct tt_buf *ret_from,
 }
 
 /* Opens a scan of the execution's history rows, oldest first. */
-static int scan_rows(const struct execution_step *step, struct tt_scan **ret_scan, struct tt_err *err)
+static int scan_rows(const struct execution_step *step, struct tt_scan **ret_scan,
+                     struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
@@ -54,8 +55,8 @@ int history_measure(struct execution_step *step, struct tt_err *err)
 
 /* Removes at most `count` of the oldest rows, until `size` bytes are freed. *ret_left is the part
  * of `size` that remains, or 0 if no rows are left. */
-static int remove_oldest(struct execution_step *step, uint64_t size, size_t count, uint64_t *ret_left,
-                         struct tt_err *err)
+static int remove_oldest(struct execution_step *step, uint64_t size, size_t count,
+                         uint64_t *ret_left, struct tt_err *err)
 {
     TT_AUTO(tt_scan) scan = NULL;
     const struct tt_item *item = NULL;

@@ -20,7 +20,7 @@ enum {
     FUNCTION_MS_MAX = 15 * 60 * 1000, /* Lambda's limit */
     CAUSE_SIZE_MAX = 4096,
     TEXT_SIZE_MAX = 120 << 10, /* escaping in the request may double it */
-    UNCLAIMED_MAX = 1000000,        /* unclaimed function tasks per namespace */
+    UNCLAIMED_MAX = 1000000,   /* unclaimed function tasks per namespace */
 };
 #define RESOURCE  "arn:aws:states:::http:invoke"
 #define FINALIZER WORKFLOW_GROUP "/request"
@@ -29,8 +29,8 @@ enum {
 #define ANY       "default" /* the fallback Function */
 
 struct http_controller {
-    struct tt_controller base; /* first member */
-    struct tt_index *unclaimed;     /* namespace to unclaimed function tasks */
+    struct tt_controller base;  /* first member */
+    struct tt_index *unclaimed; /* namespace to unclaimed function tasks */
 };
 
 struct http_pass {
@@ -151,10 +151,9 @@ static int claim(struct http_pass *rec, struct tt_err *err)
     const char *scope = region.len > 0 ? tt_arena_printf(rec->pass->arena, "aws:amz:%.*s:lambda",
                                                          TT_STR_ARG(region))
                                        : "";
-    return scope != NULL
-               ? begin(rec, function_request(doc, &rec->function, &rec->view, &endpoint),
-                       tt_str_c(scope), err)
-               : TT_TOO_LARGE(err, "the task status");
+    return scope != NULL ? begin(rec, function_request(doc, &rec->function, &rec->view, &endpoint),
+                                 tt_str_c(scope), err)
+                         : TT_TOO_LARGE(err, "the task status");
 }
 
 /* ---- responses ---- */
@@ -171,7 +170,7 @@ static yyjson_mut_val *status_of(const struct http_pass *rec)
                             : rec->call.code == TT_ETIMEOUT  ? "States.Timeout"
                             : rec->call.code == TT_ETOOLARGE ? TOO_LARGE
                             : is_function(rec)               ? "Lambda.SdkClientException"
-                                                              : "States.Http.Socket";
+                                                             : "States.Http.Socket";
         return fail(rec, error, rec->call.message);
     }
     if (is_function(rec)) {
@@ -268,7 +267,7 @@ static void observe_task(const struct http_controller *self, const struct tt_cha
         return;
     }
     bool is_unclaimed = change->item != NULL && function_task_of(&task).name.len > 0 &&
-                   tt_view_str(&task, "status.phase").len == 0;
+                        tt_view_str(&task, "status.phase").len == 0;
     (is_unclaimed ? tt_index_add : tt_index_remove)(self->unclaimed, task.ref.ns, task.ref.name);
     if (change->item != NULL) {
         tt_observe_object(observer, task.ref.ns, task.ref.name);

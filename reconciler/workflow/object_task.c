@@ -30,7 +30,8 @@ struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_m
                                   .name = tt_json_mut_get_str(task, "name")};
 }
 
-yyjson_mut_val *object_task_record(const struct execution_step *step, const struct tt_asl_task *task)
+yyjson_mut_val *object_task_record(const struct execution_step *step,
+                                   const struct tt_asl_task *task)
 {
     yyjson_mut_doc *doc = step->object.doc;
     struct tt_str what = tt_str_skip(task->resource, sizeof "object:" - 1);
@@ -48,8 +49,8 @@ yyjson_mut_val *object_task_record(const struct execution_step *step, const stru
 
 /* ---- executing ---- */
 
-static int create(const struct execution_step *step, const struct tt_kind *kind, yyjson_mut_val *desired,
-                  struct tt_err *err)
+static int create(const struct execution_step *step, const struct tt_kind *kind,
+                  yyjson_mut_val *desired, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(step->pass->arena);
     yyjson_mut_val *root = doc != NULL ? tt_json_copy(doc, desired) : NULL;
@@ -60,8 +61,8 @@ static int create(const struct execution_step *step, const struct tt_kind *kind,
     return tt_pass_create(step->pass, kind, step->view.ref.ns, doc, err);
 }
 
-static int update(const struct execution_step *step, const struct tt_view *view, yyjson_mut_val *desired,
-                  struct tt_err *err)
+static int update(const struct execution_step *step, const struct tt_view *view,
+                  yyjson_mut_val *desired, struct tt_err *err)
 {
     struct tt_object object;
     struct tt_issues issues;
@@ -85,8 +86,9 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
     if (kind == NULL || ref.name.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the kind is unknown or metadata.name is missing");
     }
+    /* This pass already writes it. */
     if (tt_str_eq_c(ref.group, WORKFLOW_GROUP) && tt_str_eq_c(ref.resource, "executions") &&
-        tt_str_eq(ref.name, step->view.ref.name)) { /* this pass already writes it */
+        tt_str_eq(ref.name, step->view.ref.name)) {
         return TT_FAIL(err, TT_EBADREQUEST, "an execution cannot modify or delete itself");
     }
     (void)tt_json_remove_path(desired, "metadata.namespace"); /* always the execution's namespace */
@@ -116,10 +118,11 @@ int object_task_execute(struct execution_step *step, yyjson_mut_val *task, struc
         return r;
     }
     bool ok = r == TT_OK || tt_json_put_str(step->object.doc, task, TT_STR("failed"),
-                                                 tt_str_c(tt_err_cause(&why)));
+                                            tt_str_c(tt_err_cause(&why)));
     (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
     step->is_unfinished = true;
-    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "record the execution's tasks: memory limit exceeded");
+    return ok ? TT_OK
+              : TT_FAIL(err, TT_ETOOLARGE, "record the execution's tasks: memory limit exceeded");
 }
 
 /* ---- results ---- */
@@ -132,8 +135,8 @@ static bool poll_later(const struct execution_step *step)
 }
 
 /* Reports whether the object is ready or has failed. Sets *ret_failure only if it has failed. */
-static bool is_settled(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                       struct tt_str *ret_failure)
+static bool is_settled(const struct execution_step *step, yyjson_mut_val *task,
+                       const struct tt_view *view, struct tt_str *ret_failure)
 {
     char missing[TT_MISSING_SIZE];
     const struct tt_kind *kind = kind_of(step, task);
@@ -148,8 +151,8 @@ static bool is_settled(const struct execution_step *step, yyjson_mut_val *task, 
     return true;
 }
 
-bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                      struct tt_asl_signal *signal)
+bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
+                      const struct tt_view *view, struct tt_asl_signal *signal)
 {
     struct tt_str failed = tt_json_mut_get_str(task, "failed");
     bool is_delete = tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete");

@@ -17,23 +17,23 @@
 struct execution_step {
     struct tt_pass *pass;           /* borrowed */
     struct tt_view view;            /* the Execution */
-    const struct tt_index *nested;   /* borrowed; for step_may_start_child */
+    const struct tt_index *nested;  /* borrowed; for step_may_start_child */
     struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
     struct tt_asl_limits limits;
-    struct tt_asl_run run;          /* the interpreter's context */
-    struct tt_asl_outcome now;      /* of the last step; state "": finished */
-    yyjson_mut_val *tasks;          /* records of the open tasks (tasks.c) */
-    uint64_t wake_ms;               /* Unix time of the next timer; 0: none */
-    struct tt_journal journal;      /* history of this pass's steps */
-    uint64_t history_size;          /* approximate bytes of all history rows */
-    bool has_stepped;               /* there are changes to write */
-    bool is_unfinished;             /* work remains for another pass */
+    struct tt_asl_run run;     /* the interpreter's context */
+    struct tt_asl_outcome now; /* of the last step; state "": finished */
+    yyjson_mut_val *tasks;     /* records of the open tasks (tasks.c) */
+    uint64_t wake_ms;          /* Unix time of the next timer; 0: none */
+    struct tt_journal journal; /* history of this pass's steps */
+    uint64_t history_size;     /* approximate bytes of all history rows */
+    bool has_stepped;          /* there are changes to write */
+    bool is_unfinished;        /* work remains for another pass */
 };
 
 /* Advances the execution by one signal. Ignores a signal that the execution no longer waits for. */
 int step_advance(struct execution_step *step, const struct tt_asl_signal *signal,
-              struct tt_err *err) TT_MUST_USE;
+                 struct tt_err *err) TT_MUST_USE;
 
 /* Reports whether an Execution needs no pass before its wake time (see the journal). *ret_wake_ms
  * is that Unix time, or 0 if there is none. */
@@ -62,11 +62,13 @@ yyjson_mut_val *executor_record(const struct execution_step *step, const struct 
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
 /* Object tasks (object_task.c), which act on API objects directly and have no backing object. */
 bool executor_is_builtin(yyjson_mut_val *task);
-yyjson_mut_val *object_task_record(const struct execution_step *step, const struct tt_asl_task *task);
+yyjson_mut_val *object_task_record(const struct execution_step *step,
+                                   const struct tt_asl_task *task);
 struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task);
-int object_task_execute(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err) TT_MUST_USE;
-bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                      struct tt_asl_signal *signal);
+int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
+                        struct tt_err *err) TT_MUST_USE;
+bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
+                      const struct tt_view *view, struct tt_asl_signal *signal);
 /* Implements tt_asl_run.has_resource: returns false for the ARN of an activity that does not exist.
  * `step` is a struct execution_step. */
 bool executor_has_activity(void *step, struct tt_str resource);
@@ -75,11 +77,11 @@ const char *executor_kind(yyjson_mut_val *task);
 struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task);
 /* Fills `signal` with the task's next unprocessed event, or returns false if there is none.
  * view->item is NULL if the object does not exist. */
-bool executor_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-               struct tt_asl_signal *signal);
+bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
+                   const struct tt_view *view, struct tt_asl_signal *signal);
 /* Cancels a task: deletes its backing object, or stops a synchronous child execution. */
-int executor_cancel(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                 struct tt_err *err) TT_MUST_USE;
+int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of history rows. */
 size_t history_count(const struct execution_step *step);
 /* Computes history_size from the rows, for an execution that has not stored it. */

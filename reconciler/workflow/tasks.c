@@ -17,7 +17,7 @@
 #include "reconciler/workflow/step.h"
 
 enum {
-    STEPS_MAX = 32,           /* task results per pass */
+    STEPS_MAX = 32,             /* task results per pass */
     CREATE_SIZE_MAX = 128 << 10 /* pass size beyond which no object is created */
 };
 
@@ -84,8 +84,8 @@ static bool is_end(const struct tt_asl_signal *signal)
 
 /* Reads a task's next event and marks the task for removal if the event is final. Returns false if
  * there is none. */
-static bool next_signal(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
-                    struct tt_asl_signal *ret)
+static bool next_signal(const struct execution_step *step, yyjson_mut_val *task,
+                        const struct tt_view *view, struct tt_asl_signal *ret)
 {
     bool has_signal = executor_poll(step, task, view, ret);
     return has_signal && (!is_end(ret) || mark(step, task, "drop"));
@@ -93,7 +93,8 @@ static bool next_signal(const struct execution_step *step, yyjson_mut_val *task,
 
 int tasks_poll(struct execution_step *step, struct tt_err *err)
 {
-    size_t count = yyjson_mut_arr_size(step->tasks); /* tasks added by these steps have no events yet */
+    /* Tasks added by these steps have no events yet. */
+    size_t count = yyjson_mut_arr_size(step->tasks);
     yyjson_mut_val *task = yyjson_mut_arr_get_first(step->tasks);
     size_t steps = 0;
     for (size_t i = 0; i < count && step->now.status == TT_ASL_RUNNING; i++, task = task->next) {
@@ -128,7 +129,8 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
 /* ---- objects ---- */
 
 /* Records the uid of the created object. An empty uid means that the object is not this task's. */
-static int record_created(struct execution_step *step, yyjson_mut_val *task, struct tt_str uid, struct tt_err *err)
+static int record_created(struct execution_step *step, yyjson_mut_val *task, struct tt_str uid,
+                          struct tt_err *err)
 {
     (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
     step->is_unfinished |= uid.len == 0;        /* no change will enqueue the execution */
@@ -166,7 +168,7 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
         tt_str_eq_c(ref.resource, "executions") ? why_not_started(step, task) : NULL;
     if (obstacle != NULL) {
         return mark(step, task, obstacle) ? record_created(step, task, TT_STR(""), err)
-                                         : TT_TOO_LARGE(err, "the task list");
+                                          : TT_TOO_LARGE(err, "the task list");
     }
     const struct tt_kind *kind =
         tt_kinds_kind(pass->kinds, TT_STR(WORKFLOW_API), tt_str_c(executor_kind(task)));
@@ -187,7 +189,8 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
     }
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create(pass, kind, step->view.ref.ns, doc, err);
-    return r == TT_OK ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err) : r;
+    return r == TT_OK ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err)
+                      : r;
 }
 
 static int remove_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
@@ -226,7 +229,7 @@ int tasks_sync(struct execution_step *step, struct tt_err *err)
             continue;
         }
         bool fits = pass->write_count < TT_PASS_WRITES_MAX / 2 &&
-                        pass->write_size < CREATE_SIZE_MAX && !is_written(step, task);
+                    pass->write_size < CREATE_SIZE_MAX && !is_written(step, task);
         if (!fits && (is_created || !is_dropped)) {
             step->is_unfinished = true;
             continue;

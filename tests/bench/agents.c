@@ -1,15 +1,19 @@
-/* agents: many nodes in one process, as the servers see them.
+/* agents: simulates many nodes in one process.
  *
- *   agents --endpoint 127.0.0.1:6443[,…] --ca FILE --ca-key FILE --dir DIR [--count N]
+ *   agents --endpoint 127.0.0.1:6443[,...] --ca FILE --ca-key FILE --dir DIR [--count N]
  *
- * Each node has its own certificate, connection and watches, and the agent's own code for its Node
- * object, its lease and the status of its pods (agent/node.c, agent/pod/status.c). Only the container
- * runtime is made up: a pod that is bound runs at once.
- * A line on standard input is a command: "ready" lets the runtimes of all nodes answer (until then
- * the nodes are not ready), "report" prints one JSON line: counts since the
- * start, latencies since the last report. The end of standard input ends the process with all it
- * has, as a machine ends. Latencies count from a pod's mark (load.h), when its creation was due, to
- * its event here. Ownership: struct agents owns everything until the process ends. Thread: one. */
+ * Each node has its own certificate, connection and watches, and uses the real agent code for its
+ * Node object, lease and pod status (agent/node.c, agent/pod/status.c). Only the container runtime
+ * is simulated: a bound pod runs immediately.
+ *
+ * Each line on standard input is a command. "ready" marks the runtimes of all nodes as available;
+ * until then the nodes are not ready. "report" prints one JSON line with the counts since the start
+ * and the latencies since the last report. At end of input the process exits without cleanup, like
+ * a machine that is powered off. Latency is measured from a pod's mark (load.h), the scheduled time
+ * of its creation, to the arrival of its event.
+ *
+ * Ownership: struct agents owns everything until the process exits.
+ * Thread: single-threaded. */
 #include <errno.h>
 #include <getopt.h>
 #include <stdio.h>
@@ -31,14 +35,14 @@
 enum {
     COUNT_DEFAULT = 1000,
     COUNT_MAX = 10000,
-    OPENING_MAX = 32,   /* nodes that connect at a time: real ones do not start in one moment */
-    FILES_PER_NODE = 2, /* its connection, and room for one more */
-    FILES_OF_OURS = 64,
+    OPENING_MAX = 32,   /* concurrent connects; real nodes start staggered */
+    FILES_PER_NODE = 2, /* one connection and one in reserve */
+    FILES_RESERVED = 64,
     MAILBOX_MAX = 256,
     PATH_SIZE = 512,
     STATUS_MAX = 64 << 10,
     REPORT_MAX = 4096,
-    /* A queue of reports is no failure here: it shows as pods that run late. */
+    /* A backlog of status updates is not a failure here: it shows up as pods that run late. */
     REPORT_TIMEOUT_MS = 120000,
     NODE_CORES = 64,
     NODE_PODS = 120,
@@ -47,39 +51,40 @@ enum {
 struct agents;
 struct sim_node {
     struct agents *agents;        /* borrowed */
-    char name[32];                /* of the Node object and in the certificate */
+    char name[32];                /* name in the Node object and the certificate */
     struct tt_api_client *client; /* owned */
-    struct node *node;            /* owned: its object and lease */
-    struct tt_informer *pods;     /* owned: those bound to it */
-    bool is_synced;               /* the servers answered its first questions */
+    struct node *node;            /* owned: Node object and lease */
+    struct tt_informer *pods;     /* owned: pods bound to this node */
+    bool is_synced;               /* the initial pod list has arrived */
 };
 struct agents {
-    struct tt_loop *loop;       /* owned; runs on the main thread */
-    struct tt_kubeconfig where; /* the servers; each node begins with another one */
-    const char *ca_path;        /* as given */
-    const char *ca_key_path;    /* as given */
-    const char *dir;            /* of the certificates */
-    struct tt_pki_ca *ca;       /* owned */
-    size_t count;               /* of nodes */
-    size_t opened;              /* of nodes, from the first */
-    struct sim_node *nodes;     /* owned */
-    struct sync_limits limits;  /* of every node */
-    uv_poll_t input;            /* standard input */
-    struct load_hist hist;      /* of the pods that came since the last report */
-    uint64_t bound;             /* pods that came, since the start as all below */
-    uint64_t running;           /* of them, the servers know by now that they run */
-    uint64_t last_ns;           /* when the last came */
-    uint64_t errors;            /* status reports that failed */
-    char first_error[200];      /* why the first of them did */
+    struct tt_loop *loop;            /* owned; runs on the main thread */
+    struct tt_kubeconfig kubeconfig; /* endpoints; the first one rotates per node */
+    const char *ca_path;
+    const char *ca_key_path;
+    const char *dir;      /* certificate directory */
+    struct tt_pki_ca *ca; /* owned */
+    size_t count;
+    size_t opened;             /* number of nodes started, in index order */
+    struct sim_node *nodes;    /* owned */
+    struct sync_limits limits; /* capacity of each node */
+    uv_poll_t input;           /* standard input */
+    struct load_hist hist;     /* pod latencies since the last report */
+    uint64_t bound;            /* total pods received */
+    uint64_t running;          /* total pods reported as running */
+    uint64_t last_ns;          /* arrival time of the last pod */
+    uint64_t errors;           /* total failed status updates */
+    char first_error[200];     /* message of the first failure */
 };
 
 /* ---- pods ---- */
 
-static void reported(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void on_status_updated(void *ctx, int status, struct tt_str response,
+                              const struct tt_err *err)
 {
     struct agents *agents = ctx;
     (void)status;
-    (void)answer;
+    (void)response;
     if (err == NULL) {
         agents->running++;
         return;
@@ -89,7 +94,7 @@ static void reported(void *ctx, int status, struct tt_str answer, const struct t
     }
 }
 
-/* What a runtime would say of a pod whose containers all run. */
+/* Writes the status patch for a pod whose containers are all running. */
 static void write_running(const struct pod *pod, struct tt_buf *body)
 {
     struct status_container known[POD_CONTAINERS_MAX] = {{.ready = false}};
@@ -111,9 +116,9 @@ static void write_running(const struct pod *pod, struct tt_buf *body)
     }
     const struct status_input input = {.pod = pod,
                                        .observed = {.sandboxes = &sandbox,
-                                                .sandbox_count = 1,
-                                                .containers = containers,
-                                                .container_count = pod->container_count},
+                                                    .sandbox_count = 1,
+                                                    .containers = containers,
+                                                    .container_count = pod->container_count},
                                        .containers = known,
                                        .host_ip = "127.0.0.1",
                                        .previous = pod->status,
@@ -142,12 +147,12 @@ static void report_running(struct sim_node *node, struct tt_str json)
                                         .body = tt_buf_view(&body),
                                         .content_type = REQUEST_MERGE_PATCH,
                                         .timeout_ms = REPORT_TIMEOUT_MS,
-                                        .done = reported,
+                                        .done = on_status_updated,
                                         .ctx = node->agents};
         r = request_send(node->client, &request, &err);
     }
     if (r != TT_OK) {
-        reported(node->agents, 0, TT_STR_NONE, &err);
+        on_status_updated(node->agents, 0, TT_STR_NONE, &err);
     }
     pod_unref(pod);
 }
@@ -176,10 +181,10 @@ static int open_client(struct sim_node *node, const char *cert_path, const char 
                        struct tt_err *err)
 {
     const struct agents *agents = node->agents;
-    struct tt_kubeconfig servers = agents->where;
+    struct tt_kubeconfig servers = agents->kubeconfig;
     size_t first = (size_t)(node - agents->nodes) % servers.endpoint_count;
     for (size_t i = 0; i < servers.endpoint_count; i++) {
-        servers.endpoint[i] = agents->where.endpoint[(first + i) % servers.endpoint_count];
+        servers.endpoint[i] = agents->kubeconfig.endpoint[(first + i) % servers.endpoint_count];
     }
     const struct tt_tls_config tls = {
         .cert_path = cert_path, .key_path = key_path, .ca_path = agents->ca_path, .alpn = "h2"};
@@ -215,7 +220,7 @@ static int open_watches(struct sim_node *node, struct tt_err *err)
                                        .clock = tt_clock_real(),
                                        .name = node->name,
                                        .address = "127.0.0.1",
-                                       .port = 1, /* nobody asks for logs */
+                                       .port = 1, /* unused: logs are never requested */
                                        .root = agents->dir,
                                        .limits = agents->limits};
     node->node = node_new(&config);
@@ -248,7 +253,7 @@ static int open_node(struct agents *agents, size_t index, struct tt_err *err)
     return r == TT_OK ? open_watches(node, err) : r;
 }
 
-static void end_with(const struct tt_err *err, int code)
+static void exit_with_error(const struct tt_err *err, int code)
 {
     char text[512];
     tt_err_format(err, text, sizeof text);
@@ -262,13 +267,13 @@ static void open_next(struct agents *agents)
     tt_err_init(&err);
     int r = agents->opened < agents->count ? open_node(agents, agents->opened++, &err) : TT_OK;
     if (r != TT_OK) {
-        end_with(&err, r);
+        exit_with_error(&err, r);
     }
 }
 
 /* ---- commands ---- */
 
-static void make_ready(struct agents *agents)
+static void set_ready(struct agents *agents)
 {
     for (size_t i = 0; i < agents->opened; i++) {
         node_runtime_condition(agents->nodes[i].node, true, "", "simulated://1");
@@ -301,8 +306,9 @@ static void report(struct agents *agents)
     memset(&agents->hist, 0, sizeof agents->hist);
 }
 
-/* Commands come one by one: the next is sent when the last was answered, or needs no answer. */
-static void take_input(uv_poll_t *handle, int status, int events)
+/* Reads commands from standard input. The sender waits for each response, if there is one, before
+ * sending the next command. */
+static void on_input(uv_poll_t *handle, int status, int events)
 {
     struct agents *agents = handle->data;
     char bytes[256];
@@ -315,7 +321,7 @@ static void take_input(uv_poll_t *handle, int status, int events)
     struct tt_str line;
     while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
         if (tt_str_eq(line, TT_STR("ready"))) {
-            make_ready(agents);
+            set_ready(agents);
         } else if (tt_str_eq(line, TT_STR("report"))) {
             report(agents);
         }
@@ -332,41 +338,41 @@ static void started(void *ctx)
     int r = uv_poll_init(tt_loop_uv(agents->loop), &agents->input, STDIN_FILENO);
     agents->input.data = agents;
     if (r == 0) {
-        r = uv_poll_start(&agents->input, UV_READABLE, take_input);
+        r = uv_poll_start(&agents->input, UV_READABLE, on_input);
     }
     if (r < 0) {
-        end_with(&err, TT_FAIL_UV(&err, r, "standard input"));
+        exit_with_error(&err, TT_FAIL_UV(&err, r, "standard input"));
     }
     for (size_t i = 0; i < OPENING_MAX; i++) {
         open_next(agents);
     }
 }
 
-static int parse_endpoints(struct tt_str list, struct tt_kubeconfig *ret_where, struct tt_err *err)
+static int parse_endpoints(struct tt_str list, struct tt_kubeconfig *ret_config, struct tt_err *err)
 {
     struct tt_str one;
     while (list.len > 0 && tt_str_cut(&list, ',', &one)) {
         char url[160];
         (void)snprintf(url, sizeof url, "https://%.*s", TT_STR_ARG(one));
-        if (ret_where->endpoint_count == TT_ENDPOINTS_MAX) {
+        if (ret_config->endpoint_count == TT_ENDPOINTS_MAX) {
             return TT_FAIL(err, TT_EBADREQUEST, "too many endpoints");
         }
-        int r =
-            tt_endpoint_parse(tt_str_c(url), &ret_where->endpoint[ret_where->endpoint_count], err);
+        int r = tt_endpoint_parse(tt_str_c(url), &ret_config->endpoint[ret_config->endpoint_count],
+                                  err);
         if (r != TT_OK) {
             return r;
         }
-        ret_where->endpoint_count++;
+        ret_config->endpoint_count++;
     }
     return TT_OK;
 }
 
-static int take_option(struct agents *agents, int option, const char *value, struct tt_err *err)
+static int parse_option(struct agents *agents, int option, const char *value, struct tt_err *err)
 {
     uint64_t count;
     switch (option) {
     case 'e':
-        return parse_endpoints(tt_str_c(value), &agents->where, err);
+        return parse_endpoints(tt_str_c(value), &agents->kubeconfig, err);
     case 'a':
         agents->ca_path = value;
         return TT_OK;
@@ -385,7 +391,7 @@ static int take_option(struct agents *agents, int option, const char *value, str
     default:
         break;
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "see the head of tests/bench/agents.c");
+    return TT_FAIL(err, TT_EBADREQUEST, "invalid option; see the usage in tests/bench/agents.c");
 }
 
 static int parse_options(struct agents *agents, int argc, char **argv, struct tt_err *err)
@@ -398,26 +404,26 @@ static int parse_options(struct agents *agents, int argc, char **argv, struct tt
     int c;
     agents->count = COUNT_DEFAULT;
     while (r == TT_OK && (c = getopt_long(argc, argv, "", longs, NULL)) != -1) {
-        r = take_option(agents, c, optarg, err);
+        r = parse_option(agents, c, optarg, err);
     }
-    if (r == TT_OK && (agents->where.endpoint_count == 0 || agents->ca_path == NULL ||
+    if (r == TT_OK && (agents->kubeconfig.endpoint_count == 0 || agents->ca_path == NULL ||
                        agents->ca_key_path == NULL || agents->dir == NULL)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--endpoint, --ca, --ca-key and --dir are needed");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--endpoint, --ca, --ca-key and --dir are required");
     }
     return r;
 }
 
-static int allow_files(size_t count, struct tt_err *err)
+static int raise_file_limit(size_t count, struct tt_err *err)
 {
     struct rlimit limit;
-    rlim_t wanted = FILES_OF_OURS + FILES_PER_NODE * (rlim_t)count;
+    rlim_t required = FILES_RESERVED + FILES_PER_NODE * (rlim_t)count;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "read the limit of open files");
+        return TT_FAIL_ERRNO(err, errno, "read the open file limit");
     }
-    if (limit.rlim_cur < wanted) {
-        limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
+    if (limit.rlim_cur < required) {
+        limit.rlim_cur = required < limit.rlim_max ? required : limit.rlim_max;
         if (setrlimit(RLIMIT_NOFILE, &limit) != 0) {
-            return TT_FAIL_ERRNO(err, errno, "raise the limit of open files");
+            return TT_FAIL_ERRNO(err, errno, "raise the open file limit");
         }
     }
     return TT_OK;
@@ -430,7 +436,7 @@ static int run(struct agents *agents, int argc, char **argv, struct tt_err *err)
                                           .pods = NODE_PODS};
     int r = parse_options(agents, argc, argv, err);
     if (r == TT_OK) {
-        r = allow_files(agents->count, err);
+        r = raise_file_limit(agents->count, err);
     }
     if (r == TT_OK) {
         r = tt_pki_ca_load(agents->ca_path, agents->ca_key_path, &agents->ca, err);
@@ -442,7 +448,7 @@ static int run(struct agents *agents, int argc, char **argv, struct tt_err *err)
     if (agents->loop == NULL) {
         return r != TT_OK ? r : TT_EINTERNAL;
     }
-    tt_loop_run_here(agents->loop); /* until standard input ends */
+    tt_loop_run_here(agents->loop); /* until standard input is closed */
     return TT_OK;
 }
 
@@ -453,7 +459,7 @@ int main(int argc, char **argv)
     struct agents *agents = TT_NEW(struct agents);
     int r = run(agents, argc, argv, &err);
     if (r < 0) {
-        end_with(&err, r);
+        exit_with_error(&err, r);
     }
     return 0;
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Clouds: what tutti adds to the time of a Terraform provider, and what hosting some costs.
+"""Measures the time that tutti adds to a Terraform provider, and the cost of hosting providers.
 
-One server, and the provider of the tests, whose resources are files. All of them are read back and
-planned at once; one at a time is changed in a way that nobody allows, so that it is only planned;
-then further Providers with configurations of their own are hosted. The provider's own time is the
-processor time of its processes: it stands in the column of the peer, with the bar added.
+Uses one server and the test provider, whose resources are files. First all resources are refreshed
+and planned at once. Then one resource at a time gets a change that is not permitted, so it is only
+planned. Finally more Providers are hosted, each with its own configuration. The provider's own time
+is the CPU time of its processes; the peer column shows that time plus the target.
 """
 import glob
 import hashlib
@@ -26,7 +26,7 @@ READ_BAR_S, PLAN_BAR_MS, MEMORY_BAR_MIB = 1, 50, 5
 
 
 class Api:
-    """Requests over one kept connection."""
+    """Sends requests over one persistent connection."""
 
     def __init__(self, cluster):
         host, port = cluster.endpoints[cluster.names()[0]].rsplit(":", 1)
@@ -36,21 +36,21 @@ class Api:
         kind = "merge-patch+json" if method == "PATCH" else "json"
         self.connection.request(method, path, json.dumps(body) if body else None,
                                 {"Content-Type": f"application/{kind}"})  # fmt: skip
-        answer = self.connection.getresponse()
-        text = answer.read()
-        if answer.status not in codes:
+        response = self.connection.getresponse()
+        text = response.read()
+        if response.status not in codes:
             raise BenchError(f"{method} {path}: {text[:300]}")
         return json.loads(text)
 
-    def make(self, path, kind, name, spec, group="terraform.tutti.dev"):
+    def create(self, path, kind, name, spec, group="terraform.tutti.dev"):
         self.call("POST", path, {"apiVersion": f"{group}/v1", "kind": kind,
                                  "metadata": {"name": name}, "spec": spec})  # fmt: skip
 
-    def provide(self, folder, name, kinds, program):
+    def create_provider(self, folder, name, kinds, program):
         with open(program, "rb") as file:
             digest = hashlib.sha256(file.read()).hexdigest()
         token = {"argument": "token", "namespace": "default", "secret": "token", "key": "token"}
-        self.make(PROVIDERS, "Provider", name, {
+        self.create(PROVIDERS, "Provider", name, {
             "program": PROGRAM, "sha256": digest, "resources": kinds, "namespaces": ["default"],
             "checkSeconds": NEVER_S, "configuration": {"folder": folder}, "secrets": [token],
         }, "infra.tutti.dev")  # fmt: skip
@@ -61,7 +61,7 @@ class Api:
 
 
 def install(work):
-    """The folder of providers, with the program in it."""
+    """Installs the test provider and returns the provider directory."""
     script = (f"cd {ROOT} && TT_ROOT={ROOT} && source tools/lib.sh && source tools/terraform.sh"
               f" && terraform_fixture {work}/providers")
     done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False)
@@ -70,8 +70,8 @@ def install(work):
     return f"{work}/providers"
 
 
-def own_s(providers):
-    """Processor time of all processes of the provider so far."""
+def provider_cpu_s(providers):
+    """Returns the CPU seconds used so far by all provider processes."""
     ticks = 0
     for path in glob.glob("/proc/[0-9]*/exe"):
         try:
@@ -80,80 +80,84 @@ def own_s(providers):
                     fields = file.read().rsplit(")", 1)[1].split()
                 ticks += int(fields[11]) + int(fields[12])
         except OSError:
-            continue  # it has ended
+            continue  # the process has exited
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def planned(folder):
-    """Which resource each plan was of."""
+    """Returns the resource name of each plan so far."""
     with open(f"{folder}/plans", encoding="utf-8") as file:
         return [json.loads(line)["config"]["name"] for line in file if line.endswith("\n")]
 
 
-def read_back(api, cluster, folder, providers, count):
-    """Seconds until all have been looked at, and processor time of the server and the provider."""
+def refresh_all(api, cluster, folder, providers, count):
+    """Refreshes all resources. Returns the elapsed seconds and the CPU seconds of the server and of
+    the provider.
+    """
     with open(f"{folder}/plans", "w", encoding="ascii"):
         pass
     path = f"{PROVIDERS}/fixture"
     server = cluster.names()[0]
-    own, ours, begin = own_s(providers), cluster.cpu_s(server), time.monotonic()
-    api.call("PATCH", path, {"spec": {"checkSeconds": 1}})  # they are all due
-    wait_until(lambda: len(set(planned(folder))) == count, 120, "all are looked at", 0.01)
+    own, server_cpu, begin = provider_cpu_s(providers), cluster.cpu_s(server), time.monotonic()
+    api.call("PATCH", path, {"spec": {"checkSeconds": 1}})  # all become due
+    wait_until(lambda: len(set(planned(folder))) == count, 120, "all resources are refreshed", 0.01)
     taken = time.monotonic() - begin
-    part = count / len(planned(folder))  # what takes longer than a second sees some twice
-    own, ours = part * (own_s(providers) - own), part * (cluster.cpu_s(server) - ours)
+    part = count / len(planned(folder))  # runs over a second refresh some twice
+    own, server_cpu = part * (provider_cpu_s(providers) - own), part * (cluster.cpu_s(server) - server_cpu)
     api.call("PATCH", path, {"spec": {"checkSeconds": NEVER_S}})
-    wait_until(lambda: is_still(folder), 60, "nothing is looked at")
-    return taken, ours, own
+    wait_until(lambda: is_idle(folder), 60, "refreshing stops")
+    return taken, server_cpu, own
 
 
-def is_still(folder):
+def is_idle(folder):
     size = os.path.getsize(f"{folder}/plans")
     time.sleep(0.3)
     return size == os.path.getsize(f"{folder}/plans")
 
 
-def measure_reading(api, cluster, results, folder, providers, arguments):
+def measure_refresh(api, cluster, results, folder, providers, arguments):
     count = arguments.resources
     for i in range(count):
-        api.make(FILES, "FixtureFile", f"n{i}", {
+        api.create(FILES, "FixtureFile", f"n{i}", {
             "provider": "fixture", "arguments": {"name": f"n{i}", "content": "x"}})  # fmt: skip
     wait_until(lambda: all(item.get("status", {}).get("attributes") for item in api.call(
-        "GET", FILES)["items"]), 300, "all are made", 0.2)  # fmt: skip
-    rounds = [read_back(api, cluster, folder, providers, count) for _ in range(arguments.rounds)]
-    taken, ours, own = zip(*rounds)
+        "GET", FILES)["items"]), 300, "all resources are created", 0.2)  # fmt: skip
+    rounds = [refresh_all(api, cluster, folder, providers, count) for _ in range(arguments.rounds)]
+    taken, server_cpu, own = zip(*rounds)
     results.add(f"{count} read back (own + {READ_BAR_S} s)", taken,
                 [READ_BAR_S + seconds for seconds in own], "s")  # fmt: skip
-    results.add_bar("the same, server's CPU time", ours, READ_BAR_S, "s")
+    results.add_bar("the same, server's CPU time", server_cpu, READ_BAR_S, "s")
 
 
 def measure_plan(api, results, providers, arguments):
-    """A file cannot be renamed: its object says so as soon as that is planned."""
+    """Measures the time to plan one change. A file cannot be renamed in place, and its object
+    reports that as soon as the change is planned.
+    """
     path, times = f"{FILES}/n0", []
-    own = own_s(providers)
+    own = provider_cpu_s(providers)
     for i in range(arguments.plans):
-        wait_until(lambda: api.reason(path) == "Synced", 30, "it is in place")
+        wait_until(lambda: api.reason(path) == "Synced", 30, "the resource is synced")
         begin = time.monotonic()
         api.call("PATCH", path, {"spec": {"arguments": {"name": f"other-{i}"}}})
         wait_until(lambda: api.reason(path) == "NeedsReplacement", 30, "it is planned")
         times.append(1000 * (time.monotonic() - begin))
         api.call("PATCH", path, {"spec": {"arguments": {"name": "n0"}}})
-    own = 1000 * (own_s(providers) - own) / (2 * arguments.plans)  # each is planned back, too
-    progress(f"one change: own time {own:.1f} ms")
+    own = 1000 * (provider_cpu_s(providers) - own) / (2 * arguments.plans)  # each revert is planned too
+    progress(f"one change: provider time {own:.1f} ms")
     results.add(f"one change planned (own + {PLAN_BAR_MS} ms)", times, [own + PLAN_BAR_MS], "ms")
 
 
 def measure_memory(api, cluster, results, work, program):
-    """What the server grows by, with as many processes more."""
+    """Measures how much the server's memory grows when it hosts HOSTED more provider processes."""
     server = cluster.names()[0]
     before = cluster.rss_kib(server)
     for i in range(HOSTED):
         folder = f"{work}/hosted-{i}"
         os.mkdir(folder)
-        api.provide(folder, f"hosted-{i}", [], program)
+        api.create_provider(folder, f"hosted-{i}", [], program)
     for i in range(HOSTED):
         wait_until(lambda i=i: api.reason(f"{PROVIDERS}/hosted-{i}") == "Running", 120,
-                   "all of them run", 0.1)  # fmt: skip
+                   "all providers are running", 0.1)  # fmt: skip
     grown = (cluster.rss_kib(server) - before) / 1024
     results.add_bar(f"{HOSTED} configurations hosted", [max(grown, 0)], MEMORY_BAR_MIB, "MiB")
 
@@ -162,7 +166,7 @@ def main():
     parser = options(__doc__)
     parser.add_argument("--resources", type=int, default=500)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--plans", type=int, default=20, help="changes, one after the other")
+    parser.add_argument("--plans", type=int, default=20, help="number of sequential changes")
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.resources, arguments.rounds, arguments.plans = 50, 1, 5
@@ -177,10 +181,10 @@ def main():
                 "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "token"},
                 "stringData": {"token": "open sesame"}})  # fmt: skip
             program = f"{providers}/{PROGRAM}"
-            api.provide(folder, "fixture", ["fixture_file"], program)
+            api.create_provider(folder, "fixture", ["fixture_file"], program)
             wait_until(lambda: api.call("GET", FILES, codes=(200, 404))["kind"] != "Status", 60,
-                       "its kind is there", 0.05)  # fmt: skip
-            measure_reading(api, cluster, results, folder, providers, arguments)
+                       "the kind is registered", 0.05)  # fmt: skip
+            measure_refresh(api, cluster, results, folder, providers, arguments)
             measure_plan(api, results, providers, arguments)
             measure_memory(api, cluster, results, work, program)
     results.table()

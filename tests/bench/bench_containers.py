@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Containers on one real node: containerd, the pods' own network, one server. Nothing else should
-run on the machine.
+"""Measures containers on one real node with containerd, the pod network and one server. Run it on
+an otherwise idle machine.
 
-Starts: pods of one container each, created at once, until the server knows that all of them run. In
-turn with them as many pairs of containers by containerd's own `ctr`, for a pod is two: one of them
-holds its namespaces. Processor time is that of the whole machine, less what it uses at rest.
-Containers are begun by crun where the machine lets it, and by runc beside that.
-Services: from the write that leads one of them elsewhere until its packets arrive there.
+Starts: the time from creating a batch of single-container pods until the server reports all of them
+running. Rounds alternate with the same number of container pairs started by containerd's `ctr`,
+because a pod also has a pause container that holds its namespaces. CPU time is that of the whole
+machine minus its idle usage. Containers are started with crun, if the machine supports it, and with
+runc.
+
+Services: the time from the write that changes a Service's endpoint until packets arrive there.
+
 Memory: VmRSS of the agent.
 """
 import argparse
@@ -27,22 +30,22 @@ from common import Results, progress, quantile, run
 sys.path.append(os.path.join(ROOT, "tests", "integration"))
 import lan  # noqa: E402
 from cluster import Cluster, wait_for  # noqa: E402
-from nodes import Nodes, why_not  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
 
 IMAGES = "tutti.local/sys"
 PODS = "/api/v1/namespaces/default/pods"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
-AT_ONCE = 6  # starts that the agent has under way at a time
-REST_S = 1.0
-REST_TRIES = 20
-REST_MS_MAX = 200  # of processor time a second
-STEP_S = 0.0005  # between two datagrams
+CONCURRENT_STARTS = 6  # the agent's limit on concurrent starts
+IDLE_S = 1.0
+IDLE_TRIES = 20
+IDLE_MS_MAX = 200  # CPU time per second
+STEP_S = 0.0005  # interval between datagrams
 LIMIT_S = 300
-GIVE_BACK_S = 12  # until the agent has given back what starts took
+MEMORY_RELEASE_S = 12  # until the agent releases memory used by starts
 
 
 def busy_ms():
-    """Processor time that the machine has spent so far."""
+    """Returns the CPU time that the machine has used so far."""
     with open("/proc/stat", encoding="ascii") as handle:
         user, nice, system, _, _, irq, softirq = map(int, handle.readline().split()[1:8])
     return (user + nice + system + irq + softirq) * 1000 / os.sysconf("SC_CLK_TCK")
@@ -54,29 +57,29 @@ def spent_ms(pid):
     return (int(fields[11]) + int(fields[12])) * 1000 / os.sysconf("SC_CLK_TCK")
 
 
-def rest_ms():
-    """Processor time that others take in a second, once what was begun before has ended."""
-    for _ in range(REST_TRIES):
+def idle_ms():
+    """Returns the background CPU time per second, after waiting for earlier work to finish."""
+    for _ in range(IDLE_TRIES):
         began, busy = time.monotonic(), busy_ms()
-        time.sleep(REST_S)
-        rest = (busy_ms() - busy) / (time.monotonic() - began)
-        if rest <= REST_MS_MAX:
-            return rest
-    progress(f"others use {rest / 1000:.1f} cores: what the machine spends says nothing")
-    return rest
+        time.sleep(IDLE_S)
+        idle = (busy_ms() - busy) / (time.monotonic() - began)
+        if idle <= IDLE_MS_MAX:
+            return idle
+    progress(f"other processes use {idle / 1000:.1f} cores: CPU measurements are unreliable")
+    return idle
 
 
 def measured(work, *arguments):
-    """Seconds that the work took, and its processor time in ms without this program's own."""
-    rest = rest_ms()
+    """Runs `work`. Returns the elapsed seconds and the CPU time in ms, excluding this process."""
+    idle = idle_ms()
     began, busy, own = time.monotonic(), busy_ms(), time.process_time()
     work(*arguments)
     took = time.monotonic() - began
-    return took, busy_ms() - busy - rest * took - (time.process_time() - own) * 1000
+    return took, busy_ms() - busy - idle * took - (time.process_time() - own) * 1000
 
 
-def usual_handler(node):
-    """What begins the containers of pods that name no class."""
+def default_handler(node):
+    """Returns the runtime handler for pods that specify no RuntimeClass."""
     with open(f"{node.runtime_dir}/config.toml", "rb") as handle:
         plugins = tomllib.load(handle)["plugins"]
     return plugins["io.containerd.grpc.v1.cri"]["containerd"]["default_runtime_name"]
@@ -91,24 +94,24 @@ def pod(name, **more):
 
 
 class Pods:
-    """Pods through the API."""
+    """Starts and removes pods through the API."""
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.made = 0
+        self.created = 0
 
-    def name_class(self, handler):
-        made = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
+    def create_runtime_class(self, handler):
+        created = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
                 "metadata": {"name": handler}, "handler": handler}
         with self.cluster.client() as client:
-            answer = client.call("POST", "/apis/node.k8s.io/v1/runtimeclasses", made)
-        if answer.code != 201:
-            raise BenchError(f"create a class: {answer.text}")
+            response = client.call("POST", "/apis/node.k8s.io/v1/runtimeclasses", created)
+        if response.code != 201:
+            raise BenchError(f"create a class: {response.text}")
 
     def start(self, count, **more):
-        """Returns when the server has been told that all of them run."""
-        names = {f"p{self.made + i}" for i in range(count)}
-        self.made += count
+        """Creates `count` pods and waits until the server reports all of them running."""
+        names = {f"p{self.created + i}" for i in range(count)}
+        self.created += count
         with self.cluster.client(timeout_s=LIMIT_S) as client:
             revision = client.call("GET", PODS).revision
             watch = client.open()
@@ -116,9 +119,9 @@ class Pods:
                 watch.request("GET", f"{PODS}?watch=true&resourceVersion={revision}")
                 events = watch.getresponse()
                 for name in sorted(names):
-                    answer = client.call("POST", PODS, pod(name, **more))
-                    if answer.code != 201:
-                        raise BenchError(f"create a pod: {answer.text}")
+                    response = client.call("POST", PODS, pod(name, **more))
+                    if response.code != 201:
+                        raise BenchError(f"create a pod: {response.text}")
                 while names:
                     found = json.loads(events.readline())["object"]
                     if found["status"].get("phase") == "Running":
@@ -127,12 +130,12 @@ class Pods:
     def remove(self):
         with self.cluster.client(timeout_s=LIMIT_S) as client:
             client.call("DELETE", PODS)
-            wait_for("no pod is left", lambda: not client.call("GET", PODS).json["items"], LIMIT_S,
+            wait_for("all pods are deleted", lambda: not client.call("GET", PODS).json["items"], LIMIT_S,
                      0.2)
 
 
 class Pairs:
-    """What the runtime does for a pod, asked for by its own program."""
+    """Starts a pod's two containers directly with `ctr`, as a baseline."""
 
     def __init__(self, node):
         self.node = node
@@ -140,7 +143,7 @@ class Pairs:
         self.ctr("images", "import", "--base-name", IMAGES, f"{ROOT}/build/images/sys.tar")
 
     def ctr(self, *words):
-        """In a namespace that the agent does not see."""
+        """Runs `ctr` in a containerd namespace that the agent does not use."""
         done = subprocess.run(["ctr", "-a", self.node.socket, "-n", "bench", *words],
                               capture_output=True, text=True, check=False, timeout=60)
         if done.returncode != 0:
@@ -154,7 +157,7 @@ class Pairs:
     def start(self, count, handler):
         names = [f"c{i}" for i in range(count)]
         self.names = names + [f"{name}-pause" for name in names]
-        with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+        with concurrent.futures.ThreadPoolExecutor(CONCURRENT_STARTS) as pool:
             list(pool.map(self.start_one, names, [handler] * count))
 
     def remove(self):
@@ -163,16 +166,16 @@ class Pairs:
 
 
 class Starts:
-    """Pods that one handler begins, and as many pairs."""
+    """Compares pods started by one runtime handler with the same number of container pairs."""
 
-    def __init__(self, cluster, node, handler, is_usual):
+    def __init__(self, cluster, node, handler, is_default):
         self.handler = handler
         self.pods, self.pairs = Pods(cluster), Pairs(node)
         self.parts = {"agent": node.agent.process.pid, "server": cluster.servers["s1"].pid}
-        self.more = {} if is_usual else {"runtimeClassName": handler}
+        self.more = {} if is_default else {"runtimeClassName": handler}
         self.rates, self.own, self.theirs, self.shares = [], [], [], []
-        if not is_usual:
-            self.pods.name_class(handler)
+        if not is_default:
+            self.pods.create_runtime_class(handler)
 
     def measure(self, count):
         before = {part: spent_ms(pid) for part, pid in self.parts.items()}
@@ -185,25 +188,27 @@ class Starts:
         self.own.append(spent / count)
         self.theirs.append(others / count)
         self.shares.append(shares)
-        progress(f"{self.handler}: {count / took:.1f} pods/s, {spent / count:.0f} ms each, of it "
+        progress(f"{self.handler}: {count / took:.1f} pods/s, {spent / count:.0f} ms each, of which "
                  + ", ".join(f"{part} {ms:.1f}" for part, ms in shares.items())
                  + f"; ctr {others / count:.0f} ms")
 
     def tell(self, results):
-        """Without the first round, in which programs and images come from the disk."""
+        """Records the results, except for the first round, which loads executables and images from
+        disk.
+        """
         results.add_bar(f"pods started by {self.handler}", self.rates[1:], 12.0, "pods/s")
-        results.add(f"processor time a pod, and ctr's, {self.handler}", self.own[1:],
+        results.add(f"CPU time per pod vs. ctr, {self.handler}", self.own[1:],
                     self.theirs[1:], "ms")
-        results.keep(f"agent and server, ms a pod, {self.handler}",
+        results.keep(f"agent and server, ms per pod, {self.handler}",
                      *([share[part] for share in self.shares[1:]] for part in self.parts))
 
 
 def measure_starts(results, cluster, node, arguments):
-    usual = usual_handler(node)
-    if usual == "runc":
-        progress("crun is not there, or cannot work here: runc alone")
-    all_starts = [Starts(cluster, node, handler, handler == usual)
-                  for handler in dict.fromkeys([usual, "runc"])]
+    default = default_handler(node)
+    if default == "runc":
+        progress("crun is missing or unsupported here: measuring only runc")
+    all_starts = [Starts(cluster, node, handler, handler == default)
+                  for handler in dict.fromkeys([default, "runc"])]
     for _ in range(arguments.rounds + 1):
         for starts in all_starts:
             starts.measure(arguments.pods)
@@ -214,7 +219,7 @@ def measure_starts(results, cluster, node, arguments):
 def measure_memory(results, cluster, node, count):
     pods = Pods(cluster)
     pods.start(count)
-    time.sleep(GIVE_BACK_S)
+    time.sleep(MEMORY_RELEASE_S)
     with open(f"/proc/{node.agent.process.pid}/status", encoding="ascii") as handle:
         rss = next(int(line.split()[1]) for line in handle if line.startswith("VmRSS:")) / 1024
     results.add_bar(f"memory of an agent with {count} pods", [rss], 15.0, "MiB")
@@ -226,7 +231,7 @@ def service(name):
             "spec": {"ports": [{"port": 80, "protocol": "UDP"}]}}
 
 
-def way(addresses, port):
+def slice_fields(addresses, port):
     return {"endpoints": [{"addresses": [address]} for address in addresses],
             "ports": [{"name": "", "port": port, "protocol": "UDP"}]}
 
@@ -234,24 +239,24 @@ def way(addresses, port):
 def endpoint_slice(name, addresses, port):
     return {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
             "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
-            **way(addresses, port)}
+            **slice_fields(addresses, port)}
 
 
 def create_services(client, count):
-    """Returns the address of the one that leads here."""
+    """Creates `count` Services and returns the cluster IP of the one that routes to this host."""
     address = ""
     for i in range(count):
-        places = [f"10.244.{100 + j}.{i % 250 + 1}" for j in range(3)] if i else [lan.HUB]
-        made = client.call("POST", "/api/v1/namespaces/default/services", service(f"s{i}"))
-        led = client.call("POST", SLICES, endpoint_slice(f"s{i}", places, 9))
-        if (made.code, led.code) != (201, 201):
-            raise BenchError(f"create a service: {made.text} {led.text}")
-        address = address or made.json["spec"]["clusterIP"]
+        backends = [f"10.244.{100 + j}.{i % 250 + 1}" for j in range(3)] if i else [lan.HUB]
+        created = client.call("POST", "/api/v1/namespaces/default/services", service(f"s{i}"))
+        endpoints = client.call("POST", SLICES, endpoint_slice(f"s{i}", backends, 9))
+        if (created.code, endpoints.code) != (201, 201):
+            raise BenchError(f"create a service: {created.text} {endpoints.text}")
+        address = address or created.json["spec"]["clusterIP"]
     return address
 
 
-def arrives(place, address, listener):
-    """Sends until something is there: each datagram is a flow of its own."""
+def wait_for_datagram(place, address, listener):
+    """Sends datagrams, each as a new flow, until one reaches `listener`."""
     deadline = time.monotonic() + LIMIT_S
     while time.monotonic() < deadline:
         with place.inside():
@@ -260,7 +265,7 @@ def arrives(place, address, listener):
             sender.sendto(b"?", (address, 80))
         if select.select([listener], [], [], STEP_S)[0]:
             return
-    raise BenchError("a service does not lead where it should")
+    raise BenchError("a service does not route to its endpoint")
 
 
 def drain(listener):
@@ -280,12 +285,12 @@ def measure_services(results, cluster, place, count, changes):
             listener = listeners[i % 2]
             drain(listener)
             began = time.monotonic()
-            answer = client.call("PATCH", f"{SLICES}/s0",
-                                 way([lan.HUB], listener.getsockname()[1]), headers)
-            if answer.code != 200:
-                raise BenchError(f"change a service: {answer.text}")
-            arrives(place, address, listener)
-            if i >= 2:  # the first ones wait for all services to be there
+            response = client.call("PATCH", f"{SLICES}/s0",
+                                 slice_fields([lan.HUB], listener.getsockname()[1]), headers)
+            if response.code != 200:
+                raise BenchError(f"change a service: {response.text}")
+            wait_for_datagram(place, address, listener)
+            if i >= 2:  # the first changes wait for all Services to sync
                 times.append((time.monotonic() - began) * 1000)
             time.sleep(0.05)
     for listener in listeners:
@@ -296,8 +301,8 @@ def measure_services(results, cluster, place, count, changes):
 
 def is_ready(cluster):
     with cluster.client() as client:
-        answer = client.call("GET", "/api/v1/nodes/n1")
-    status = answer.json.get("status", {}) if answer.code == 200 else {}
+        response = client.call("GET", "/api/v1/nodes/n1")
+    status = response.json.get("status", {}) if response.code == 200 else {}
     return any(c["type"] == "Ready" and c["status"] == "True" for c in status.get("conditions", []))
 
 
@@ -318,14 +323,14 @@ def measure(arguments):
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="little and short: does it work?")
+    parser.add_argument("--quick", action="store_true", help="short smoke test")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--pods", type=int, default=48, help="of a round")
     parser.add_argument("--services", type=int, default=1000)
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.rounds, arguments.pods = 1, 12
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         raise BenchError(reason)
     lan.enter()

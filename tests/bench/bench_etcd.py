@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""tutti against etcd: creates, updates and linearizable gets, in operations per second.
+"""Compares tutti with etcd: creates, updates and linearizable gets, in operations per second.
 
-Three servers each, mutual TLS, the same disk, one after the other and never at the same time. A
-turn starts both from nothing, one after the other (which first alternates), with one size of
-values and one choice of endpoints: the leader alone, or all three servers ("spread"). Peers: a put
-of a new key, a put of an existing key, a range of one key.
+Each system runs three servers with mutual TLS on the same disk, and the two never run at the same
+time. Each turn starts both from empty state, in alternating order, with one value size and one
+choice of endpoints: only the leader, or all three servers ("spread"). The etcd equivalents are a
+put of a new key, a put of an existing key and a range of one key.
 """
 import collections
 
@@ -14,7 +14,7 @@ from common import Results, load, options, progress, run, work_dir
 MODES = {"tutti": {"create": "k8s-create", "update": "k8s-update", "get": "k8s-get"},
          "etcd": {"create": "etcd-put", "update": "etcd-update", "get": "etcd-range"}}
 CASES = ("create", "update", "get")
-OBJECTS = 10000  # so that at most a tenth of 1,024 concurrent updates meet on a key
+OBJECTS = 10000  # at most a tenth of 1,024 concurrent updates collide on a key
 
 
 def measure(cluster, spread, size, arguments, values):
@@ -28,7 +28,7 @@ def measure(cluster, spread, size, arguments, values):
                           outstanding=outstanding, connections=min(outstanding, 16),
                           objects=OBJECTS, prepared=prepared, prefix=prefix,
                           warmup=arguments.warmup, seconds=arguments.seconds)
-            prepared = 0 if case == "create" else OBJECTS  # the first update has written them
+            prepared = 0 if case == "create" else OBJECTS  # written by the first update
             if report["errors"] > 0:
                 progress(f"  {cluster.kind} {case} at {outstanding}: {report['errors']} errors, "
                          f"first: {report['first_error']}")
@@ -37,9 +37,9 @@ def measure(cluster, spread, size, arguments, values):
 
 def parse():
     parser = options(__doc__)
-    parser.add_argument("--rounds", type=int, default=7, help="how often each figure is taken")
-    parser.add_argument("--seconds", type=float, default=1.5, help="of one measurement")
-    parser.add_argument("--warmup", type=float, default=0.3, help="seconds before it")
+    parser.add_argument("--rounds", type=int, default=7, help="samples per measurement")
+    parser.add_argument("--seconds", type=float, default=1.5, help="duration of one measurement")
+    parser.add_argument("--warmup", type=float, default=0.3, help="warm-up seconds")
     parser.add_argument("--sizes", type=int, nargs="+", default=[256, 1024])
     parser.add_argument("--outstanding", type=int, nargs="+", default=[1, 16, 128, 1024])
     parser.add_argument("--endpoints", nargs="+", choices=["leader", "spread"],
@@ -76,7 +76,7 @@ def main():
                         measure(cluster, name == "spread", size, arguments, values)
                         cluster.kill_all()
             results = Results("etcd")
-            fill(results, values, arguments)  # after every round: what is measured is kept
+            fill(results, values, arguments)  # saves partial results after every round
         results.table()
 
 

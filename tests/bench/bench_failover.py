@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Failover: the leader is killed (SIGKILL), again and again; when is a write acknowledged again?
+"""Measures failover: repeatedly kills the leader (SIGKILL) and times the next acknowledged write.
 
-The load client sends writes to the two survivors at a steady pace, whatever happened to earlier
-ones. A failover is the longest time without an acknowledgement: from the last one before the kill
-to the first one after it, so it is too long by up to one interval of the pace. Then the killed
-server is started again, and the next kill waits until it answers.
+The load client sends writes to the two survivors at a fixed rate, regardless of earlier results.
+The failover time is the longest gap between acknowledgements, from the last one before the kill to
+the first one after it, so it overestimates by up to one send interval. The killed server is then
+restarted, and the next kill waits until it responds.
 """
 import json
 import subprocess

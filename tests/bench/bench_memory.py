@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Memory at rest: VmRSS of every server 60 s after the start, without load.
+"""Measures idle memory: VmRSS of every server 60 s after the start, without load.
 
 Discovery (/api, /apis and each version) and OpenAPI (v2, the v3 index, each v3 document) are
-fetched once from the leader, as a first kubectl does.
+fetched once from the leader, as kubectl does on its first run.
 """
 import json
 import time
@@ -43,7 +43,7 @@ def measure(cluster, seconds):
 
 def main():
     parser = options(__doc__)
-    parser.add_argument("--seconds", type=float, default=60.0, help="from the start")
+    parser.add_argument("--seconds", type=float, default=60.0, help="delay after the start")
     parser.add_argument("--bar-mib", type=float, default=25.0)
     arguments = parser.parse_args()
     if arguments.quick:

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
-"""A million objects of 1 KiB stored JSON: memory, restart, writes while a snapshot is taken.
+"""Measures memory, restarts and writes during snapshots with a million objects of 1 KiB stored
+JSON.
 
-The objects are created through the API; history is bounded by the store itself (64 MiB or five
-minutes). Then: VmRSS per server; the p99 of updates at a steady rate, half of what they reach at
-128 outstanding, with a snapshot and without one, in turn; the restart of a follower after a kill,
-to its first linearizable read; the restart of all three.
+The objects are created through the API; the store bounds its own history (64 MiB or five minutes).
+The measurements are: VmRSS per server; the p99 of updates at a fixed rate (half the throughput at
+128 outstanding requests), alternately with and without a snapshot; the time from restarting a
+killed follower to its first linearizable read; and the restart of all three servers.
 
-The writes never pause from the first window to the last. A window with a snapshot is the whole of
-it: from the request, made to all three servers at once, until each of them has its new file in
-place, has dropped the old one and has truncated its log (snapshots.py: how that is seen). The
-window without one is as long, but ends before the log makes the next one due by itself.
+Writes run continuously from the first window to the last. A snapshot window covers the entire
+snapshot: from the request, sent to all three servers at once, until each has installed its new
+file, deleted the old one and truncated its log (snapshots.py explains how this is detected). A
+window without a snapshot is equally long, but ends before log growth triggers the next one.
 """
 import json
 import time
@@ -21,13 +22,15 @@ from snapshots import LIMIT_S, POLL_S, Snapshots
 NEARLY_DUE = 0.8
 QUIET_MIN_S = 4
 QUIET_TRIES = 3
-LOST_PART_MAX = 0.001
+LOST_FRACTION_MAX = 0.001
 
 
-def sound(report):
-    """A write that failed, or could not even be sent, has no latency: of many a p99 is no p99."""
+def validated(report):
+    """Returns the report, or raises if too many writes failed or were not sent. Such writes have no
+    latency, so they would invalidate the p99.
+    """
     lost = report["errors"] + report["skipped"]
-    if lost > LOST_PART_MAX * report["operations"]:
+    if lost > LOST_FRACTION_MAX * report["operations"]:
         raise BenchError(f"{report['errors']} writes failed, {report['skipped']} were not sent, "
                          f"{report['operations']} succeeded: {report['first_error']}")
     return report
@@ -37,23 +40,24 @@ def worst_second(report):
     return max(report["second_p99_ms"])
 
 
-def told(report):
+def summarize(report):
     worst = worst_second(report)
     return (f"p99 {report['p99_ms']:.2f} ms in {report['seconds']:.0f} s (worst second "
             f"{worst:.2f} ms, number {report['second_p99_ms'].index(worst) + 1})")
 
 
 def quiet_window(windows, snapshots, seconds):
-    """One without a snapshot. Servers that were done long before the last one may have too little
-    room left in their logs: then again behind one more snapshot, which nobody measures."""
+    """Measures a window without a snapshot. Servers that finished long before the last one may be
+    close to their next snapshot; in that case, takes an unmeasured snapshot and retries.
+    """
     for _ in range(QUIET_TRIES):
         end = time.monotonic() + max(seconds, QUIET_MIN_S)
-        while time.monotonic() < end and snapshots.due_part() < NEARLY_DUE:
+        while time.monotonic() < end and snapshots.due_fraction() < NEARLY_DUE:
             time.sleep(POLL_S)
         report = windows.cut()
-        if report["seconds"] >= QUIET_MIN_S and snapshots.none_began():
-            return sound(report)
-        progress(f"no use: {report['seconds']:.0f} s until the next snapshot became due by itself")
+        if report["seconds"] >= QUIET_MIN_S and snapshots.none_started():
+            return validated(report)
+        progress(f"window discarded: the next snapshot became due after {report['seconds']:.0f} s")
         snapshots.take_all()
         windows.cut()
     raise BenchError("the log grows too fast for a window without a snapshot")
@@ -80,20 +84,22 @@ class Million:
         time.sleep(self.arguments.settle)
 
     def writes(self, rate):
-        """Reports of paced updates without and with a snapshot on every server: two lists."""
+        """Returns two lists of reports of fixed-rate updates: without and with a snapshot on every
+        server.
+        """
         quiet, busy = [], []
         snapshots = Snapshots(self.cluster, self.arguments.snapshot_limit)
-        most = (2 * self.arguments.rounds + 2) * self.arguments.snapshot_limit
-        took = snapshots.ask_all()  # the creates may have made one due
-        with self.update(Windows, rate=rate, seconds=most) as windows:
+        max_seconds = (2 * self.arguments.rounds + 2) * self.arguments.snapshot_limit
+        took = snapshots.request_all()  # the creates may have triggered one
+        with self.update(Windows, rate=rate, seconds=max_seconds) as windows:
             snapshots.settle_all()
             windows.cut()
             for turn in range(self.arguments.rounds):
                 quiet.append(quiet_window(windows, snapshots, took))
                 durable, took = snapshots.take_all()
-                busy.append(sound(windows.cut()))
-                progress(f"round {turn + 1}, {rate:.0f} writes/s: without {told(quiet[-1])}; with "
-                         f"{told(busy[-1])}, files there after {durable:.1f} s, logs truncated "
+                busy.append(validated(windows.cut()))
+                progress(f"round {turn + 1}, {rate:.0f} writes/s: without {summarize(quiet[-1])}; with "
+                         f"{summarize(busy[-1])}, files written after {durable:.1f} s, logs truncated "
                          f"after {took:.1f} s")
         return quiet, busy
 
@@ -107,7 +113,7 @@ class Million:
         results.add("update p99 during a snapshot", *p99s, "ms", 1024)
         results.add_bar("update p99 during a snapshot", [b / q for b, q in zip(*p99s)], 2.0,
                         "times", 1024)
-        results.add("the same, worst second", *worst, "ms", 1024)
+        results.add("update p99, worst second", *worst, "ms", 1024)
         results.keep("windows of updates", busy, quiet)
 
     def restart_one(self):
@@ -131,11 +137,11 @@ class Million:
 def parse():
     parser = options(__doc__)
     parser.add_argument("--objects", type=int, default=1000000)
-    parser.add_argument("--rounds", type=int, default=3, help="of writes and of restarts")
+    parser.add_argument("--rounds", type=int, default=3, help="rounds of writes and restarts")
     parser.add_argument("--rate", type=float, default=0,
-                        help="writes per second; 0: half of what 128 outstanding reach")
+                        help="writes per second; 0: half the throughput at 128 outstanding")
     parser.add_argument("--snapshot-limit", type=float, default=LIMIT_S,
-                        help="seconds after which a snapshot that is not done is an error")
+                        help="snapshot timeout in seconds")
     parser.add_argument("--settle", type=float, default=15.0, help="seconds before RSS is read")
     arguments = parser.parse_args()
     if arguments.quick:

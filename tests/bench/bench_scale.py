@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Many nodes, many pods: how fast is a full queue bound, how late is one pod, how large a server?
+"""Measures scheduling throughput, pod latency and server memory with many nodes and pods.
 
-Simulated agents (tests/bench/agents.c) hold a connection, two watches and a lease each, and report
-what is bound to them as running. The queue is filled while no node is ready; then all become ready
-at once, and the rate counts from then to the last pod that its agent sees. After that pods come
-at a steady pace: their latency counts from when their creation was due to the agent that runs them;
-then again while another domain has a storm: thousands of DNS records whose name server refuses.
+Each simulated agent (tests/bench/agents.c) holds a connection, two watches and a lease, and reports
+its bound pods as running. The queue is filled while no node is ready. Then all nodes become ready
+at once, and throughput is measured until the last pod reaches its agent. Next, pods are created at
+a fixed rate, and latency is measured from the scheduled creation time to arrival at the agent. This
+is repeated during a retry storm in another domain: thousands of DNS records whose name server
+refuses connections.
 """
 import http.client
 import json
@@ -14,15 +15,15 @@ import tempfile
 import time
 
 from clusters import ROOT, BenchError, Tutti, wait_until
-from common import Dialogue, Results, load, options, progress, run, work_dir
+from common import InteractiveClient, Results, load, options, progress, run, work_dir
 
 AGENTS = os.path.join(ROOT, "build", "tests", "bench", "agents")
 
 
-class Agents(Dialogue):
+class Agents(InteractiveClient):
     def __init__(self, cluster, count):
         self.count = count
-        # In memory: to write thousands of files to a disk would take longer than the rest.
+        # Use memory, because writing thousands of files to disk would dominate the run time.
         self.certificates = tempfile.TemporaryDirectory(dir="/dev/shm")
         pki = os.path.join(cluster.dir, "pki")
         super().__init__(cluster, [
@@ -33,21 +34,25 @@ class Agents(Dialogue):
         super().__exit__(*exception)
         self.certificates.cleanup()
 
-    def are_known(self):
+    def are_registered(self):
         return len(get(self.cluster, "/api/v1/nodes").get("items", [])) == self.count
 
     def wait(self, key, count, seconds):
-        """The report in which `count` pods are bound or running."""
-        def is_there():
-            report = self.ask("report")
+        """Waits until `count` pods are bound or running, as selected by `key`, and returns that
+        report.
+        """
+        def is_reached():
+            report = self.query("report")
             if report["errors"]:
                 raise BenchError(f"agents: {report['first_error']}")
             return report if report[key] >= count else None
-        return wait_until(is_there, seconds, f"{count} pods {key}", pause=0.2)
+        return wait_until(is_reached, seconds, f"{count} pods {key}", pause=0.2)
 
 
 def get(cluster, path):
-    """Empty when the server has no time for it just now: whoever waits asks again."""
+    """Returns the decoded response, or {} if the server is overloaded, so that a polling caller
+    retries.
+    """
     status, body = cluster.request(cluster.names()[0], "GET", path, timeout=30)
     if status not in (200, 429, 503):
         raise BenchError(f"GET {path}: status {status}")
@@ -59,7 +64,7 @@ def cpu_s(cluster):
 
 
 def fill(cluster, count):
-    """So many pods that nobody can place yet."""
+    """Creates `count` pods that cannot be scheduled yet."""
     endpoints = list(cluster.endpoints.values())
     report = load(cluster, "k8s-pod", endpoints, count=count, prefix="queued", outstanding=128,
                   connections=6, warmup=0, seconds=600)
@@ -67,10 +72,10 @@ def fill(cluster, count):
         raise BenchError(f"{report['errors']} pods were not created: {report['first_error']}")
     progress(f"  {count} pods created, {report['per_second']:.0f}/s")
 
-    def last_was_refused():
+    def last_is_unschedulable():
         path = f"/api/v1/namespaces/default/pods/queued-{count - 1:08d}"
         return "conditions" in get(cluster, path).get("status", {})
-    wait_until(last_was_refused, 300, "the scheduler looks at every pod", pause=0.2)
+    wait_until(last_is_unschedulable, 300, "the scheduler has tried every pod", pause=0.2)
 
 
 def drain(cluster, agents, count):
@@ -79,17 +84,17 @@ def drain(cluster, agents, count):
     seconds = agents.wait("bound", count, 600)["last_s"] - begin
     cpu_us = (cpu_s(cluster) - before) * 1e6 / count
     agents.wait("running", count, 600)
-    progress(f"  bound {count / seconds:.0f}/s, {cpu_us:.0f} CPU-µs of the servers a pod; all run "
+    progress(f"  bound {count / seconds:.0f}/s, {cpu_us:.0f} µs of server CPU per pod; all running "
              f"after {time.monotonic() - begin:.1f} s")
     return count / seconds, cpu_us
 
 
 def pace(cluster, agents, arguments, name):
     endpoints = list(cluster.endpoints.values())
-    agents.ask("report")
+    agents.query("report")
     load(cluster, "k8s-pod", endpoints, rate=arguments.rate, prefix=name, connections=6, warmup=0,
          seconds=arguments.seconds)
-    report = agents.ask("report")
+    report = agents.query("report")
     progress(f"  {name} pods at {arguments.rate:.0f}/s: bound after p50 {report['p50_ms']:.1f} ms, "
              f"p99 {report['p99_ms']:.1f} ms, at most {report['max_ms']:.1f} ms")
     return report
@@ -99,7 +104,9 @@ RECORDS = "/apis/dns.tutti.dev/v1/namespaces/default/dnsrecordsets"
 
 
 def begin_storm(cluster, count):
-    """So many record sets whose name server refuses: each is tried again and again."""
+    """Creates `count` record sets whose name server refuses connections, so each is retried
+    repeatedly.
+    """
     host, port = cluster.endpoints[cluster.names()[0]].rsplit(":", 1)
     connection = http.client.HTTPSConnection(host, int(port), context=cluster.tls, timeout=30)
     for number in range(count):
@@ -107,15 +114,15 @@ def begin_storm(cluster, count):
                 "server": "127.0.0.1:1"}
         body = json.dumps({"metadata": {"name": f"r{number}"}, "spec": spec})
         connection.request("POST", RECORDS, body, {"Content-Type": "application/json"})
-        answer = connection.getresponse()
-        if answer.status != 201:
-            raise BenchError(f"a record set was refused: {answer.read()[:200]}")
-        answer.read()
+        response = connection.getresponse()
+        if response.status != 201:
+            raise BenchError(f"a record set was rejected: {response.read()[:200]}")
+        response.read()
     connection.close()
 
 
 def failing(cluster):
-    """Record sets that say so."""
+    """Returns the number of record sets that report a failure."""
     return sum(any(condition["status"] == "False" for condition in item["status"]["conditions"])
                for item in get(cluster, RECORDS).get("items", [])
                if "conditions" in item.get("status", {}))
@@ -131,7 +138,7 @@ def pace_in_storm(cluster, agents, arguments):
 def measure(cluster, arguments, values):
     cluster.start_fresh()
     with Agents(cluster, arguments.nodes) as agents:
-        wait_until(agents.are_known, 600, "the nodes register", pause=0.5)
+        wait_until(agents.are_registered, 600, "the nodes register", pause=0.5)
         fill(cluster, arguments.pods)
         rate, cpu_us = drain(cluster, agents, arguments.pods)
         paced = pace(cluster, agents, arguments, "paced")
@@ -148,10 +155,10 @@ def main():
     parser = options(__doc__)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--nodes", type=int, default=1000)
-    parser.add_argument("--pods", type=int, default=100000, help="in the queue; 100 fit on a node")
-    parser.add_argument("--rate", type=float, default=500.0, help="pods per second, behind them")
-    parser.add_argument("--seconds", type=float, default=15.0, help="of pods at that pace")
-    parser.add_argument("--storm", type=int, default=2000, help="DNS records that fail beside it")
+    parser.add_argument("--pods", type=int, default=100000, help="queued pods; 100 fit on a node")
+    parser.add_argument("--rate", type=float, default=500.0, help="pods per second after the queue drains")
+    parser.add_argument("--seconds", type=float, default=15.0, help="duration of the fixed-rate phase")
+    parser.add_argument("--storm", type=int, default=2000, help="failing DNS records in the storm")
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.rounds, arguments.nodes, arguments.pods, arguments.seconds = 1, 100, 5000, 5.0
@@ -165,7 +172,7 @@ def main():
     results = Results("scale")
     results.add_bar("pods bound from a full queue", values["rate"], 5000, "pods/s")
     results.add_bar("one pod bound, p99", values["p99"], 50, "ms")
-    results.add("the same in a storm of others", values["stormy_p99"], values["p99"], "ms")
+    results.add("one pod bound, p99, in a storm", values["stormy_p99"], values["p99"], "ms")
     results.add_bar("memory of a server", values["peak"], 1, "GiB")
     for key in ("cpu", "p50", "stormy_p50"):
         results.keep(key, values[key], [])

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Sites: clusters of one server each that report to another one, all on this machine.
+"""Measures sites: single-server clusters that report to a hub, all on this machine.
 
-What an idle link costs: memory, processor, bytes. Then changes of ConfigMaps that are placed on
-every site: how long until each site has said that it has them. Then 10,000 placed objects at once.
+Measures the memory, CPU and traffic of an idle site agent; then the time until every site confirms
+a change to ConfigMaps that are placed on all sites; then the placement of 10,000 objects at once.
 """
 import contextlib
 import http.client
@@ -21,8 +21,8 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 TOOL = os.path.join(ROOT, "build", "tuttictl")
 
 
-class Link:
-    """A site: its cluster, and the process that links it to the headquarters."""
+class SiteAgent:
+    """A site's cluster and the agent process that connects it to the hub."""
 
     def __init__(self, name, cluster):
         self.name = name
@@ -37,12 +37,12 @@ class Link:
             raise BenchError(f"tuttictl {words[0]}: {done.stderr.strip()}")
         return done.stdout
 
-    def start(self, home):
-        directory, server = self.cluster.dir, f"https://{home.endpoints['s1']}"
-        token = self.tool(home, "site", "invite", self.name)
-        self.tool(home, "site", "join", "--server", server, "--name", self.name, "--out",
+    def start(self, hub):
+        directory, server = self.cluster.dir, f"https://{hub.endpoints['s1']}"
+        token = self.tool(hub, "site", "invite", self.name)
+        self.tool(hub, "site", "join", "--server", server, "--name", self.name, "--out",
                   f"{directory}/home", text=token)  # fmt: skip
-        self.tool(home, "pki", "issue", "--dir", f"{directory}/pki", "user", "site")
+        self.tool(hub, "pki", "issue", "--dir", f"{directory}/pki", "user", "site")
         self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rights.yaml")
         with open(f"{directory}/link.log", "wb") as log:
             self.process = subprocess.Popen(
@@ -58,43 +58,44 @@ class Link:
             self.process.wait()
 
 
-class Answers:
-    """Follows what sites say of their Deliveries: when each had which content.
+class DeliveryWatcher:
+    """Watches the status of Deliveries and records when each site applied which content.
 
-    It shares two cores with a hundred processes: so lines are searched, and not parsed.
+    Lines are searched instead of parsed, because this process shares two cores with a hundred
+    others.
     """
 
     GENERATION = re.compile(rb'"generation":([0-9]+)')
-    ANSWER = re.compile(rb'"status":{[^{}]*"observedGeneration":([0-9]+)[^{}]*"state":"Applied"')
-    PLACE = re.compile(rb'"name":"default\.[a-z]+\.([^"]+)","namespace":"([^"]+)"')
+    APPLIED = re.compile(rb'"status":{[^{}]*"observedGeneration":([0-9]+)[^{}]*"state":"Applied"')
+    IDENTITY = re.compile(rb'"name":"default\.[a-z]+\.([^"]+)","namespace":"([^"]+)"')
     CONTENT = re.compile(rb'"data":{"v":"([0-9]*)"}')
 
-    def __init__(self, home):
-        status, body = home.request("s1", "GET", f"{GROUP}/deliveries?limit=1")
+    def __init__(self, hub):
+        status, body = hub.request("s1", "GET", f"{GROUP}/deliveries?limit=1")
         if status != 200:
-            raise BenchError(f"Deliveries cannot be listed: {status}")
+            raise BenchError(f"cannot list Deliveries: {status}")
         version = json.loads(body)["metadata"]["resourceVersion"]
-        host, port = home.endpoints["s1"].rsplit(":", 1)
-        self.connection = http.client.HTTPSConnection(host, int(port), context=home.tls)
+        host, port = hub.endpoints["s1"].rsplit(":", 1)
+        self.connection = http.client.HTTPSConnection(host, int(port), context=hub.tls)
         self.connection.request("GET", f"{GROUP}/deliveries?watch=true&resourceVersion={version}")
         self.events = self.connection.getresponse()
-        self.seen = {}  # (site, name of the object, its content) -> when
+        self.seen = {}  # (site, object name, content) -> time
         self.thread = threading.Thread(target=self.follow, daemon=True)
         self.thread.start()
 
     def follow(self):
         rest = b""
         with contextlib.suppress(OSError, ValueError, http.client.HTTPException, AttributeError):
-            while piece := self.events.read1(1 << 18):
+            while chunk := self.events.read1(1 << 18):
                 now = time.monotonic()
-                *lines, rest = (rest + piece).split(b"\n")
+                *lines, rest = (rest + chunk).split(b"\n")
                 for line in lines:
-                    self.see(line, now)
+                    self.record(line, now)
 
-    def see(self, line, now):
-        told = self.ANSWER.search(line)
-        if told and told[1] == self.GENERATION.search(line)[1]:
-            name, site = self.PLACE.search(line).groups()
+    def record(self, line, now):
+        applied = self.APPLIED.search(line)
+        if applied and applied[1] == self.GENERATION.search(line)[1]:
+            name, site = self.IDENTITY.search(line).groups()
             content = self.CONTENT.search(line)
             key = (site.decode(), name.decode(), content[1].decode() if content else "")
             self.seen.setdefault(key, now)
@@ -106,30 +107,31 @@ class Answers:
 
 
 class Writer:
-    """One kept connection to the headquarters."""
+    """A persistent connection to the hub."""
 
-    def __init__(self, home):
-        host, port = home.endpoints["s1"].rsplit(":", 1)
-        self.connection = http.client.HTTPSConnection(host, int(port), context=home.tls, timeout=30)
+    def __init__(self, hub):
+        host, port = hub.endpoints["s1"].rsplit(":", 1)
+        self.connection = http.client.HTTPSConnection(host, int(port), context=hub.tls, timeout=30)
 
     def write(self, method, path, value):
         self.connection.request(method, path, json.dumps(value),
                                 {"Content-Type": "application/json"})  # fmt: skip
-        answer = self.connection.getresponse()
-        body = answer.read()
-        if answer.status not in (200, 201):
-            raise BenchError(f"{method} {path}: {answer.status} {body[:200]}")
+        response = self.connection.getresponse()
+        body = response.read()
+        if response.status not in (200, 201):
+            raise BenchError(f"{method} {path}: {response.status} {body[:200]}")
 
 
 def place(writer, name, maps):
-    """A Deployment of no pods, which names these ConfigMaps, at every site. Returns when the
-    Placement was written."""
+    """Places a Deployment with no replicas, which references the ConfigMaps `maps`, on every site.
+    Returns the time at which the Placement was written.
+    """
     write = writer.write
-    sources = [{"configMapRef": {"name": of}} for of in maps]
+    sources = [{"configMapRef": {"name": map_name}} for map_name in maps]
     pod = {"containers": [{"name": "c", "image": "none", "envFrom": sources}]}
     labels = {"app": name}
-    for of in maps:
-        write("POST", MAPS, {"metadata": {"name": of}, "data": {"v": ""}})
+    for map_name in maps:
+        write("POST", MAPS, {"metadata": {"name": map_name}, "data": {"v": ""}})
     write("POST", "/apis/apps/v1/namespaces/default/deployments",
           {"metadata": {"name": name, "labels": labels},
            "spec": {"replicas": 0, "selector": {"matchLabels": labels},
@@ -141,12 +143,12 @@ def place(writer, name, maps):
     return began
 
 
-def traffic(home):
-    """Bytes of all connections to the headquarters' API, both ways."""
-    port = home.endpoints["s1"].rsplit(":", 1)[1]
-    told = subprocess.run(["ss", "-Htin", "sport", "=", f":{port}"], capture_output=True, text=True,
+def traffic(hub):
+    """Returns the bytes sent and received on all connections to the hub's API."""
+    port = hub.endpoints["s1"].rsplit(":", 1)[1]
+    output = subprocess.run(["ss", "-Htin", "sport", "=", f":{port}"], capture_output=True, text=True,
                           check=True).stdout  # fmt: skip
-    return sum(int(count) for count in re.findall(r"bytes_(?:sent|received):(\d+)", told))
+    return sum(int(count) for count in re.findall(r"bytes_(?:sent|received):(\d+)", output))
 
 
 def cpu_s(pid):
@@ -156,20 +158,21 @@ def cpu_s(pid):
 
 
 def memory_mib(pid, field):
-    """Pss: what the process costs this machine, programs and libraries shared out among those that
-    run them. Rss: with all of these, as if it ran alone."""
+    """Returns the memory of a process. Pss divides shared executables and libraries among the
+    processes that use them. Rss counts them in full, as if the process ran alone.
+    """
     with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as handle:
         return next(int(line.split()[1]) for line in handle if line.startswith(field)) / 1024
 
 
-def idle(home, links, seconds, results):
-    pids = [link.process.pid for link in links]
-    pids += [one.processes["s1"].pid for one in (home, *(link.cluster for link in links))]
-    before, bytes_before = sum(map(cpu_s, pids)), traffic(home)
+def idle(hub, agents, seconds, results):
+    pids = [agent.process.pid for agent in agents]
+    pids += [one.processes["s1"].pid for one in (hub, *(agent.cluster for agent in agents))]
+    before, bytes_before = sum(map(cpu_s, pids)), traffic(hub)
     time.sleep(seconds)
     used = 100 * (sum(map(cpu_s, pids)) - before) / seconds
-    sent = (traffic(home) - bytes_before) / 1024 / len(links) * 60 / seconds
-    memory, resident = (sum(memory_mib(pid, field) for pid in pids) / (len(links) + 1)
+    sent = (traffic(hub) - bytes_before) / 1024 / len(agents) * 60 / seconds
+    memory, resident = (sum(memory_mib(pid, field) for pid in pids) / (len(agents) + 1)
                         for field in ("Pss:", "Rss:"))  # fmt: skip
     progress(f"  idle: {used:.1f} % of a core, {memory:.1f} MiB each ({resident:.1f} with what "
              f"they share), {sent:.1f} KB a minute")  # fmt: skip
@@ -178,12 +181,12 @@ def idle(home, links, seconds, results):
     results.add_bar("idle, a link in a minute", [sent], 3, "KB")
 
 
-def changes(home, links, arguments, results):
+def changes(hub, agents, arguments, results):
     maps = [f"small-{i}" for i in range(arguments.maps)]
-    answers, sites = Answers(home), [f"site-{link.name}" for link in links]
-    writer = Writer(home)
+    watcher, sites = DeliveryWatcher(hub), [f"site-{agent.name}" for agent in agents]
+    writer = Writer(hub)
     place(writer, "small", maps)
-    wait_until(lambda: all((site, of, "") in answers.seen for of in maps for site in sites), 120,
+    wait_until(lambda: all((site, map_name, "") in watcher.seen for map_name in maps for site in sites), 120,
                "the first placement", 0.05)  # fmt: skip
     began, written = time.monotonic(), {}
     for i in range(int(arguments.rate * arguments.seconds)):
@@ -191,11 +194,11 @@ def changes(home, links, arguments, results):
         name = maps[i % len(maps)]
         written[(name, str(i))] = time.monotonic()
         writer.write("PUT", f"{MAPS}/{name}", {"metadata": {"name": name}, "data": {"v": str(i)}})
-    last = {name: str(i) for name, i in written}  # one that was overtaken need not arrive
-    wait_until(lambda: all((site, *one) in answers.seen for one in last.items() for site in sites),
+    last = {name: str(i) for name, i in written}  # superseded changes need not arrive
+    wait_until(lambda: all((site, *one) in watcher.seen for one in last.items() for site in sites),
                120, "the last changes", 0.05)  # fmt: skip
-    answers.close()
-    times = [1000 * (at - written[(name, value)]) for (_, name, value), at in answers.seen.items()
+    watcher.close()
+    times = [1000 * (at - written[(name, value)]) for (_, name, value), at in watcher.seen.items()
              if value]  # fmt: skip
     progress(f"  {len(written)} changes, {len(times)} answers: p50 {quantile(times, 0.5):.0f} ms, "
              f"p99 {quantile(times, 0.99):.0f} ms")  # fmt: skip
@@ -203,17 +206,17 @@ def changes(home, links, arguments, results):
     results.add_bar("change to status, p99", [quantile(times, 0.99)], 250, "ms")
 
 
-def many(home, links, arguments, results):
-    count = max(1, arguments.objects // len(links) - 1)  # the Deployment is one, too
-    answers, before = Answers(home), home.rss_kib("s1")
-    began = place(Writer(home), "many", [f"many-{i}" for i in range(count)])
-    wait_until(lambda: len(answers.seen) >= (count + 1) * len(links), 900, "all objects", 0.05)
+def many(hub, agents, arguments, results):
+    count = max(1, arguments.objects // len(agents) - 1)  # the Deployment counts as one
+    watcher, before = DeliveryWatcher(hub), hub.rss_kib("s1")
+    began = place(Writer(hub), "many", [f"many-{i}" for i in range(count)])
+    wait_until(lambda: len(watcher.seen) >= (count + 1) * len(agents), 900, "all objects", 0.05)
     took = time.monotonic() - began
-    answers.close()
-    more = (home.rss_kib("s1") - before) / 1024
-    progress(f"  {(count + 1) * len(links)} objects in {took:.1f} s, {more:.0f} MiB more")
+    watcher.close()
+    more = (hub.rss_kib("s1") - before) / 1024
+    progress(f"  {(count + 1) * len(agents)} objects in {took:.1f} s, {more:.0f} MiB more")
     results.add_bar("placed objects", [took], 15, "s", rounds=1)
-    results.add_bar("their memory at home", [more], 100, "MiB")
+    results.add_bar("their memory on the hub", [more], 100, "MiB")
 
 
 def main():
@@ -232,20 +235,20 @@ def main():
         parser.error("--sites: 1 to 49")
     results = Results("sites")
     with work_dir() as work, contextlib.ExitStack() as stack:
-        home = stack.enter_context(Tutti(f"{work}/home", arguments.base_port, 1))
-        home.start()
-        links = []
+        hub = stack.enter_context(Tutti(f"{work}/home", arguments.base_port, 1))
+        hub.start()
+        agents = []
         for i in range(arguments.sites):
             cluster = Tutti(f"{work}/{i}", arguments.base_port + i + 1, 1)
-            links.append(Link(f"s{i}", stack.enter_context(cluster)))
-            stack.callback(links[-1].stop)
+            agents.append(SiteAgent(f"s{i}", stack.enter_context(cluster)))
+            stack.callback(agents[-1].stop)
             cluster.start()
-            links[-1].start(home)
+            agents[-1].start(hub)
             progress(f"  site {i + 1} of {arguments.sites} runs")
-        time.sleep(min(arguments.idle, 20))  # what a start leaves to be done is done
-        idle(home, links, arguments.idle, results)
-        changes(home, links, arguments, results)
-        many(home, links, arguments, results)
+        time.sleep(min(arguments.idle, 20))  # let startup work finish
+        idle(hub, agents, arguments.idle, results)
+        changes(hub, agents, arguments, results)
+        many(hub, agents, arguments, results)
     results.table()
 
 

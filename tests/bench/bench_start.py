@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Start: seconds from the start of the process to the first linearizable read.
+"""Measures startup: seconds from process start to the first linearizable read.
 
-One server alone: from nothing, and again over its data. Three servers: from nothing, until each of
-them answers. Reads come through TLS connections of their own, tried every few milliseconds.
+A single server is started from empty state and again with existing data. Three servers are started
+from empty state and timed until each responds. Reads are retried every few milliseconds, each on a
+new TLS connection.
 """
 from clusters import Etcd, Tutti
 from common import Results, options, progress, run, work_dir
@@ -15,7 +16,7 @@ def measure(cluster, rounds):
         cluster.kill_all()
         again.append(cluster.start())
         cluster.kill_all()
-    progress(f"{cluster.kind} of {cluster.count}: {[round(s, 3) for s in fresh]}, again "
+    progress(f"{cluster.kind} of {cluster.count}: {[round(s, 3) for s in fresh]}, restart "
              f"{[round(s, 3) for s in again]}")
     return fresh, again
 
@@ -32,9 +33,9 @@ def main():
                 Etcd(work, arguments.base_port + 300, count) as etcd:
             own, own_again = measure(tutti, arguments.rounds)
             peer, peer_again = measure(etcd, arguments.rounds)
-        results.add(f"start of {count} from nothing", own, peer, "s")
-        results.add(f"start of {count} after a kill", own_again, peer_again, "s")
-        results.add_bar(f"start of {count} from nothing", own, bar, "s")
+        results.add(f"fresh start of {count}", own, peer, "s")
+        results.add(f"restart of {count} after a kill", own_again, peer_again, "s")
+        results.add_bar(f"fresh start of {count}", own, bar, "s")
     results.table()
 
 

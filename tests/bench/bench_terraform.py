@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Terraform: planning and applying N resources that do nothing, against the same graph of a Stack.
+"""Compares planning and applying N no-op resources in Terraform with the same graph in a Stack.
 
-terraform_data there, ConfigMaps here, on three servers: flat, in ten layers, or each needing the
-one before. What is timed is the command as its user runs it, both in turn; an apply ends when all
-is ready. "in the server" is one request for a plan; memory is that of the largest process.
-What stands on the PATH counts: terraform, else tofu; else micromamba installs terraform.
+Terraform uses terraform_data; tutti uses ConfigMaps on three servers. The graph is flat, has ten
+layers, or is a chain. The two tools alternate, and each command is timed as a user runs it; an
+apply ends when all resources are ready. "in the server" is a single plan request. Memory is that of
+the largest process. Uses terraform from the PATH, else tofu, else installs terraform with
+micromamba.
 """
 import http.client
 import json
@@ -23,20 +24,20 @@ PLAN_BAR_MS = 50
 PLANS = 15
 
 
-def needed(form, count, i):
-    """What resource i refers to; None: nothing."""
+def dependency_of(form, count, i):
+    """Returns the index of the resource that resource `i` references, or None."""
     layer = max(1, count // LAYERS)
     if form == "flat" or i == 0 or (form == "layered" and i < layer):
         return None
     return i - 1 if form == "chained" else i - layer
 
 
-class TooSlow(BenchError):
-    """The limit ended a command."""
+class CommandTimeout(BenchError):
+    """A command exceeded its time limit."""
 
 
 class Tool:
-    """One of the two programs: its commands, and the most memory that one of them took."""
+    """Runs the commands of one of the two tools and tracks their peak memory."""
 
     name = ""
 
@@ -46,11 +47,11 @@ class Tool:
         self.memory_mib = 0
 
     def run(self, *words, codes=(0,)):
-        """Seconds from the start of the command to its end.
+        """Runs a command and returns its duration in seconds.
 
-        A program's peak counts what its process had before it became that program: time(1) has
-        little, we have more than some commands ever take. One that the limit ends counts with what
-        it had taken until then.
+        Peak memory includes what the process used before exec. This script is larger than some
+        commands, so they are started through time(1), which is small. A command that times out
+        counts with its peak up to that point.
         """
         limited = ("timeout", "--foreground", "--signal", "KILL", str(self.limit_s), *words)
         with tempfile.NamedTemporaryFile("r", encoding="ascii") as peak:
@@ -61,7 +62,7 @@ class Tool:
             seconds = time.monotonic() - begin
             self.memory_mib = max(self.memory_mib, int(peak.read()) / 1024)
         if seconds >= self.limit_s:
-            raise TooSlow(f"{self.name}: not done after {self.limit_s} s")
+            raise CommandTimeout(f"{self.name}: timed out after {self.limit_s} s")
         if done.returncode not in codes:
             raise BenchError(f"{' '.join(words[:3])}: {done.stderr.strip()[-1000:]}")
         return seconds
@@ -78,8 +79,8 @@ class Terraform(Tool):
     def write(self, form, count, last):
         with open(f"{self.dir}/main.tf", "w", encoding="utf-8") as handle:
             for i in range(count):
-                need = needed(form, count, i)
-                of = "" if need is None else f", of = terraform_data.r{need}.output.own"
+                dependency = dependency_of(form, count, i)
+                of = "" if dependency is None else f", of = terraform_data.r{dependency}.output.own"
                 own = last if i == count - 1 else "x"
                 handle.write(f'resource "terraform_data" "r{i}" {{\n'
                              f'  input = {{ own = "{own}"{of} }}\n}}\n')
@@ -111,8 +112,8 @@ class Stack(Tool):
         resources = []
         for i in range(count):
             data = {"own": last if i == count - 1 else "x"}
-            if needed(form, count, i) is not None:
-                data["of"] = f"${{r{needed(form, count, i)}.data.own}}"
+            if dependency_of(form, count, i) is not None:
+                data["of"] = f"${{r{dependency_of(form, count, i)}.data.own}}"
             resources.append({"name": f"r{i}", "object": {"apiVersion": "v1", "kind": "ConfigMap",
                                                           "data": data}})  # fmt: skip
         with open(self.path, "w", encoding="utf-8") as handle:
@@ -137,8 +138,8 @@ class Stack(Tool):
         return seconds
 
 
-def life(tool, form, count):
-    """A round of one tool: seconds by what was done, as far as the limit lets it come."""
+def run_lifecycle(tool, form, count):
+    """Runs one round of a tool and returns the seconds per step, up to the first timeout."""
     took = {}
     try:
         tool.write(form, count, "x")
@@ -150,7 +151,7 @@ def life(tool, form, count):
         took["plan, one change"] = tool.plan()
         took["apply, one change"] = tool.apply()
         took["destroy"] = tool.destroy()
-    except TooSlow as error:
+    except CommandTimeout as error:
         progress(f"{form} {count}: {error}")
     progress(f"{form} {count}, {tool.name}: "
              + ", ".join(f"{step} {seconds:.2f} s" for step, seconds in took.items()))
@@ -161,18 +162,18 @@ def find_terraform():
     for name in ("terraform", "tofu"):
         if shutil.which(name):
             return shutil.which(name)
-    place = os.path.join(ROOT, "build", "bench", "terraform")
-    if not os.path.exists(f"{place}/bin/terraform"):
+    install_dir = os.path.join(ROOT, "build", "bench", "terraform")
+    if not os.path.exists(f"{install_dir}/bin/terraform"):
         if not shutil.which("micromamba"):
             raise BenchError("terraform or tofu must be on the PATH, or micromamba to install it")
-        progress("installing terraform below build/bench")
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", place, "-c", "conda-forge",
+        progress("installing terraform under build/bench")
+        subprocess.run(["micromamba", "create", "-y", "-q", "-p", install_dir, "-c", "conda-forge",
                         "terraform"], check=True, stdout=subprocess.DEVNULL, timeout=900)
-    return f"{place}/bin/terraform"
+    return f"{install_dir}/bin/terraform"
 
 
 def plan_in_server(results, stack, form, count):
-    """Requests for plans, over an open connection to the leader, until they are answered."""
+    """Measures the latency of plan requests over an open connection to the leader."""
     stack.write(form, count, "x")
     stack.begin()
     stack.apply()
@@ -187,10 +188,10 @@ def plan_in_server(results, stack, form, count):
         for _ in range(PLANS):
             begin = time.monotonic()
             connection.request("POST", "/tutti/v1/plan", body, {"Content-Type": "application/json"})
-            answer = connection.getresponse()
-            text = answer.read()
+            response = connection.getresponse()
+            text = response.read()
             took_ms.append((time.monotonic() - begin) * 1000)
-            if answer.status != 200:
+            if response.status != 200:
                 raise BenchError(f"plan: {text[:1000]}")
         results.add_bar(f"{form} {count}: {what}, in the server", took_ms, PLAN_BAR_MS, "ms")
     connection.close()
@@ -200,9 +201,9 @@ def compare(results, form, count, rounds, tools):
     steps = {}  # step -> {tool name -> values}
     memory = {}
     for number in range(rounds):
-        for make in tools if number % 2 == 0 else reversed(tools):
-            tool = make()
-            for step, seconds in life(tool, form, count).items():
+        for factory in tools if number % 2 == 0 else reversed(tools):
+            tool = factory()
+            for step, seconds in run_lifecycle(tool, form, count).items():
                 steps.setdefault(step, {}).setdefault(tool.name, []).append(seconds)
             memory.setdefault(tool.name, []).append(tool.memory_mib)
     for step, values in steps.items():
@@ -218,7 +219,7 @@ def main():
     parser.add_argument("--sizes", default="100,1000,5000", help="resources of a stack")
     parser.add_argument("--forms", default=",".join(FORMS), help="which graphs")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--limit", type=int, default=900, help="seconds that a command may take")
+    parser.add_argument("--limit", type=int, default=900, help="timeout per command in seconds")
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.sizes, arguments.rounds = "100", 1

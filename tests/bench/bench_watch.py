@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Watches: many watchers of the same objects, few writes, how late events come.
+"""Measures event latency with many watchers of the same objects and a low write rate.
 
-All watchers hang on the leader, 100 streams a connection, and see every write. The latency counts
-from the moment a write was due to the arrival of its event at each watcher.
+All watchers connect to the leader, with 100 streams per connection, and receive every write.
+Latency is measured from the scheduled time of a write to the arrival of its event at each watcher.
 """
 import collections
 
@@ -23,14 +23,14 @@ def measure(cluster, arguments):
              f"of {report['events_expected']} events")
     if report["watches_lost"] > 0 or report["events"] < 0.99 * report["events_expected"]:
         progress(f"  {cluster.kind}: events are missing, {report['watches_lost']} watches were "
-                 "lost; its figures are better than the truth")
+                 "lost; its latency is underestimated")
     return report
 
 
 def main():
     parser = options(__doc__)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=60.0, help="of one measurement")
+    parser.add_argument("--seconds", type=float, default=60.0, help="duration of one measurement")
     parser.add_argument("--watchers", type=int, default=1000)
     parser.add_argument("--rate", type=float, default=50.0, help="writes per second")
     arguments = parser.parse_args()

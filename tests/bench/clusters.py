@@ -1,8 +1,8 @@
-"""Clusters under measurement: three tutti servers or three etcd members, each with mutual TLS.
+"""Runs the clusters under test: three tutti servers or three etcd members, each with mutual TLS.
 
-Both lie below one work directory, on the same disk. A cluster is prepared once (certificates,
-commands) and can then be started from nothing as often as wanted. Every process is ended by its
-own id when the `with` block is left, whatever happened.
+Both use one work directory on the same disk. A cluster is prepared once (certificates, commands)
+and can then be started from empty state any number of times. Leaving the `with` block always kills
+every process by its PID.
 """
 import http.client
 import json
@@ -18,11 +18,13 @@ READY_S = 30
 
 
 class BenchError(Exception):
-    """The measurement cannot be made; the text says why."""
+    """A measurement failed; the message gives the reason."""
 
 
 def wait_until(condition, seconds, what, pause=0.002):
-    """Polls often: what is waited for is itself measured sometimes."""
+    """Returns the first true result of `condition`. Polls frequently, because some waits are
+    measured.
+    """
     end = time.monotonic() + seconds
     while True:
         value = condition()
@@ -34,7 +36,8 @@ def wait_until(condition, seconds, what, pause=0.002):
 
 
 class Cluster:
-    """What both kinds share: named members, each a command line, a data directory and a log."""
+    """Base class for both systems: named members, each with a command line, data directory and log.
+    """
 
     kind = ""
 
@@ -42,7 +45,7 @@ class Cluster:
         self.dir = os.path.join(work_dir, self.kind)
         self.base_port = base_port
         self.count = count
-        self.options = options  # further ones of what sets it up
+        self.options = options  # extra arguments for the setup command
         self.processes = {}  # name -> Popen
         self.commands = {}  # name -> argument list
         self.data_dirs = {}  # name -> path
@@ -90,7 +93,9 @@ class Cluster:
                 raise BenchError(f"{self.kind} {name} has ended: see {self.log_path(name)}")
 
     def start_fresh(self):
-        """From nothing; returns the seconds until every member answers a linearizable read."""
+        """Starts from empty state. Returns the seconds until every member serves a linearizable
+        read.
+        """
         self.kill_all()
         for path in self.data_dirs.values():
             shutil.rmtree(path, ignore_errors=True)
@@ -111,7 +116,7 @@ class Cluster:
         wait_until(ready, seconds, f"{self.kind} {name} ready")
 
     def rss_kib(self, name, field="VmRSS"):
-        """VmHWM is the most it ever was."""
+        """Returns a member's resident memory, or its peak if `field` is VmHWM."""
         with open(f"/proc/{self.processes[name].pid}/status", encoding="ascii") as handle:
             for line in handle:
                 if line.startswith(field + ":"):
@@ -124,7 +129,7 @@ class Cluster:
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def request(self, name, method, path, body=None, timeout=2.0, accept="*/*"):
-        """One HTTP/1.1 request on a connection of its own: (status, bytes)."""
+        """Sends one HTTP/1.1 request on a new connection and returns (status, body)."""
         host, port = self.endpoints[name].rsplit(":", 1)
         connection = http.client.HTTPSConnection(host, int(port), context=self.tls, timeout=timeout)
         try:
@@ -132,8 +137,8 @@ class Cluster:
             if body is not None:
                 headers["Content-Type"] = "application/json"
             connection.request(method, path, body=body, headers=headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
+            response = connection.getresponse()
+            return response.status, response.read()
         finally:
             connection.close()
 
@@ -142,7 +147,7 @@ class Cluster:
 
 
 class Tutti(Cluster):
-    """Set up by ./dev cluster, then run by the commands it wrote."""
+    """A tutti cluster, set up by ./dev cluster and then run with the commands that it generated."""
 
     kind = "tutti"
 
@@ -184,7 +189,7 @@ class Tutti(Cluster):
 
 
 class Etcd(Cluster):
-    """Debian's etcd with certificates from tutti's own authority."""
+    """Debian's etcd, with certificates from a tutti CA."""
 
     kind = "etcd"
 
@@ -232,9 +237,9 @@ class Etcd(Cluster):
     def find_leader(self):
         for name in self.processes:
             try:
-                answer = json.loads(
+                response = json.loads(
                     self.request(name, "POST", "/v3/maintenance/status", b"{}")[1])
-                if answer["leader"] == answer["header"]["member_id"]:
+                if response["leader"] == response["header"]["member_id"]:
                     return name
             except (OSError, http.client.HTTPException, ValueError, KeyError):
                 continue

@@ -1,4 +1,4 @@
-"""What all benchmarks share: options, the load client, medians, results, the table."""
+"""Shared benchmark code: options, the load client, medians, result files and the result table."""
 import argparse
 import contextlib
 import json
@@ -20,18 +20,18 @@ RESULTS = os.path.join(ROOT, "build", "bench")
 
 
 def options(text, **defaults):
-    """The parser every benchmark begins with."""
+    """Returns an argument parser with the options common to all benchmarks."""
     parser = argparse.ArgumentParser(description=text,
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--base-port", type=int, default=defaults.get("base_port", 25440),
-                        help="first of some 350 ports on loopback")
-    parser.add_argument("--quick", action="store_true", help="little and short: does it work?")
+                        help="first of about 350 loopback ports")
+    parser.add_argument("--quick", action="store_true", help="short smoke test")
     return parser
 
 
 @contextlib.contextmanager
 def work_dir():
-    """Below build/, so that both systems use the disk the project lies on."""
+    """Yields a temporary directory under build/, so that both systems use the project's disk."""
     os.makedirs(RESULTS, exist_ok=True)
     path = tempfile.mkdtemp(prefix="work.", dir=RESULTS)
     try:
@@ -49,7 +49,7 @@ def load_command(cluster, mode, endpoints, **settings):
 
 
 def load(cluster, mode, endpoints, timeout=600, **settings):
-    """Runs the load client to its end and returns its report."""
+    """Runs the load client to completion and returns its report."""
     done = subprocess.run(load_command(cluster, mode, endpoints, **settings), capture_output=True,
                           text=True, timeout=timeout, check=False)
     cluster.check_alive()
@@ -61,17 +61,18 @@ def load(cluster, mode, endpoints, timeout=600, **settings):
     return report
 
 
-class Dialogue:
-    """A client that runs beside others and answers lines on its standard input with reports."""
+class InteractiveClient:
+    """A background client that responds to lines on its standard input with reports."""
 
-    ANSWER_S = 30
-    # It keeps freed memory for a second, as the servers do: to fetch it again costs them the time.
+    RESPONSE_TIMEOUT_S = 30
+    # Retain freed memory for a second, as the servers do. Mapping it again would take CPU time from
+    # them.
     ALLOCATOR = {"MIMALLOC_DECOMMIT_DELAY": "1000", "MIMALLOC_PURGE_DELAY": "1000"}
 
     def __init__(self, cluster, command):
         self.cluster = cluster
         self.name = os.path.basename(command[0])
-        self.log = tempfile.TemporaryFile("w+", encoding="utf-8")  # nobody empties a pipe
+        self.log = tempfile.TemporaryFile("w+", encoding="utf-8")  # a pipe would fill up unread
         self.client = subprocess.Popen(command, text=True, stdin=subprocess.PIPE,
                                        stdout=subprocess.PIPE, stderr=self.log,
                                        env={**os.environ, **self.ALLOCATOR})
@@ -85,39 +86,40 @@ class Dialogue:
         self.log.close()
 
     def tell(self, line):
-        with contextlib.suppress(BrokenPipeError):  # its end shows where an answer is missing
+        with contextlib.suppress(BrokenPipeError):  # an exit shows as a missing response
             self.client.stdin.write(line + "\n")
             self.client.stdin.flush()
 
-    def ask(self, line):
+    def query(self, line):
         self.tell(line)
-        answer = ""
-        if select.select([self.client.stdout], [], [], self.ANSWER_S)[0]:
-            answer = self.client.stdout.readline()
+        response = ""
+        if select.select([self.client.stdout], [], [], self.RESPONSE_TIMEOUT_S)[0]:
+            response = self.client.stdout.readline()
         self.cluster.check_alive()
-        if not answer:
+        if not response:
             self.client.kill()
             self.log.seek(0)
             raise BenchError(f"{self.name} gives no report: "
-                             + (self.log.read()[-1000:].strip() or "no reason told"))
-        return json.loads(answer)
+                             + (self.log.read()[-1000:].strip() or "no error output"))
+        return json.loads(response)
 
 
-class Windows(Dialogue):
-    """A load client that goes on and on; what it measures is cut into windows without gaps."""
+class Windows(InteractiveClient):
+    """A load client that runs continuously, with its measurements split into contiguous windows."""
 
     def __init__(self, cluster, mode, endpoints, **settings):
         super().__init__(cluster, load_command(cluster, mode, endpoints, **settings)
                          + ["--windows"])
 
     def cut(self):
-        """Ends the window with the second that is under way; the next one has begun when its
-        report is here."""
-        return self.ask("")
+        """Ends the window after the current second and returns its report. The next window has
+        started by then.
+        """
+        return self.query("")
 
 
 def quantile(values, part):
-    """The smallest value that is not below `part` of them."""
+    """Returns the smallest value that is at least as large as the fraction `part` of the values."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, math.ceil(part * len(ordered)) - 1)]
 
@@ -142,14 +144,14 @@ def machine():
         system = dict(line.rstrip().replace('"', "").split("=", 1)
                       for line in handle if "=" in line)["PRETTY_NAME"]
     return (f"{os.cpu_count()} × {model}, {memory:.0f} GiB, Linux {platform.release()}, {system}, "
-            f"load average before {LOAD_BEFORE[0]:.1f}")
+            f"initial load average {LOAD_BEFORE[0]:.1f}")
 
 
 LOAD_BEFORE = os.getloadavg()
 
 
 class Results:
-    """Rows of medians for NAME.json; every single value goes to NAME.rounds.json."""
+    """Writes rows of medians to NAME.json and all individual values to NAME.rounds.json."""
 
     def __init__(self, name):
         self.name = name
@@ -157,8 +159,9 @@ class Results:
         self.details = []
 
     def add(self, case, tutti, peer, unit, size=0, outstanding=0, rounds=None):
-        """tutti and peer: lists of one value per round. A unit per second is better when larger,
-        any other when smaller; the ratio is above 1 where tutti is better."""
+        """Adds a row. `tutti` and `peer` are lists with one value per round. Larger is better for
+        per-second units and smaller for all others. A ratio above 1 means that tutti is better.
+        """
         own, other = quartiles(tutti), quartiles(peer)
         more_is_better = unit.endswith("/s")
         parts = (own[1], other[1]) if more_is_better else (other[1], own[1])
@@ -172,11 +175,11 @@ class Results:
         self.save()
 
     def add_bar(self, case, values, bar, unit, size=0, rounds=None):
-        """Where there is no peer, the bar to keep takes its place and the case says so."""
+        """Adds a row that compares with a target value instead of a peer, marked "(bar)"."""
         self.add(f"{case} (bar)", values, [bar], unit, size, 0, rounds)
 
     def keep(self, case, tutti, peer):
-        """Single values that are no row, for NAME.rounds.json only."""
+        """Records values in NAME.rounds.json only, without a table row."""
         self.details.append({"case": case, "tutti": tutti, "peer": peer})
         self.save()
 
@@ -194,8 +197,8 @@ class Results:
               f"{'quartiles':>18}  {'unit':<6}{'ratio':>7}{'rounds':>7}")
         details = [detail for detail in self.details if "tutti_quartiles" in detail]
         for row, detail in zip(self.rows, details):
-            spans = ["{}-{}".format(*(short(detail[who][i]) for i in (0, 2)))
-                     for who in ("tutti_quartiles", "peer_quartiles")]
+            spans = ["{}-{}".format(*(short(detail[column][i]) for i in (0, 2)))
+                     for column in ("tutti_quartiles", "peer_quartiles")]
             print(f"{row['case']:<34}{row['size_bytes'] or '':>6}{row['outstanding'] or '':>6}"
                   f"{short(row['tutti']):>10}{spans[0]:>18}{short(row['peer']):>10}{spans[1]:>18}"
                   f"  {row['unit']:<6}{row['ratio']:>7.2f}{row['rounds']:>7}")
@@ -211,8 +214,8 @@ def progress(text):
 
 
 def run(main):
-    """Ends with one line instead of a trace where the reason is known."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("bench: terminated"))  # cleans up, too
+    """Runs `main`, and exits with a one-line message instead of a traceback for expected errors."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("bench: terminated"))  # runs cleanup too
     try:
         main()
     except BenchError as error:

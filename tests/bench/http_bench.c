@@ -1,9 +1,10 @@
-/* http_bench: a server that answers from memory, to measure lib/http alone.
+/* http_bench: a server that responds from memory, to measure lib/http in isolation.
  *
  *   http_bench CERT KEY CA [PORT [STORED_BYTES]]
- * Prints the port and serves until SIGTERM: GET answers a stored object with its resourceVersion
- * spliced in (three parts, the object's bytes not copied), POST and PUT echo the body as the
- * created object. On the way out one JSON line with requests and CPU time. */
+ *
+ * Prints the port and serves until SIGTERM. GET returns a stored object with its resourceVersion
+ * spliced in (three parts, without copying the object). POST and PUT echo the body as the created
+ * object. On exit, prints one JSON line with the request count and CPU time. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,14 +18,14 @@
 struct bench {
     struct tt_loop *loop;
     struct tt_http_server *server;
-    struct tt_bytes *object; /* what a GET answers */
+    struct tt_bytes *object; /* response to a GET */
     uint64_t revision;
     uv_signal_t term;
 };
 
-static void keep(const void *owner)
+static void release_nothing(const void *owner)
 {
-    (void)owner; /* lives as long as the program */
+    (void)owner; /* lives as long as the process */
 }
 
 static void on_request(void *ctx, struct tt_http_exchange *ex)
@@ -41,8 +42,9 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
                                     {TT_STR("}"), NULL, NULL}};
     bool is_read = request->method == TT_HTTP_GET;
     if (is_read) {
-        parts[1] = (struct tt_http_part){
-            tt_str((const char *)bench->object->ptr, bench->object->size), bench->object, keep};
+        parts[1] =
+            (struct tt_http_part){tt_str((const char *)bench->object->ptr, bench->object->size),
+                                  bench->object, release_nothing};
     }
     tt_http_respond(ex, is_read ? 200 : 201, &type, 1, parts, 3);
 }
@@ -50,7 +52,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
 static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
-    (void)ex; /* every request is answered at once: nothing is kept */
+    (void)ex; /* responses are immediate, so no state is kept */
 }
 
 static void on_server_closed(void *ctx)

@@ -1,8 +1,8 @@
-/* CPU per object on its way to the store: parse → check → prepare → validate → stored form, without
- * network and store. Also the decoding of stored objects, tables and patches, and what the registry
- * costs.
+/* Measures the CPU time per object on the write path (parse, check, prepare, validate, encode),
+ * without the network and the store. Also measures decoding of stored objects, tables, patches and
+ * the registry.
  *
- * json_bench [rounds]: prints one line per case, the median of 9 batches. */
+ * json_bench [rounds] prints one line per case with the median of 9 batches. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -19,7 +19,7 @@ struct bench {
     struct tt_arena *arena;
     struct tt_buf buf;
     struct tt_str config_map; /* 1 KiB body */
-    struct tt_str deployment; /* what kubectl apply sends */
+    struct tt_str deployment; /* request body from kubectl apply */
     struct tt_buf stored;     /* the ConfigMap as stored */
     uint32_t splice;
 };
@@ -159,7 +159,7 @@ static void measure(struct bench *b, const struct bench_case *c, uint64_t rounds
     (void)printf("%-22s %8.3f us\n", c->name, batches[BATCHES / 2]);
 }
 
-static void make_config_map(struct tt_buf *body)
+static void build_config_map(struct tt_buf *body)
 {
     tt_buf_init(body, 4096);
     tt_buf_c(body, "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
@@ -207,7 +207,7 @@ int main(int argc, char **argv)
     struct bench b = {.kinds = tt_registry_get(registry),
                       .arena = tt_arena_new(ARENA_CHUNK, 64 << 20)};
     struct tt_buf body;
-    make_config_map(&body);
+    build_config_map(&body);
     b.config_map = tt_buf_view(&body);
     b.deployment = tt_str_c(deployment);
     tt_buf_init(&b.buf, TT_OPENAPI_SIZE_MAX);
@@ -219,7 +219,7 @@ int main(int argc, char **argv)
     }
     tt_buf_reset(&b.buf);
     start = cpu_us();
-    (void)tt_openapi_document(&b.buf, b.kinds, TT_STR("api/v1")); /* there for sure */
+    (void)tt_openapi_document(&b.buf, b.kinds, TT_STR("api/v1")); /* always exists */
     (void)printf("%-22s %8.0f us, %zu bytes\n", "OpenAPI api/v1", cpu_us() - start, b.buf.len);
     tt_buf_fini(&b.buf);
     tt_buf_fini(&b.stored);

@@ -186,7 +186,7 @@ struct option_def {
 };
 
 static int parse_option(const struct option_def *def, char *value, struct load_options *options,
-                       struct tt_err *err)
+                        struct tt_err *err)
 {
     uint64_t number;
     char *end;
@@ -247,7 +247,8 @@ static int check_options(struct load_options *options, struct tt_err *err)
                        LOAD_CONNECTIONS_MAX);
     }
     if (options->mode->is_watch && (options->rate <= 0 || options->windows)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "watch modes require --rate and do not support --windows");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "watch modes require --rate and do not support --windows");
     }
     return 0;
 }
@@ -287,7 +288,8 @@ static int parse_options(int argc, char **argv, struct load_options *options, st
     int c;
     while ((c = getopt_long(argc, argv, "", longs, &index)) != -1) {
         if (c != 0) {
-            return TT_FAIL(err, TT_EBADREQUEST, "invalid option: see the usage in tests/bench/load.c");
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "invalid option: see the usage in tests/bench/load.c");
         }
         int r = parse_option(&defs[index], optarg, options, err);
         if (r < 0) {

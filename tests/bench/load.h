@@ -68,8 +68,8 @@ struct load_op {
     struct tt_str end;  /* body suffix; a literal */
     size_t body_sent;   /* bytes sent of body, padding and `end` */
     struct tt_buf path;
-    int status;         /* HTTP */
-    int grpc_status;    /* -1 if not received */
+    int status;           /* HTTP */
+    int grpc_status;      /* -1 if not received */
     size_t response_size; /* bytes received in DATA frames */
     int32_t stream_id;
     char tail[LOAD_MARK_SIZE]; /* watch only: end of the previous chunk */
@@ -126,9 +126,10 @@ struct load_options {
     const char *cert_path;
     const char *key_path;
     const char *namespace;
-    const char *target, *date, *authorization; /* states mode: headers of one request, signed for the host "states" and sent repeatedly */
-    const char *body;                          /* body of the signed request */
-    const char *prefix;                        /* name prefix; random per run by default */
+    /* States mode: headers of one request, signed for the host "states" and sent repeatedly. */
+    const char *target, *date, *authorization;
+    const char *body;   /* body of the signed request */
+    const char *prefix; /* name prefix; random per run by default */
     uint32_t outstanding;
     uint32_t connections;
     uint32_t size;     /* bytes in a value or in the stored JSON */
@@ -192,12 +193,12 @@ struct load {
     struct load_hist hist;
     double measured_s;
     double cpu_s;
-    double cpu_begin_s;      /* CPU time at measure_ns */
-    struct load_hist second; /* samples of `hist` from the current second */
-    uint64_t second_ns;      /* start of the current second */
+    double cpu_begin_s;                       /* CPU time at measure_ns */
+    struct load_hist second;                  /* samples of `hist` from the current second */
+    uint64_t second_ns;                       /* start of the current second */
     uint64_t second_p99_ns[LOAD_SECONDS_MAX]; /* p99 of each completed second */
     size_t second_count;                      /* entries in second_p99_ns */
-    bool window_end_pending;                        /* end the window after the current second */
+    bool window_end_pending;                  /* end the window after the current second */
     bool input_ended;                         /* EOF on standard input, which ends the run */
 };
 

@@ -188,7 +188,7 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
     count += put_header(&nv[count], TT_STR(":path"), tt_buf_view(&op->path));
     const struct load_options *options = &conn->load->options;
     count += put_header(&nv[count], TT_STR(":authority"),
-                 mode->is_signed ? TT_STR("states") : tt_str_c(conn->endpoint));
+                        mode->is_signed ? TT_STR("states") : tt_str_c(conn->endpoint));
     if (mode->is_signed) {
         count += put_header(&nv[count], TT_STR("x-amz-date"), tt_str_c(options->date));
         count += put_header(&nv[count], TT_STR("x-amz-target"), tt_str_c(options->target));
@@ -335,7 +335,8 @@ static void want_write(struct load_conn *conn, bool enabled)
     }
     conn->wants_write = enabled;
     struct epoll_event event = {.events = EPOLLIN | (enabled ? EPOLLOUT : 0u), .data.ptr = conn};
-    (void)epoll_ctl(conn->load->epoll, EPOLL_CTL_MOD, conn->fd, &event); /* cannot fail: fd is registered */
+    /* Cannot fail: fd is registered. */
+    (void)epoll_ctl(conn->load->epoll, EPOLL_CTL_MOD, conn->fd, &event);
 }
 
 /* Fills the output buffer with frames, up to several TLS records. Returns false if there is nothing

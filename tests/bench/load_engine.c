@@ -157,7 +157,8 @@ static bool start_op(struct load *load, uint64_t start_ns)
 static bool start_watch(struct load *load)
 {
     size_t first = load->options.connections;
-    struct load_conn *conn = pick_conn(load, first, load->conn_count - first, &load->next_watch_conn);
+    struct load_conn *conn =
+        pick_conn(load, first, load->conn_count - first, &load->next_watch_conn);
     if (!conn) {
         return false;
     }
@@ -235,7 +236,8 @@ void load_op_done(struct load_op *op, bool was_cut)
 static void scan(struct load *load, struct tt_str bytes)
 {
     uint64_t began;
-    bool is_measuring = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN; /* includes late events */
+    /* Includes late events. */
+    bool is_measuring = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN;
     while (load_mark_next(&bytes, &began)) {
         if (is_measuring && began >= load->measure_ns) {
             load->events++;
@@ -282,7 +284,8 @@ static void top_up(struct load *load, uint64_t now)
         return;
     }
     if (options->rate <= 0) {
-        while (load->in_flight < options->outstanding && !is_count_reached(load) && start_op(load, now)) {
+        while (load->in_flight < options->outstanding && !is_count_reached(load) &&
+               start_op(load, now)) {
         }
         return;
     }
@@ -322,7 +325,8 @@ static void read_input(struct load *load)
         return;
     }
     load->input_ended = true;
-    (void)epoll_ctl(load->epoll, EPOLL_CTL_DEL, STDIN_FILENO, NULL); /* cannot fail: fd is registered */
+    /* Cannot fail: fd is registered. */
+    (void)epoll_ctl(load->epoll, EPOLL_CTL_DEL, STDIN_FILENO, NULL);
 }
 
 static void run_once(struct load *load, bool with_watches)

@@ -91,7 +91,7 @@ struct query {
 /* Creates QUERIES requests. Each caller has a binding in the request's namespace, either directly
  * or through one of its groups. */
 static struct query *create_queries(struct tt_rng *rng, const struct bound *bound,
-                                       uint64_t bound_count)
+                                    uint64_t bound_count)
 {
     struct query *all = tt_xcalloc(QUERIES, sizeof *all);
     for (unsigned i = 0; i < QUERIES; i++) {

@@ -21,7 +21,7 @@ from clusters import BenchError, wait_until
 
 LIMIT_S = 180
 POLL_S = 0.05
-SETTLED_MARKS = 2
+SETTLED_WATERMARKS = 2
 SNAPSHOT_NAME = re.compile("snapshot-([0-9a-f]{16})-[0-9a-f]{16}")
 SEGMENT_NAME = re.compile("segment-([0-9a-f]{16})")
 # Matches raft/wal/log_format.h and log_watermark_encode: two slots; the higher generation wins.
@@ -30,7 +30,7 @@ WATERMARK_FIELDS = struct.Struct("<40xQQQ")  # generation, first segment needed,
 SECTOR = 512
 # Matches raft/node/node_snapshot.c: the log size, in bytes, that triggers a snapshot.
 DUE_MIN = 256 << 20
-DUE_PART_OF_FILE = 2
+DUE_FILE_DIVISOR = 2
 
 
 class DataDir:
@@ -47,7 +47,7 @@ class DataDir:
         index, name = max(found)
         return index, os.path.getsize(os.path.join(self.snapshots, name))
 
-    def is_taking(self):
+    def is_in_progress(self):
         return any(name.endswith(".tmp") for name in os.listdir(self.snapshots))
 
     def watermark(self):
@@ -73,33 +73,33 @@ class Snapshots:
         self.dirs = {name: DataDir(cluster.data_dirs[name]) for name in cluster.names()}
         self.taken = {}  # name -> (newest snapshot index, log end at that time)
 
-    def together(self, step):
+    def in_parallel(self, step):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             return list(pool.map(step, self.dirs))
 
-    def ask_all(self):
+    def request_all(self):
         """Requests a snapshot on every server and returns the elapsed seconds. If no client is
         writing, no snapshot is due or in progress afterwards.
         """
         begin = time.monotonic()
 
-        def ask(name):
-            wait_until(lambda: self.ask(name, self.limit_s).startswith("200"), self.limit_s,
+        def request_snapshot(name):
+            wait_until(lambda: self.request_snapshot(name, self.limit_s).startswith("200"), self.limit_s,
                        f"a snapshot of {name}", pause=POLL_S)
-        self.together(ask)
+        self.in_parallel(request_snapshot)
         return time.monotonic() - begin
 
     def settle_all(self):
         """Waits until every log is truncated to the newest snapshot. Requires ongoing writes."""
         end = time.monotonic() + self.limit_s
-        self.together(lambda name: self.settle(name, end))
+        self.in_parallel(lambda name: self.settle(name, end))
 
     def take_all(self):
         """Takes a snapshot on every server. Returns the seconds until every new file exists (the
         third-newest is deleted by then) and until every log is truncated. Requires ongoing writes.
         """
         begin = time.monotonic()
-        steps = self.together(lambda name: self.take(name, begin))
+        steps = self.in_parallel(lambda name: self.take(name, begin))
         return max(file - begin for file, _ in steps), max(log - begin for _, log in steps)
 
     def take(self, name, begin):
@@ -108,17 +108,17 @@ class Snapshots:
         """
         directory = self.dirs[name]
         before = directory.newest()[0]
-        answer = "no answer"
+        response = "no answer"
         while directory.newest()[0] == before:
             left = begin + self.limit_s - time.monotonic()
             if left <= 0:
-                raise self.error(name, f"no new snapshot file ({answer})")
-            answer = self.ask(name, left)
+                raise self.error(name, f"no new snapshot file ({response})")
+            response = self.request_snapshot(name, left)
         durable = time.monotonic()
         self.settle(name, begin + self.limit_s)
         return durable, time.monotonic()
 
-    def ask(self, name, seconds):
+    def request_snapshot(self, name, seconds):
         """Requests a snapshot. The server responds when the file is durable."""
         try:
             status, body = self.cluster.request(
@@ -132,7 +132,7 @@ class Snapshots:
     def settle(self, name, end):
         directory = self.dirs[name]
         generation, _, log_end = directory.watermark()
-        from_generation = generation + SETTLED_MARKS
+        from_generation = generation + SETTLED_WATERMARKS
         self.taken[name] = directory.newest()[0], log_end
 
         def truncated():
@@ -149,15 +149,15 @@ class Snapshots:
     def error(self, name, why):
         return BenchError(f"the snapshot of {name} is not done after {self.limit_s:.0f} s: {why}")
 
-    def due_part(self):
+    def due_fraction(self):
         """Returns the largest log growth on any server as a fraction of the snapshot threshold."""
         parts = []
         for name, directory in self.dirs.items():
-            due = max(DUE_MIN, directory.newest()[1] // DUE_PART_OF_FILE)
+            due = max(DUE_MIN, directory.newest()[1] // DUE_FILE_DIVISOR)
             parts.append((directory.watermark()[2] - self.taken[name][1]) / due)
         return max(parts)
 
-    def none_began(self):
+    def none_started(self):
         """Reports whether no snapshot has started since the last one settled."""
-        return not any(directory.is_taking() or directory.newest()[0] != self.taken[name][0]
+        return not any(directory.is_in_progress() or directory.newest()[0] != self.taken[name][0]
                        for name, directory in self.dirs.items())

@@ -65,8 +65,8 @@ static void measure_stack(unsigned count, enum form form, const char *name)
     double took = cpu_ms() - start;
     start = cpu_ms();
     (void)world_assert_idle(world, 0, TT_STR("default/s"));
-    printf("%s %u: %.1f ms in %zu passes, %.1f us per resource; idle pass: %.1f ms\n", name,
-           count, took, world->passes, took * 1e3 / count, cpu_ms() - start);
+    printf("%s %u: %.1f ms in %zu passes, %.1f us per resource; idle pass: %.1f ms\n", name, count,
+           took, world->passes, took * 1e3 / count, cpu_ms() - start);
     world_free(world);
 }
 

@@ -26,7 +26,7 @@ RECAP = re.compile(r"^(\w+) +: ok=(\d+) +changed=(\d+) +unreachable=(\d+) +faile
 SECRET = re.compile(r"PRIVATE KEY|tutti1\.(?:server|agent)\.|client-key-data")
 
 
-class Arguments(threading.Thread):
+class CmdlineMonitor(threading.Thread):
     """Scans the command lines of all processes on all machines for secrets, as any local user can.
     """
 
@@ -104,7 +104,7 @@ class Control:
         """Runs a playbook and returns the number of changes per host."""
         lines, task, since = [], "", time.monotonic()
         self.spent = {}
-        with Arguments() as watched, self.start(name, *words, **variables) as process:
+        with CmdlineMonitor() as watched, self.start(name, *words, **variables) as process:
             for line in process.stdout:
                 lines.append(line)
                 if begins := TASK.match(line):
@@ -117,7 +117,7 @@ class Control:
         assert watched.secret is None, f"{name} passes a secret in arguments: {watched.secret}"
         return {host: int(changed) for host, _, changed, _, _ in RECAP.findall(self.output)}
 
-    def interrupt(self, name, counts, **variables):
+    def interrupt(self, name, should_kill, **variables):
         """Runs a playbook and kills it after the first change by a task whose name `should_kill`
         accepts. Returns that name, or None if the playbook completed.
         """
@@ -127,7 +127,7 @@ class Control:
                 lines.append(line)
                 if begins := TASK.match(line):
                     task = begins[1]
-                elif line.startswith("changed: ") and counts(task):
+                elif line.startswith("changed: ") and should_kill(task):
                     os.killpg(process.pid, signal.SIGKILL)
                     return task
         assert process.returncode == 0, f"{name}: {''.join(lines)[-6000:]}"
@@ -157,10 +157,10 @@ class Control:
         connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=30)
         headers = {"Content-Type": "application/json"}
         connection.request(method, path, body and json.dumps(body), headers)
-        answer = connection.getresponse()
-        text = answer.read().decode()
+        response = connection.getresponse()
+        text = response.read().decode()
         connection.close()
-        assert answer.status < 300, f"{method} {path}: {answer.status} {text}"
+        assert response.status < 300, f"{method} {path}: {response.status} {text}"
         return text
 
     def call(self, method, path, body=None):
@@ -170,11 +170,11 @@ class Control:
 class Writer(threading.Thread):
     """Creates objects sequentially on any server that responds and records each latency."""
 
-    def __init__(self, control, name, pause_s):
+    def __init__(self, control, name, interval_s):
         super().__init__(daemon=True)
         self.context, self.servers = control.context()
         self.prefix = name
-        self.pause_s = pause_s
+        self.interval_s = interval_s
         self.ended = threading.Event()
         self.times = []
         self.failures = []
@@ -195,13 +195,13 @@ class Writer(threading.Thread):
                 self.connection.connect()
                 self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.connection.request("POST", PATH, json.dumps(body), headers)
-            answer = self.connection.getresponse()
-            text = answer.read()
+            response = self.connection.getresponse()
+            text = response.read()
         except (OSError, http.client.HTTPException):
-            answer, text = None, b""
-        if answer is not None and answer.status < 500:
-            if answer.status != 201:
-                self.failures.append(f"{name}: {answer.status} {text[:300]}")
+            response, text = None, b""
+        if response is not None and response.status < 500:
+            if response.status != 201:
+                self.failures.append(f"{name}: {response.status} {text[:300]}")
             return True
         if self.connection is not None:
             self.connection.close()
@@ -214,7 +214,7 @@ class Writer(threading.Thread):
         while not self.ended.wait(max(0, due - time.monotonic())):
             name = f"{self.prefix}-{len(self.times)}"
             begin = time.monotonic()
-            due = max(due + self.pause_s, begin)
+            due = max(due + self.interval_s, begin)
             while not self.attempt(name):
                 if time.monotonic() - begin > 30:
                     self.failures.append(f"{name}: no answer")

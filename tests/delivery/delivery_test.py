@@ -35,12 +35,12 @@ holder=$(containerd config dump | sed -n 's/.*sandbox_image = "\\(.*\\)"/\\1/p')
 ctr -n k8s.io images tag --force tutti.local/sys:pause "$holder"
 """
 # Prints a server's journal, configuration and units, and any leftover temporary files.
-SAID = """
+DUMP_STATE = """
 journalctl --no-pager; cat /etc/tutti/* /usr/lib/systemd/system/tuttid* /dev/shm/*; true
 """
-ASK = "tuttictl --kubeconfig /etc/tutti/node.kubeconfig"
+TUTTICTL = "tuttictl --kubeconfig /etc/tutti/node.kubeconfig"
 # Bind-mounts a host directory into the agent's state, as for a pod's subPath mount.
-BOUND = """
+BIND_MOUNT = """
 set -e
 mkdir -p /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 touch /srv/kept/file
@@ -49,25 +49,25 @@ mount --bind /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 PACKAGING = ("Bring the package", "Install it")
 
 
-class Trial:
+class Testbed:
     """Holds the machines and the control node, and queries the cluster."""
 
     def __init__(self, folder, options):
         self.dir = folder
         self.nodes = Nodes(folder, options.root)
         self.control = Control(self.nodes, options.package)
-        self.former = options.package
+        self.previous_package = options.package
         self.runtime, self.images = options.runtime, options.images
         self.play = self.control.play
 
     def status(self, name="s1"):
         """Returns the cluster status as reported by the server `name`."""
-        return json.loads(self.nodes.all[name].ssh(f"{ASK} cluster status -o json").stdout)
+        return json.loads(self.nodes.all[name].ssh(f"{TUTTICTL} cluster status -o json").stdout)
 
     def voters(self, name="s1"):
         return sorted(m["name"] for m in self.status(name)["members"] if m["role"] == "voter")
 
-    def unchanged(self, *words, **variables):
+    def assert_unchanged(self, *words, **variables):
         changed = self.play("site", *words, **variables)
         assert changed and not any(changed.values()), f"{words}: {changed}: {self.control.output}"
 
@@ -85,7 +85,7 @@ class Trial:
         while task := self.control.interrupt("site", lambda name: name not in seen, **variables):
             seen.add(task)
         assert self.voters() == SERVERS, self.status()
-        self.unchanged(**variables)
+        self.assert_unchanged(**variables)
         return seen
 
     def next_package(self, change="true"):
@@ -106,286 +106,286 @@ class Trial:
         return f"{tree}.deb"
 
 
-def install(trial):
+def install(testbed):
     """Three bare machines form one cluster."""
-    trial.control.inventory(SERVERS)
-    trial.play("site")
-    spent = trial.control.spent
+    testbed.control.inventory(SERVERS)
+    testbed.play("site")
+    spent = testbed.control.spent
     packaging = sum(spent.get(task, 0) for task in PACKAGING)
     rest = sum(spent.values()) - packaging
     print(f"   {packaging:.0f} s for the packages, {rest:.0f} s for the rest", flush=True)
-    assert trial.voters() == SERVERS, trial.status()
-    assert os.stat(trial.control.kubeconfig).st_mode & 0o777 == 0o600
+    assert testbed.voters() == SERVERS, testbed.status()
+    assert os.stat(testbed.control.kubeconfig).st_mode & 0o777 == 0o600
     for name in SERVERS:
-        said = trial.nodes.all[name].ssh(SAID).stdout
-        assert not SECRET.search(said), f"the journal, a setting or a unit of {name} has a secret"
+        dumped = testbed.nodes.all[name].ssh(DUMP_STATE).stdout
+        assert not SECRET.search(dumped), f"the journal, a setting or a unit of {name} has a secret"
 
 
-def metrics(trial):
+def metrics(testbed):
     """Prometheus scrapes the servers, loads the alerts, and has data for the dashboard's queries.
     """
     run("promtool", "test", "rules", f"{ROOT}/tests/delivery/alerts_test.yml")
     monitoring.grafana_reads_dashboard()
     assert not monitoring.short_ranges(), "too short for how often Prometheus asks by itself"
-    with monitoring.prometheus(trial.control, trial.nodes.all["s1"]):
-        wait_for("server that is watched", lambda: monitoring.watched_servers() == len(SERVERS))
-        wait_for("evaluation of the alerts, and none that is due", monitoring.rules_are_calm)
+    with monitoring.prometheus(testbed.control, testbed.nodes.all["s1"]):
+        wait_for("server that is watched", lambda: monitoring.scraped_servers() == len(SERVERS))
+        wait_for("evaluation of the alerts, and none that is due", monitoring.no_alerts_active)
         for query in monitoring.dashboard() + monitoring.alerts():
-            wait_for(query, lambda query=query: monitoring.ask("query", query=query)["result"])
+            wait_for(query, lambda query=query: monitoring.api_get("query", query=query)["result"])
         assert monitoring.clusters() == [monitoring.JOB]
 
 
-def again(trial):
+def again(testbed):
     """A rerun changes nothing, with or without --check. Old credentials are renewed."""
-    trial.unchanged()
-    trial.unchanged("--check")
-    os.utime(trial.control.kubeconfig, (1, 1))
-    trial.play("site")
-    assert os.stat(trial.control.kubeconfig).st_mtime > 1, trial.control.output
-    trial.unchanged()
+    testbed.assert_unchanged()
+    testbed.assert_unchanged("--check")
+    os.utime(testbed.control.kubeconfig, (1, 1))
+    testbed.play("site")
+    assert os.stat(testbed.control.kubeconfig).st_mtime > 1, testbed.control.output
+    testbed.assert_unchanged()
 
 
-def upgrade(trial):
+def upgrade(testbed):
     """Each server is restarted once, the leader last, and no writer fails."""
-    leader = trial.status()["leader"]
-    trial.former = trial.control.package
-    trial.control.package = trial.next_package()
-    with Load(trial.control, "upgrade"):
-        changed = trial.play("site")
+    leader = testbed.status()["leader"]
+    testbed.previous_package = testbed.control.package
+    testbed.control.package = testbed.next_package()
+    with Load(testbed.control, "upgrade"):
+        changed = testbed.play("site")
     assert all(changed[name] for name in SERVERS), changed
     starts = {}
     for name in SERVERS:
-        node = trial.nodes.all[name]
+        node = testbed.nodes.all[name]
         assert "+next" in node.ssh("dpkg-query -W tutti").stdout
         show = "systemctl show -p ExecMainStartTimestampMonotonic --value tuttid-server"
         starts[name] = int(node.ssh(show).stdout)
     assert max(starts, key=starts.get) == leader, (leader, starts)
-    trial.unchanged()
+    testbed.assert_unchanged()
 
 
-def back(trial):
+def rollback(testbed):
     """A rollback to the previous package with new options succeeds under load, although the
     playbook is killed repeatedly.
     """
-    trial.control.package = trial.former
-    trial.control.inventory(SERVERS, tutti_server_options={"log-level": "warn"})
-    with Load(trial.control, "back"):
-        kills = trial.finish()
+    testbed.control.package = testbed.previous_package
+    testbed.control.inventory(SERVERS, tutti_server_options={"log-level": "warn"})
+    with Load(testbed.control, "back"):
+        kills = testbed.finish()
     assert len(kills) >= 4, kills
 
 
-def broken(trial):
+def broken(testbed):
     """An upgrade that fails to start affects only one server, and the previous package restores it.
     """
-    package = trial.next_package("printf '#!/bin/sh\\nexit 1\\n' >usr/bin/tuttid")
-    with Load(trial.control, "broken"):
-        trial.play("site", fails=True, tutti_package=package)
-        assert "To go back: " in trial.control.output, trial.control.output
+    package = testbed.next_package("printf '#!/bin/sh\\nexit 1\\n' >usr/bin/tuttid")
+    with Load(testbed.control, "broken"):
+        testbed.play("site", fails=True, tutti_package=package)
+        assert "To go back: " in testbed.control.output, testbed.control.output
         look = "systemctl is-active tuttid-server"
-        down = [name for name in SERVERS if trial.nodes.all[name].ssh(look, check=False).returncode]
+        down = [name for name in SERVERS if testbed.nodes.all[name].ssh(look, check=False).returncode]
         assert len(down) == 1, down
-        trial.play("site")
-    assert trial.voters() == SERVERS
-    trial.unchanged()
+        testbed.play("site")
+    assert testbed.voters() == SERVERS
+    testbed.assert_unchanged()
 
 
-def killed(trial):
+def killed(testbed):
     """An upgrade succeeds under load, although the playbook is killed repeatedly."""
-    trial.control.package = trial.next_package()
-    with Load(trial.control, "killed"):
-        kills = trial.finish()
+    testbed.control.package = testbed.next_package()
+    with Load(testbed.control, "killed"):
+        kills = testbed.finish()
     assert len(kills) >= 3, kills
 
 
-def serve(trial, node):
+def serve(testbed, node):
     """Starts a pod that serves HTTP on `node` and returns its container ID."""
-    shutil.copy(trial.images, f"{node.root}/root/images.tar")
+    shutil.copy(testbed.images, f"{node.root}/root/images.tar")
     node.ssh(IMPORT)
     script = "mkdir /www && echo served >/www/index.html && httpd -f -p 80 -h /www"
     web = {"name": "web", "image": "tutti.local/sys:busybox", "command": ["sh", "-c", script]}
-    trial.control.call("POST", PODS, {"metadata": {"name": "web"}, "spec": {"containers": [web]}})
+    testbed.control.call("POST", PODS, {"metadata": {"name": "web"}, "spec": {"containers": [web]}})
 
     def status():
-        found = trial.control.call("GET", f"{PODS}/web")["status"]
+        found = testbed.control.call("GET", f"{PODS}/web")["status"]
         return found if found.get("phase") == "Running" else None
 
     found = wait_for("running pod", status)
-    ask = "printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
-    fetch = f"exec 3<>/dev/tcp/{found['podIP']}/80; {ask} >&3; cat <&3"
+    request = "printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
+    fetch = f"exec 3<>/dev/tcp/{found['podIP']}/80; {request} >&3; cat <&3"
     wait_for("answer", lambda: "served" in node.ssh(f'bash -c "{fetch}"', check=False).stdout)
     return found["containerStatuses"][0]["containerID"]
 
 
-def node(trial):
+def node(testbed):
     """Adding a node affects only that host and one server. Its pods survive an agent restart."""
-    trial.nodes.start("n1")
-    new = trial.nodes.all["n1"]
-    new.host_containers(trial.runtime)
-    trial.control.inventory(SERVERS, ["n1"])
-    changed = trial.play("site", "--limit", "n1")
+    testbed.nodes.start("n1")
+    new = testbed.nodes.all["n1"]
+    new.host_containers(testbed.runtime)
+    testbed.control.inventory(SERVERS, ["n1"])
+    changed = testbed.play("site", "--limit", "n1")
     assert set(changed) == {"n1"}, changed
-    container = serve(trial, new)
-    trial.unchanged()
+    container = serve(testbed, new)
+    testbed.assert_unchanged()
     new.ssh("touch --date '2 days ago' /var/lib/tutti-agent/n1.crt")
-    assert trial.play("site", "--limit", "n1")["n1"], "a node that was off for days"
+    assert testbed.play("site", "--limit", "n1")["n1"], "a node that was off for days"
     assert container.rpartition("/")[2] in new.ssh("ctr -n k8s.io tasks ls | grep RUNNING").stdout
-    trial.unchanged()
+    testbed.assert_unchanged()
 
 
-def hindered(trial):
+def preflight(testbed):
     """Wrong addresses and a powered-off machine stop the run before anything is changed."""
-    trial.stopped("does not have the address 10.94.7.99", tutti_address="10.94.7.99")
-    trial.stopped("names s4, which is no server", tutti_replace="s3, s4")
-    trial.stopped("cannot be changed on a running cluster", tutti_api_port=6444)
-    lost, other = trial.nodes.all["s3"], trial.nodes.all["s2"]
+    testbed.stopped("does not have the address 10.94.7.99", tutti_address="10.94.7.99")
+    testbed.stopped("names s4, which is no server", tutti_replace="s3, s4")
+    testbed.stopped("cannot be changed on a running cluster", tutti_api_port=6444)
+    lost, other = testbed.nodes.all["s3"], testbed.nodes.all["s2"]
     lost.address, other.address = other.address, lost.address
-    trial.control.inventory(SERVERS, ["n1"])
-    trial.stopped("where a host of another name was installed")
+    testbed.control.inventory(SERVERS, ["n1"])
+    testbed.stopped("where a host of another name was installed")
     lost.address, other.address = other.address, lost.address
-    trial.control.inventory(SERVERS, ["n1"])
+    testbed.control.inventory(SERVERS, ["n1"])
     lost.kill()
-    trial.stopped("s3 cannot be reached", tutti_server_options={"log-level": "error"})
-    trial.unchanged("--limit", "all:!s3")
+    testbed.stopped("s3 cannot be reached", tutti_server_options={"log-level": "error"})
+    testbed.assert_unchanged("--limit", "all:!s3")
     lost.boot()
     lost.wait()
 
 
-def lost_disk(trial):
+def lost_disk(testbed):
     """The bootstrap server returns with an empty disk and does not bootstrap a second cluster."""
-    before = trial.status("s2")["clusterId"]
-    trial.nodes.all["s1"].replace()
-    trial.nodes.all["s1"].boot()
-    trial.nodes.all["s1"].wait()
-    trial.play("site", fails=True)
-    assert "-e tutti_replace=s1" in trial.control.output, trial.control.output
-    trial.play("site", tutti_replace="s1")
-    assert trial.voters() == SERVERS
-    assert {trial.status(name)["clusterId"] for name in SERVERS} == {before}
+    before = testbed.status("s2")["clusterId"]
+    testbed.nodes.all["s1"].replace()
+    testbed.nodes.all["s1"].boot()
+    testbed.nodes.all["s1"].wait()
+    testbed.play("site", fails=True)
+    assert "-e tutti_replace=s1" in testbed.control.output, testbed.control.output
+    testbed.play("site", tutti_replace="s1")
+    assert testbed.voters() == SERVERS
+    assert {testbed.status(name)["clusterId"] for name in SERVERS} == {before}
 
 
-def majority(trial):
+def quorum_loss(testbed):
     """After two of three servers are permanently lost, the runbook's commands recover the cluster.
     """
     with open(f"{ROOT}/docs/ops/recovery.md", encoding="utf-8") as handle:
         section = handle.read().split("## Permanent loss of quorum")[1].split("\n## ")[0]
     for name in ("s2", "s3"):
-        trial.nodes.all[name].replace()
-        trial.nodes.all[name].boot()
+        testbed.nodes.all[name].replace()
+        testbed.nodes.all[name].boot()
     for commands in re.findall(r"```\n(.*?)```", section, re.S):
-        trial.nodes.all["s1"].ssh(f"set -e; {commands}")
-    trial.nodes.all["s1"].ssh("systemctl start tuttid-server")
+        testbed.nodes.all["s1"].ssh(f"set -e; {commands}")
+    testbed.nodes.all["s1"].ssh("systemctl start tuttid-server")
     for name in ("s2", "s3"):
-        trial.nodes.all[name].wait()
-    trial.play("site", tutti_replace="s2,s3")
-    assert trial.voters() == SERVERS
-    assert trial.control.call("GET", "/api/v1/nodes/n1")["metadata"]["name"] == "n1"
+        testbed.nodes.all[name].wait()
+    testbed.play("site", tutti_replace="s2,s3")
+    assert testbed.voters() == SERVERS
+    assert testbed.control.call("GET", "/api/v1/nodes/n1")["metadata"]["name"] == "n1"
 
 
-def restore(trial):
+def restore(testbed):
     """After all machines are lost, a restore on new machines recovers the data, including Secrets.
     """
     secret = {"metadata": {"name": "kept"}, "stringData": {"a": "b"}}
-    trial.control.call("POST", "/api/v1/namespaces/default/secrets", secret)
+    testbed.control.call("POST", "/api/v1/namespaces/default/secrets", secret)
     passphrase = "correct horse battery staple"
-    trial.play("backup", fails=True)
-    assert "cannot be restored without" in trial.control.output, trial.control.output
-    trial.play("backup", tutti_passphrase="", fails=True)
-    assert "at least 12 characters" in trial.control.output, trial.control.output
-    trial.play("backup", tutti_passphrase=passphrase)
-    trial.play("backup")
-    backup = max(glob.glob(f"{trial.control.dir}/backups/{CLUSTER}-*/{CLUSTER}-*Z"))
+    testbed.play("backup", fails=True)
+    assert "cannot be restored without" in testbed.control.output, testbed.control.output
+    testbed.play("backup", tutti_passphrase="", fails=True)
+    assert "at least 12 characters" in testbed.control.output, testbed.control.output
+    testbed.play("backup", tutti_passphrase=passphrase)
+    testbed.play("backup")
+    backup = max(glob.glob(f"{testbed.control.dir}/backups/{CLUSTER}-*/{CLUSTER}-*Z"))
     # The saved keys do not belong to a cluster with a different CA.
-    trial.nodes.all["s1"].ssh("cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt")
-    trial.play("backup", fails=True)
-    assert "cannot be restored without" in trial.control.output, trial.control.output
+    testbed.nodes.all["s1"].ssh("cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt")
+    testbed.play("backup", fails=True)
+    assert "cannot be restored without" in testbed.control.output, testbed.control.output
     for name in SERVERS:
-        trial.nodes.all[name].replace()
-        trial.nodes.all[name].boot()
+        testbed.nodes.all[name].replace()
+        testbed.nodes.all[name].boot()
     for name in SERVERS:
-        trial.nodes.all[name].wait()
-    trial.play("site", fails=True)
-    assert "playbooks/restore.yml" in trial.control.output, trial.control.output
+        testbed.nodes.all[name].wait()
+    testbed.play("site", fails=True)
+    assert "playbooks/restore.yml" in testbed.control.output, testbed.control.output
     # Simulate that the previous machines had different addresses.
-    run("sed", "-i", "s/10[.]94[.]7[.]/10.94.8./", trial.control.kubeconfig)
+    run("sed", "-i", "s/10[.]94[.]7[.]/10.94.8./", testbed.control.kubeconfig)
     given = {"tutti_passphrase": passphrase, "tutti_confirm": CLUSTER,
              "tutti_backup": os.path.relpath(backup, ANSIBLE)}  # fmt: skip
-    trial.play("restore", "--limit", "s2", fails=True, **given)
-    assert "no --limit" in trial.control.output, trial.control.output
+    testbed.play("restore", "--limit", "s2", fails=True, **given)
+    assert "no --limit" in testbed.control.output, testbed.control.output
     # Older playbooks stored the keys under a different name.
     keys = f"{os.path.dirname(backup)}/keys"
     os.rename(keys, f"{keys}.away")
-    trial.play("restore", fails=True, **given)
-    assert f"/{CLUSTER}.keys. Nothing was changed" in trial.control.output, trial.control.output
+    testbed.play("restore", fails=True, **given)
+    assert f"/{CLUSTER}.keys. Nothing was changed" in testbed.control.output, testbed.control.output
     os.rename(f"{keys}.away", f"{os.path.dirname(backup)}/{CLUSTER}.keys")
     for task in ("Make the data of a new cluster from it", "Start it, now and with the machine"):
-        assert trial.control.interrupt("restore", task.__eq__, **given) == task
-    trial.play("restore", **given)
-    assert trial.voters() == SERVERS
-    kept = trial.control.call("GET", "/api/v1/namespaces/default/secrets/kept")
+        assert testbed.control.interrupt("restore", task.__eq__, **given) == task
+    testbed.play("restore", **given)
+    assert testbed.voters() == SERVERS
+    kept = testbed.control.call("GET", "/api/v1/namespaces/default/secrets/kept")
     assert kept["data"] == {"a": "Yg=="}, kept
 
 
-def remove(trial):
+def remove(testbed):
     """Removes one server, then uninstalls everything. Data is deleted only on request."""
-    trial.nodes.all["s2"].kill()
-    trial.play("remove", fails=True, tutti_remove="s3", tutti_confirm=CLUSTER)
-    trial.nodes.all["s3"].ssh("systemctl is-active tuttid-server")  # needed for quorum
-    trial.nodes.all["s2"].boot()
-    trial.nodes.all["s2"].wait()
-    trial.nodes.all["s3"].ssh(f"{ASK} cluster check --wait 60")
-    trial.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
+    testbed.nodes.all["s2"].kill()
+    testbed.play("remove", fails=True, tutti_remove="s3", tutti_confirm=CLUSTER)
+    testbed.nodes.all["s3"].ssh("systemctl is-active tuttid-server")  # needed for quorum
+    testbed.nodes.all["s2"].boot()
+    testbed.nodes.all["s2"].wait()
+    testbed.nodes.all["s3"].ssh(f"{TUTTICTL} cluster check --wait 60")
+    testbed.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
     # Simulate a run that was killed before it stopped the server.
-    trial.nodes.all["s1"].ssh("systemctl start --no-block tuttid-server")
-    trial.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
+    testbed.nodes.all["s1"].ssh("systemctl start --no-block tuttid-server")
+    testbed.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
     look = "systemctl is-active tuttid-server"
-    assert trial.nodes.all["s1"].ssh(look, check=False).returncode != 0
-    assert trial.voters("s2") == ["s2", "s3"]
-    trial.play("uninstall", "--limit", "n1", tutti_confirm=CLUSTER)
-    assert "RUNNING" not in trial.nodes.all["n1"].ssh("ctr -n k8s.io tasks ls").stdout
-    trial.control.inventory(["s2", "s3"])
-    trial.play("site")
-    trial.unchanged()
-    trial.play("uninstall", fails=True)
-    trial.play("uninstall", tutti_confirm=CLUSTER)
+    assert testbed.nodes.all["s1"].ssh(look, check=False).returncode != 0
+    assert testbed.voters("s2") == ["s2", "s3"]
+    testbed.play("uninstall", "--limit", "n1", tutti_confirm=CLUSTER)
+    assert "RUNNING" not in testbed.nodes.all["n1"].ssh("ctr -n k8s.io tasks ls").stdout
+    testbed.control.inventory(["s2", "s3"])
+    testbed.play("site")
+    testbed.assert_unchanged()
+    testbed.play("uninstall", fails=True)
+    testbed.play("uninstall", tutti_confirm=CLUSTER)
     look = "test ! -e /usr/bin/tuttid && test -e /var/lib/tutti/server/member"
-    trial.nodes.all["s2"].ssh(look)
-    trial.play("site")  # reuses the retained data
-    assert trial.voters("s2") == ["s2", "s3"]
-    trial.nodes.all["s2"].ssh(BOUND)
-    trial.play("uninstall", tutti_confirm=CLUSTER, tutti_delete_data=True)
+    testbed.nodes.all["s2"].ssh(look)
+    testbed.play("site")  # reuses the retained data
+    assert testbed.voters("s2") == ["s2", "s3"]
+    testbed.nodes.all["s2"].ssh(BIND_MOUNT)
+    testbed.play("uninstall", tutti_confirm=CLUSTER, tutti_delete_data=True)
     gone = "test ! -e /var/lib/tutti && test ! -e /var/lib/tutti-agent"
-    trial.nodes.all["s2"].ssh(f"{gone} && test -e /srv/kept/file")
+    testbed.nodes.all["s2"].ssh(f"{gone} && test -e /srv/kept/file")
 
 
-def begin(trial):
+def begin(testbed):
     """Bare machines form a single cluster despite full disks and repeatedly killed runs."""
     for name in SERVERS:
-        trial.nodes.all[name].replace()
-        trial.nodes.all[name].boot()
+        testbed.nodes.all[name].replace()
+        testbed.nodes.all[name].boot()
     for name in SERVERS:
-        trial.nodes.all[name].wait()
+        testbed.nodes.all[name].wait()
     with contextlib.suppress(FileNotFoundError):
-        os.remove(trial.control.kubeconfig)
-    trial.control.inventory(SERVERS)
-    full = trial.nodes.all["s2"]
+        os.remove(testbed.control.kubeconfig)
+    testbed.control.inventory(SERVERS)
+    full = testbed.nodes.all["s2"]
     full.ssh("mount -t tmpfs -o size=1m tmpfs /var/lib")
-    trial.stopped("s2 has less than 512 MiB of disk left")
+    testbed.stopped("s2 has less than 512 MiB of disk left")
     full.ssh("umount /var/lib && mkdir /usr/lib/tutti")
     full.ssh("mount -t tmpfs -o size=100k tmpfs /usr/lib/tutti")
-    trial.play("site", fails=True)
-    assert "No space left on device" in trial.control.output, trial.control.output
+    testbed.play("site", fails=True)
+    assert "No space left on device" in testbed.control.output, testbed.control.output
     full.ssh("umount /usr/lib/tutti")
     full.ssh("dpkg --unpack /var/cache/tutti.deb")  # the files exist, but the user does not
-    kills = trial.finish()
+    kills = testbed.finish()
     assert len(kills) >= 8, kills
-    assert len({trial.status(name)["clusterId"] for name in SERVERS}) == 1
+    assert len({testbed.status(name)["clusterId"] for name in SERVERS}) == 1
 
 
 STEPS = {
     step.__name__: step
     for step in (
-        install, again, metrics, upgrade, back, broken, killed, node, hindered, lost_disk,
-        majority, restore, remove, begin,
+        install, again, metrics, upgrade, rollback, broken, killed, node, preflight, lost_disk,
+        quorum_loss, restore, remove, begin,
     )  # fmt: skip
 }
 
@@ -401,18 +401,18 @@ def main():
     isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
     with tempfile.TemporaryDirectory(prefix="tutti-delivery-") as folder:
-        trial = Trial(folder, options)
+        testbed = Testbed(folder, options)
         try:
             begin = time.monotonic()
-            trial.nodes.start(*SERVERS)
+            testbed.nodes.start(*SERVERS)
             print(f"ok start ({time.monotonic() - begin:.1f} s)", flush=True)
             for name in options.steps or STEPS:
                 begin = time.monotonic()
-                STEPS[name](trial)
+                STEPS[name](testbed)
                 print(f"ok {name} ({time.monotonic() - begin:.1f} s)", flush=True)
         finally:
-            trial.nodes.stop()
-            for node in trial.nodes.all.values():
+            testbed.nodes.stop()
+            for node in testbed.nodes.all.values():
                 subprocess.run(["umount", "-l", node.root], check=False)
 
 

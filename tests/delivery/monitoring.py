@@ -18,7 +18,7 @@ FILES = f"{ROOT}/docs/ops/monitoring"
 JOB = "tutti-prod"  # the cluster's name in the documentation
 
 
-def ask(path, **query):
+def api_get(path, **query):
     with urllib.request.urlopen(f"{URL}/{path}?{urllib.parse.urlencode(query)}") as answer:
         return json.load(answer)["data"]
 
@@ -57,11 +57,11 @@ def prometheus(control, server):
         process.wait()
 
 
-def rules_are_calm():
+def no_alerts_active():
     """Reports whether every alert has been evaluated and none is active. The first evaluations may
     see only one server.
     """
-    rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
+    rules = [rule for group in api_get("rules")["groups"] for rule in group["rules"]]
     wrong = [rule for rule in rules if rule["health"] not in ("ok", "unknown")]
     assert not wrong, wrong
     return rules and all(rule["health"] == "ok" and not rule["alerts"] for rule in rules)
@@ -88,13 +88,13 @@ def clusters():
     """Returns the values that the dashboard's cluster selector offers."""
     with open(f"{FILES}/dashboard.json", encoding="utf-8") as handle:
         variables = json.load(handle)["templating"]["list"]
-    asked = next(item["query"]["query"] for item in variables if item["name"] == "job")
-    series, label = re.fullmatch(r"label_values\((\w+), (\w+)\)", asked).groups()
-    return ask(f"label/{label}/values", **{"match[]": series})
+    job_query = next(item["query"]["query"] for item in variables if item["name"] == "job")
+    series, label = re.fullmatch(r"label_values\((\w+), (\w+)\)", job_query).groups()
+    return api_get(f"label/{label}/values", **{"match[]": series})
 
 
-def watched_servers():
-    return sum(target["health"] == "up" for target in ask("targets")["activeTargets"])
+def scraped_servers():
+    return sum(target["health"] == "up" for target in api_get("targets")["activeTargets"])
 
 
 def grafana_reads_dashboard():

@@ -15,16 +15,16 @@ import time
 SKIP = 77
 SUBNET = "10.94.7"
 BOOT_S = 90
-MARK = "TUTTI_DELIVERY_ISOLATED"
+ISOLATED_ENV = "TUTTI_DELIVERY_ISOLATED"
 SSHD = "UseDNS no\nPasswordAuthentication no\nPermitRootLogin prohibit-password\nMaxStartups 100\n"
 # Replaces sudo on the target machines only, so a task that uses become on the control node fails.
 BECOME = "/root/become"
-BECOMING = """#!/bin/sh
+BECOME_SCRIPT = """#!/bin/sh
 while [ "$1" != /bin/sh ]; do shift; done
 exec "$@"
 """
 # Grants root the privileges of a real machine, which a node needs to run containers.
-FREEDOM = ["--capability=all", "--system-call-filter=@known @keyring bpf"]
+PRIVILEGES = ["--capability=all", "--system-call-filter=@known @keyring bpf"]
 HOST_CONTAINERS = """
 mount -o remount,bind,rw /proc/sys
 mount -o remount,rw /sys/fs/cgroup
@@ -42,7 +42,7 @@ def run(*command, **options):
 
 def isolate():
     """Re-executes this process in new namespaces, or exits with SKIP if that is not possible."""
-    if os.environ.get(MARK):
+    if os.environ.get(ISOLATED_ENV):
         run("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
         run("ip", "link", "set", "lo", "up")
         run("ip", "link", "add", "nodes", "type", "bridge")
@@ -54,16 +54,16 @@ def isolate():
         print("skipped: this needs root and namespaces of its own")
         sys.exit(SKIP)
     os.makedirs("/run/netns", exist_ok=True)
-    os.environ[MARK] = "1"
+    os.environ[ISOLATED_ENV] = "1"
     os.execvp(words[0], [*words, sys.executable, *sys.argv])
 
 
-def wait_for(what, look, limit_s=120):
+def wait_for(what, probe, limit_s=120):
     """Polls `probe` and returns its first truthy result. An OSError counts as not ready."""
     end = time.monotonic() + limit_s
     while True:
         with contextlib.suppress(OSError):
-            if found := look():
+            if found := probe():
                 return found
         assert time.monotonic() < end, f"no {what} within {limit_s} s"
         time.sleep(0.2)
@@ -90,7 +90,7 @@ class Node:
         shutil.copy(f"{self.nodes.key}.pub", f"{self.root}/root/.ssh/authorized_keys")
         self.write("/etc/hostname", f"{self.name}\n")
         self.write("/etc/ssh/sshd_config.d/test.conf", SSHD)
-        self.write(BECOME, BECOMING)
+        self.write(BECOME, BECOME_SCRIPT)
         os.chmod(self.root + BECOME, 0o755)
         if not os.path.exists(f"/run/netns/{self.name}"):
             self.connect()
@@ -115,7 +115,7 @@ class Node:
             self.process = subprocess.Popen(
                 ["systemd-nspawn", "--quiet", "--directory", self.root, "--boot", "--register=no",
                  "--keep-unit", f"--network-namespace-path=/run/netns/{self.name}",
-                 f"--machine={self.name}", "--resolv-conf=off", "--console=pipe", *FREEDOM],
+                 f"--machine={self.name}", "--resolv-conf=off", "--console=pipe", *PRIVILEGES],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console,
             )  # fmt: skip
 

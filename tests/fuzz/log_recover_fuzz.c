@@ -150,7 +150,7 @@ static void damage(struct image *image, struct input *in)
 }
 
 static void write_watermark(struct tt_disk_memory *memory, const struct image *image,
-                          struct input *in)
+                            struct input *in)
 {
     uint8_t bytes[LOG_WATERMARK_SIZE] = {0};
     struct log_watermark mark = {.log_id = LOG_ID,

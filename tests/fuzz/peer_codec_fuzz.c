@@ -36,7 +36,7 @@ static size_t take_chunks(const Tt__Peer__Message *message, struct peer_attachme
 }
 
 static void check_round_trip(uint64_t cluster, Tt__Peer__Message *message,
-                        const struct peer_attachment *attachment)
+                             const struct peer_attachment *attachment)
 {
     if (tt__peer__message__get_packed_size(message) > PEER_HEAD_SIZE_MAX) {
         return; /* the input was shorter than its re-encoding */

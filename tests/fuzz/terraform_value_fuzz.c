@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Decodes `bytes` and encodes the value into `written`. Returns false if either step fails. */
 static bool round_trip(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes,
-                    struct tt_buf *written)
+                       struct tt_buf *written)
 {
     yyjson_mut_val *value = NULL;
     if (tf_value_read(doc, type, bytes, &value, NULL) != TT_OK) {

@@ -40,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int whole = read_in_steps(data, size, size > 0 ? size : 1);
     TT_ASSERT(read_in_steps(data, size, 1) == whole);
     TT_ASSERT(read_in_steps(data, size, 7) == whole);
-    TT_IGNORE(tt_hello_decode(tt_str((const char *)data, size), &hello, NULL)); /* only checks for crashes */
+    /* Only checks for crashes. */
+    TT_IGNORE(tt_hello_decode(tt_str((const char *)data, size), &hello, NULL));
     return 0;
 }

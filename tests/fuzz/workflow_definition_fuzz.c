@@ -39,7 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
                              .arena = arena,
                              .env = {.now_ms = 1000}};
     struct tt_asl_outcome now;
-    if (tt_asl_machine_new(tt_str((const char *)data, size), &diagnostics, &machine, NULL) != TT_OK) {
+    if (tt_asl_machine_new(tt_str((const char *)data, size), &diagnostics, &machine, NULL) !=
+        TT_OK) {
         TT_ASSERT(diagnostics.count > 0 && diagnostics.items[0].line > 0);
         return 0;
     }

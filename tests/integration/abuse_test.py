@@ -17,7 +17,7 @@ from workload import PATH, configmap
 
 FACTOR = 3
 FLOOR_S = 0.05  # lower latencies measure the host rather than the server
-QUIET_S = 1
+BASELINE_S = 1
 ATTACK_S = 3
 TRIES = 5  # a busy host may distort latencies; errors always fail the test
 RSS_MAX_MIB = 200
@@ -40,15 +40,15 @@ class Abuse(unittest.TestCase):
         cls.server = cls.cluster.servers["s1"]
         with cls.server.client() as client:
             for i in range(100):
-                answer = client.call("POST", PATH, configmap(f"ballast-{i}", "x" * 10000))
-                assert answer.code == 201, answer.text
+                response = client.call("POST", PATH, configmap(f"ballast-{i}", "x" * 10000))
+                assert response.code == 201, response.text
 
     def rss_mib(self):
         with open(f"/proc/{self.server.pid}/status", encoding="ascii") as handle:
             line = next(line for line in handle if line.startswith("VmRSS"))
         return int(line.split()[1]) // 1024
 
-    def honest(self, seconds, newcomers=False):
+    def honest(self, seconds, reconnect=False):
         """Returns the latencies of alternating writes and reads; any error fails the test. With
         `reconnect`, every tenth request uses a new connection.
         """
@@ -57,20 +57,20 @@ class Abuse(unittest.TestCase):
         with self.server.client() as client:
             client.call("POST", PATH, configmap("honest", "0"))
             while time.monotonic() < until:
-                if newcomers and len(latencies) % 10 == 0:
+                if reconnect and len(latencies) % 10 == 0:
                     client.close()
                 write = len(latencies) % 2 == 0
                 begun = time.monotonic()
                 if write:
-                    answer = client.call("PUT", f"{PATH}/honest", configmap("honest", str(begun)))
+                    response = client.call("PUT", f"{PATH}/honest", configmap("honest", str(begun)))
                 else:
-                    answer = client.call("GET", f"{PATH}/honest")
+                    response = client.call("GET", f"{PATH}/honest")
                 latencies.append(time.monotonic() - begun)
-                self.assertEqual(answer.code, 200, answer.text)
+                self.assertEqual(response.code, 200, response.text)
                 time.sleep(0.004)
         return latencies
 
-    def attacked(self, kind, newcomers):
+    def measure_under_attack(self, kind, reconnect):
         """Runs an attack and returns the latencies from its first hit on and the number of hits,
         which is 0 if the attacker failed to start on a busy host.
         """
@@ -80,27 +80,27 @@ class Abuse(unittest.TestCase):
             try:
                 if attacker.stdout.readline() != "the first blow\n":
                     return [], 0
-                latencies = self.honest(ATTACK_S, newcomers)
-                blows = json.loads(attacker.stdout.readline())["blows"]
+                latencies = self.honest(ATTACK_S, reconnect)
+                hits = json.loads(attacker.stdout.readline())["blows"]
             finally:
                 attacker.kill()
-        return latencies, blows
+        return latencies, hits
 
-    def withstand(self, kind, blows_min, newcomers=False):
+    def withstand(self, kind, hits_min, reconnect=False):
         """Asserts that latency stays within the limit in at least one attempt. Each attempt
         measures both the baseline and the attack.
         """
         for _ in range(TRIES):
-            quiet = p99(self.honest(QUIET_S, newcomers))
-            latencies, blows = self.attacked(kind, newcomers)
-            limit = FACTOR * max(quiet, FLOOR_S)
-            told = (f"{kind}: {blows} blows, p99 {1000 * p99(latencies):.1f} ms of "
-                    f"{len(latencies)}, in quiet {1000 * quiet:.1f} ms, RSS {self.rss_mib()} MiB")
-            print(f"  {told}", flush=True)
+            baseline = p99(self.honest(BASELINE_S, reconnect))
+            latencies, hits = self.measure_under_attack(kind, reconnect)
+            limit = FACTOR * max(baseline, FLOOR_S)
+            summary = (f"{kind}: {hits} blows, p99 {1000 * p99(latencies):.1f} ms of "
+                    f"{len(latencies)}, in quiet {1000 * baseline:.1f} ms, RSS {self.rss_mib()} MiB")
+            print(f"  {summary}", flush=True)
             self.assertLess(self.rss_mib(), RSS_MAX_MIB)
-            if blows >= blows_min and p99(latencies) <= limit:
+            if hits >= hits_min and p99(latencies) <= limit:
                 return
-        self.fail(f"{told}; expected at least {blows_min} hits and at most {limit:.3f} s")
+        self.fail(f"{summary}; expected at least {hits_min} hits and at most {limit:.3f} s")
 
     def test_json_depth_bombs(self):
         self.withstand("json_bombs", 8)
@@ -126,11 +126,11 @@ class Abuse(unittest.TestCase):
     def test_connection_flood(self):
         self.withstand("connections", 50)
 
-    def test_more_idle_strangers_than_there_is_room_for(self):
-        self.withstand("idle_strangers", 9000, newcomers=True)
+    def test_idle_unauthenticated_connections_over_the_limit(self):
+        self.withstand("idle_strangers", 9000, reconnect=True)
 
-    def test_unfinished_bodies_of_strangers(self):
-        self.withstand("unfinished_bodies", 150, newcomers=True)
+    def test_unfinished_unauthenticated_bodies(self):
+        self.withstand("unfinished_bodies", 150, reconnect=True)
 
 
 if __name__ == "__main__":

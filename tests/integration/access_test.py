@@ -53,18 +53,18 @@ def run(*args, **more):
     return done.stdout
 
 
-def refused(*args, **more):
+def rejected(*args, **more):
     done = kubectl(*args, **more)
     assert done.returncode != 0, f"kubectl {args} {more}: {done.stdout}"
     return done.stderr
 
 
-def can(user, *question, groups=()):
+def can(user, *query, groups=()):
     """Returns the result of `kubectl auth can-i`, which exits with 1 for "no"."""
-    done = kubectl("auth", "can-i", *question, user=user, groups=groups)
-    answer = done.stdout.split()  # "yes", or "no - " and the reason
-    assert answer and answer[0] in ("yes", "no"), done.stderr
-    return answer[0] == "yes"
+    done = kubectl("auth", "can-i", *query, user=user, groups=groups)
+    words = done.stdout.split()  # "yes", or "no - " and the reason
+    assert words and words[0] in ("yes", "no"), done.stderr
+    return words[0] == "yes"
 
 
 def call(method, path, body=None, user="nobody", **headers):
@@ -87,34 +87,34 @@ class Roles(unittest.TestCase):
             "production")
         run("create", "configmap", "a", "-n", "test", user="ann", groups=["devs"])
         run("get", "configmaps", "-n", "production", user="ann", groups=["devs"])
-        told = refused("create", "configmap", "a", "-n", "production", user="ann", groups=["devs"])
-        self.assertIn('User "ann" cannot create resource "configmaps"', told)
-        refused("get", "secrets", "-n", "production", user="ann", groups=["devs"])
-        refused("get", "configmaps", "-A", user="ann", groups=["devs"])
+        output = rejected("create", "configmap", "a", "-n", "production", user="ann", groups=["devs"])
+        self.assertIn('User "ann" cannot create resource "configmaps"', output)
+        rejected("get", "secrets", "-n", "production", user="ann", groups=["devs"])
+        rejected("get", "configmaps", "-A", user="ann", groups=["devs"])
 
-    def test_a_role_made_by_kubectl_counts_for_its_verbs_and_names(self):
+    def test_role_created_by_kubectl_grants_its_verbs_and_names(self):
         run("create", "role", "one", "--verb=get,update", "--resource=configmaps",
             "--resource-name=mine", "-n", "test")
         run("create", "rolebinding", "one", "--role=one", "--user=bob", "-n", "test")
         run("create", "configmap", "mine", "-n", "test")
         run("get", "configmap", "mine", "-n", "test", user="bob")
-        refused("get", "configmap", "other", "-n", "test", user="bob")
-        refused("get", "configmaps", "-n", "test", user="bob")
-        refused("delete", "configmap", "mine", "-n", "test", user="bob")
+        rejected("get", "configmap", "other", "-n", "test", user="bob")
+        rejected("get", "configmaps", "-n", "test", user="bob")
+        rejected("delete", "configmap", "mine", "-n", "test", user="bob")
         self.assertTrue(can("bob", "update", "configmap/mine", "-n", "test"))
         self.assertFalse(can("bob", "create", "configmaps", "-n", "test"))
 
-    def test_server_side_apply_creates_only_with_the_right_to_create(self):
+    def test_server_side_apply_needs_create_permission_to_create(self):
         run("create", "role", "patcher", "--verb=get,patch", "--resource=configmaps", "-n", "test")
         run("create", "rolebinding", "patcher", "--role=patcher", "--user=pat", "-n", "test")
         apply = ("apply", "--server-side", "-n", "test", "-f", "-")
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "applied"}}
-        message = refused(*apply, user="pat", stdin=json.dumps(body))
+        message = rejected(*apply, user="pat", stdin=json.dumps(body))
         self.assertIn("cannot create", message)
         run("create", "configmap", "applied", "-n", "test")
         run(*apply, user="pat", stdin=json.dumps(body))
 
-    def test_a_list_of_one_name_needs_the_right_to_that_name(self):
+    def test_list_by_name_needs_permission_for_that_name(self):
         run("create", "role", "list", "--verb=list", "--resource=configmaps",
             "--resource-name=mine", "-n", "test")
         run("create", "rolebinding", "list", "--role=list", "--user=lea", "-n", "test")
@@ -126,7 +126,7 @@ class Roles(unittest.TestCase):
         other = call("GET", path + "?fieldSelector=metadata.name%3Dother", **as_lea)
         self.assertEqual(other.code, 403)
 
-    def test_subresources_have_rights_of_their_own(self):
+    def test_subresources_have_separate_permissions(self):
         run("create", "clusterrole", "scaler", "--verb=get,patch,update",
             "--resource=deployments/scale")
         run("create", "clusterrolebinding", "scaler", "--clusterrole=scaler", "--user=sam")
@@ -139,7 +139,7 @@ class Roles(unittest.TestCase):
         run("create", "clusterrolebinding", "scraper", "--clusterrole=scraper", "--user=prom")
         self.assertTrue(can("prom", "get", "/metrics"))
         self.assertIn("tutti_api", run("get", "--raw", "/metrics", user="prom"))
-        refused("get", "--raw", "/tutti/v1/cluster", user="prom")
+        rejected("get", "--raw", "/tutti/v1/cluster", user="prom")
 
     def test_service_accounts_are_bound_by_name(self):
         run("create", "serviceaccount", "pipeline", "-n", "test")
@@ -149,7 +149,7 @@ class Roles(unittest.TestCase):
         self.assertTrue(can(account, "create", "deployments.apps", "-n", "test"))
         self.assertFalse(can(account, "create", "deployments.apps", "-n", "production"))
 
-    def test_an_aggregated_role_grows_with_its_parts(self):
+    def test_aggregated_role_includes_new_matching_roles(self):
         run("create", "clusterrolebinding", "vic", "--clusterrole=view", "--user=vic")
         self.assertFalse(can("vic", "get", "nodes"))
         part = {
@@ -162,22 +162,22 @@ class Roles(unittest.TestCase):
         self.assertEqual(call("POST", f"{RBAC}/clusterroles", part, user="admin").code, 201)
         self.assertTrue(can("vic", "get", "nodes"))
 
-    def test_what_makes_no_sense_is_refused(self):
-        made = binding("bad", "view", "x")
-        made["roleRef"]["kind"] = "Role"
-        answer = call("POST", f"{RBAC}/clusterrolebindings", made, user="admin")
-        self.assertIn("roleRef.kind: Unsupported value", answer.json["message"])
-        self.assertEqual(answer.code, 422)
+    def test_invalid_roles_and_bindings_are_rejected(self):
+        created = binding("bad", "view", "x")
+        created["roleRef"]["kind"] = "Role"
+        response = call("POST", f"{RBAC}/clusterrolebindings", created, user="admin")
+        self.assertIn("roleRef.kind: Unsupported value", response.json["message"])
+        self.assertEqual(response.code, 422)
         role = {"metadata": {"name": "bad"}, "rules": [{"verbs": ["get"], "resources": ["pods"]}]}
-        answer = call("POST", f"{RBAC}/clusterroles", role, user="admin")
-        self.assertIn("rules[0].apiGroups: Required value", answer.json["message"])
+        response = call("POST", f"{RBAC}/clusterroles", role, user="admin")
+        self.assertIn("rules[0].apiGroups: Required value", response.json["message"])
 
-    def test_the_role_of_a_binding_stays(self):
+    def test_role_ref_is_immutable(self):
         run("create", "clusterrolebinding", "stays", "--clusterrole=view", "--user=x")
-        answer = call("PATCH", f"{RBAC}/clusterrolebindings/stays", '{"roleRef":{"name":"edit"}}',
+        response = call("PATCH", f"{RBAC}/clusterrolebindings/stays", '{"roleRef":{"name":"edit"}}',
                       user="admin", Content_Type="application/merge-patch+json")
-        self.assertEqual(answer.code, 422)
-        self.assertIn("cannot change roleRef", answer.json["message"])
+        self.assertEqual(response.code, 422)
+        self.assertIn("cannot change roleRef", response.json["message"])
 
 
 class Escalation(unittest.TestCase):
@@ -187,25 +187,25 @@ class Escalation(unittest.TestCase):
     def setUpClass(cls):
         run("create", "rolebinding", "eve", "--clusterrole=admin", "--user=eve", "-n", "test")
 
-    def test_a_role_holds_only_what_its_writer_has(self):
+    def test_role_cannot_exceed_its_authors_permissions(self):
         run("create", "role", "ok", "--verb=get", "--resource=pods", "-n", "test", user="eve")
-        told = refused("create", "role", "no", "--verb=get", "--resource=nodes", "-n", "test",
+        output = rejected("create", "role", "no", "--verb=get", "--resource=nodes", "-n", "test",
                        user="eve")
-        self.assertIn("does not hold", told)
-        refused("create", "role", "all", "--verb=*", "--resource=pods", "-n", "test", user="eve")
+        self.assertIn("does not hold", output)
+        rejected("create", "role", "all", "--verb=*", "--resource=pods", "-n", "test", user="eve")
 
-    def test_a_binding_gives_only_what_its_writer_has(self):
+    def test_binding_cannot_exceed_its_authors_permissions(self):
         run("create", "rolebinding", "ok", "--clusterrole=view", "--user=x", "-n", "test",
             user="eve")
-        told = refused("create", "rolebinding", "no", "--clusterrole=cluster-admin", "--user=eve",
+        output = rejected("create", "rolebinding", "no", "--clusterrole=cluster-admin", "--user=eve",
                        "-n", "test", user="eve")
-        self.assertIn("does not hold", told)
-        refused("create", "rolebinding", "gone", "--role=gone", "--user=x", "-n", "test",
+        self.assertIn("does not hold", output)
+        rejected("create", "rolebinding", "gone", "--role=gone", "--user=x", "-n", "test",
                 user="eve")
-        refused("create", "clusterrolebinding", "no", "--clusterrole=view", "--user=eve",
+        rejected("create", "clusterrolebinding", "no", "--clusterrole=view", "--user=eve",
                 user="eve")
 
-    def test_bind_and_escalate_say_more(self):
+    def test_bind_and_escalate_verbs_allow_escalation(self):
         role = {
             "metadata": {"name": "binder"},
             "rules": [
@@ -224,15 +224,15 @@ class Escalation(unittest.TestCase):
             "test", user="max")
         run("create", "role", "max-made", "--verb=*", "--resource=nodes", "-n", "test", user="max")
 
-    def test_an_aggregated_role_needs_everything(self):
+    def test_creating_an_aggregated_role_needs_all_permissions(self):
         run("create", "clusterrole", "roles", "--verb=create", "--resource=clusterroles")
         run("create", "clusterrolebinding", "roles", "--clusterrole=roles", "--user=ada")
         role = {
             "metadata": {"name": "grows"},
             "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"a": "b"}}]},
         }
-        answer = call("POST", f"{RBAC}/clusterroles", role, user="admin", Impersonate_User="ada")
-        self.assertEqual(answer.code, 403)
+        response = call("POST", f"{RBAC}/clusterroles", role, user="admin", Impersonate_User="ada")
+        self.assertEqual(response.code, 403)
 
     def test_the_administrators_cannot_be_locked_out(self):
         run("delete", "clusterrolebinding", "cluster-admin")
@@ -241,34 +241,34 @@ class Escalation(unittest.TestCase):
 
 
 class Impersonation(unittest.TestCase):
-    def test_it_needs_a_right_for_each_name(self):
+    def test_impersonation_needs_permission_for_each_name(self):
         path = "/api/v1/namespaces/test/configmaps"
-        answer = call("GET", path, user="reader", Impersonate_User="amy")
-        self.assertEqual(answer.code, 403)
-        self.assertIn("cannot impersonate resource", answer.json["message"])
+        response = call("GET", path, user="reader", Impersonate_User="amy")
+        self.assertEqual(response.code, 403)
+        self.assertIn("cannot impersonate resource", response.json["message"])
         run("create", "clusterrole", "as-amy", "--verb=impersonate", "--resource=users",
             "--resource-name=amy")
         run("create", "clusterrolebinding", "as-amy", "--clusterrole=as-amy", "--user=reader")
         run("create", "clusterrolebinding", "amy", "--clusterrole=view", "--user=amy")
         self.assertEqual(call("GET", path, user="reader", Impersonate_User="amy").code, 200)
         self.assertEqual(call("GET", path, user="reader", Impersonate_User="bob").code, 403)
-        answer = call("GET", path, user="reader", Impersonate_User="amy",
+        response = call("GET", path, user="reader", Impersonate_User="amy",
                       Impersonate_Group="tutti:admins")
-        self.assertEqual(answer.code, 403)
+        self.assertEqual(response.code, 403)
 
-    def test_groups_alone_name_nobody(self):
-        answer = call("GET", "/api/v1/namespaces", user="admin", Impersonate_Group="x")
-        self.assertEqual(answer.code, 400)
+    def test_groups_without_a_user_are_rejected(self):
+        response = call("GET", "/api/v1/namespaces", user="admin", Impersonate_Group="x")
+        self.assertEqual(response.code, 400)
 
-    def test_the_caller_is_who_is_impersonated(self):
-        told = json.loads(run("auth", "whoami", "-o", "json", user="amy", groups=["a", "b"]))
-        info = told["status"]["userInfo"]
+    def test_whoami_returns_the_impersonated_user(self):
+        output = json.loads(run("auth", "whoami", "-o", "json", user="amy", groups=["a", "b"]))
+        info = output["status"]["userInfo"]
         self.assertEqual(info["username"], "amy")
         self.assertEqual(info["groups"], ["a", "b", "system:authenticated"])
 
 
 class Reviews(unittest.TestCase):
-    def test_the_answer_names_binding_and_role(self):
+    def test_review_names_binding_and_role(self):
         run("create", "clusterrolebinding", "kim", "--clusterrole=view", "--user=kim")
         review = {"spec": {"user": "kim", "resourceAttributes": {
             "verb": "get", "resource": "pods", "namespace": "test"}}}
@@ -280,7 +280,7 @@ class Reviews(unittest.TestCase):
         review["spec"]["resourceAttributes"]["verb"] = "delete"
         self.assertFalse(call("POST", path, review, user="admin").json["status"]["allowed"])
 
-    def test_a_namespace_asks_for_itself(self):
+    def test_local_review_is_limited_to_its_namespace(self):
         path = "/apis/authorization.k8s.io/v1/namespaces/test/localsubjectaccessreviews"
         review = {"spec": {"user": "kim", "resourceAttributes": {
             "verb": "get", "resource": "pods", "namespace": "production"}}}
@@ -288,17 +288,17 @@ class Reviews(unittest.TestCase):
         review["spec"]["resourceAttributes"]["namespace"] = "test"
         self.assertEqual(call("POST", path, review, user="admin").code, 201)
 
-    def test_the_list_shows_what_is_bound(self):
+    def test_rules_review_lists_bound_permissions(self):
         run("create", "role", "shown", "--verb=get", "--resource=services", "-n", "test")
         run("create", "rolebinding", "shown", "--role=shown", "--user=tim", "-n", "test")
         self.assertRegex(run("auth", "can-i", "--list", "-n", "test", user="tim"),
                          r"services +\[\] +\[\] +\[get\]")
 
 
-class Ending(unittest.TestCase):
+class AccessRevocation(unittest.TestCase):
     """Revoking a permission also affects requests in progress."""
 
-    def test_a_stream_is_cut(self):
+    def test_revocation_closes_a_watch(self):
         run("create", "clusterrolebinding", "wat", "--clusterrole=view", "--user=nobody")
         path = "/api/v1/namespaces/test/configmaps?watch=true"
         watch = server.watch(path, user="nobody")
@@ -316,17 +316,17 @@ class Ending(unittest.TestCase):
         watch.close()
         self.assertEqual(call("GET", path, user="nobody").code, 403)
 
-    def test_each_change_counts_for_the_next_request(self):
+    def test_binding_changes_apply_to_the_next_request(self):
         path = "/api/v1/namespaces/test/configmaps"
-        made = binding("flip", "edit", "nobody")
+        created = binding("flip", "edit", "nobody")
         for i in range(50):
             self.assertEqual(
-                call("POST", f"{RBAC}/namespaces/test/rolebindings", made, user="admin").code, 201)
+                call("POST", f"{RBAC}/namespaces/test/rolebindings", created, user="admin").code, 201)
             new = {"metadata": {"name": f"flip-{i}"}}
             self.assertEqual(call("POST", path, new).code, 201)
             self.assertEqual(call("GET", path).code, 200)
-            gone = call("DELETE", f"{RBAC}/namespaces/test/rolebindings/flip", user="admin")
-            self.assertEqual(gone.code, 200)
+            deleted = call("DELETE", f"{RBAC}/namespaces/test/rolebindings/flip", user="admin")
+            self.assertEqual(deleted.code, 200)
             self.assertEqual(call("DELETE", f"{path}/flip-{i}").code, 403)
             self.assertEqual(call("GET", path).code, 403)
 

@@ -118,7 +118,7 @@ class Server:
                 body = json.dumps(body)
                 sent.setdefault("Content-Type", "application/json")
             connection.request(method, path, body, sent)
-            return Answer(connection.getresponse())
+            return Response(connection.getresponse())
         finally:
             connection.close()
 
@@ -126,7 +126,7 @@ class Server:
         return Watch(self.connect(user), path)
 
 
-class Answer:
+class Response:
     """Status, headers and body of a response."""
 
     def __init__(self, response):

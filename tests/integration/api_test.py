@@ -13,7 +13,7 @@ from api_server import Server
 
 PROGRAM = None
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
-LOGS_LEFT = 12
+ABANDONED_LOGS = 12
 WRITERS = 40  # concurrent writers of one object
 ATTEMPTS = 256  # server-side attempts for a write whose comparison fails
 LOG_SIZE = 3 << 20  # log size of the pod `big`
@@ -42,31 +42,31 @@ class ApiTest(unittest.TestCase):
         return self.server.call(*args, **kwargs)
 
     def create(self, name, **data):
-        answer = self.call("POST", CONFIGMAPS, configmap(name, **data))
-        self.assertEqual(answer.code, 201, answer.text)
-        return answer.json
+        response = self.call("POST", CONFIGMAPS, configmap(name, **data))
+        self.assertEqual(response.code, 201, response.text)
+        return response.json
 
-    def refused(self, answer, code, reason, text=""):
-        self.assertEqual(answer.code, code, answer.text)
-        status = answer.json
+    def rejected(self, response, code, reason, text=""):
+        self.assertEqual(response.code, code, response.text)
+        status = response.json
         self.assertEqual((status["kind"], status["status"]), ("Status", "Failure"))
         self.assertEqual((status["reason"], status["code"]), (reason, code))
         self.assertIn(text, status["message"])
 
 
 class Writes(ApiTest):
-    def test_create_fills_in_what_the_server_owns(self):
-        made = self.create("filled", a="1")
+    def test_create_sets_server_managed_fields(self):
+        created = self.create("filled", a="1")
         for field in ("uid", "resourceVersion", "creationTimestamp"):
-            self.assertTrue(made["metadata"][field])
-        self.assertEqual(made["metadata"]["namespace"], "default")
-        self.assertEqual(self.call("GET", CONFIGMAPS + "/filled").json, made)
+            self.assertTrue(created["metadata"][field])
+        self.assertEqual(created["metadata"]["namespace"], "default")
+        self.assertEqual(self.call("GET", CONFIGMAPS + "/filled").json, created)
 
     def test_create_twice_conflicts(self):
         self.create("twice")
-        answer = self.call("POST", CONFIGMAPS, configmap("twice"))
-        self.refused(answer, 409, "AlreadyExists", 'configmaps "twice" already exists')
-        self.assertEqual(answer.json["details"]["name"], "twice")
+        response = self.call("POST", CONFIGMAPS, configmap("twice"))
+        self.rejected(response, 409, "AlreadyExists", 'configmaps "twice" already exists')
+        self.assertEqual(response.json["details"]["name"], "twice")
 
     def test_generated_names_differ(self):
         body = configmap("x")
@@ -75,24 +75,24 @@ class Writes(ApiTest):
         self.assertEqual(len(names), 5)
         self.assertTrue(all(name.startswith("gen-") and len(name) == 9 for name in names))
 
-    def test_stale_revision_is_refused_and_changes_nothing(self):
+    def test_stale_revision_is_rejected_and_changes_nothing(self):
         first = self.create("stale", a="1")
         path = CONFIGMAPS + "/stale"
         first["data"] = {"a": "2"}
         second = self.call("PUT", path, first)
         self.assertEqual(second.code, 200, second.text)
-        self.refused(self.call("PUT", path, first), 409, "Conflict", "has been modified")
+        self.rejected(self.call("PUT", path, first), 409, "Conflict", "has been modified")
         patch = {"metadata": {"resourceVersion": first["metadata"]["resourceVersion"]}}
         headers = {"Content-Type": "application/merge-patch+json"}
-        self.refused(self.call("PATCH", path, json.dumps(patch), headers=headers), 409, "Conflict")
+        self.rejected(self.call("PATCH", path, json.dumps(patch), headers=headers), 409, "Conflict")
         self.assertEqual(self.call("GET", path).revision, second.revision)
 
     def test_update_without_a_change_writes_nothing(self):
-        made = self.create("same", a="1")
-        answer = self.call("PUT", CONFIGMAPS + "/same", made)
-        self.assertEqual((answer.code, answer.revision), (200, made["metadata"]["resourceVersion"]))
+        created = self.create("same", a="1")
+        response = self.call("PUT", CONFIGMAPS + "/same", created)
+        self.assertEqual((response.code, response.revision), (200, created["metadata"]["resourceVersion"]))
 
-    def test_unconditional_updates_all_land(self):
+    def test_concurrent_unconditional_updates_all_succeed(self):
         self.create("counter")
         path = CONFIGMAPS + "/counter"
         headers = {"Content-Type": "application/merge-patch+json"}
@@ -108,11 +108,11 @@ class Writes(ApiTest):
         self.assertEqual(codes, [200] * WRITERS)
         self.assertEqual(len(self.call("GET", path).json["data"]), WRITERS)
 
-    def test_dry_run_answers_and_stores_nothing(self):
-        answer = self.call("POST", CONFIGMAPS + "?dryRun=All", configmap("dry"))
-        self.assertEqual(answer.code, 201)
+    def test_dry_run_stores_nothing(self):
+        response = self.call("POST", CONFIGMAPS + "?dryRun=All", configmap("dry"))
+        self.assertEqual(response.code, 201)
         self.assertEqual(self.call("GET", CONFIGMAPS + "/dry").code, 404)
-        self.refused(
+        self.rejected(
             self.call("POST", CONFIGMAPS + "?dryRun=Some", configmap("dry")), 400, "BadRequest"
         )
 
@@ -125,11 +125,11 @@ class Writes(ApiTest):
             ("application/json-patch+json", [{"op": "remove", "path": "/data/a"}]),
         ):
             headers = {"Content-Type": content_type}
-            answer = self.call("PATCH", path, json.dumps(body), headers=headers)
-            self.assertEqual(answer.code, 200, answer.text)
+            response = self.call("PATCH", path, json.dumps(body), headers=headers)
+            self.assertEqual(response.code, 200, response.text)
         self.assertEqual(self.call("GET", path).json["data"], {"b": "2", "c": "3"})
-        answer = self.call("PATCH", path, "{}", headers={"Content-Type": "text/plain"})
-        self.refused(answer, 415, "UnsupportedMediaType")
+        response = self.call("PATCH", path, "{}", headers={"Content-Type": "text/plain"})
+        self.rejected(response, 415, "UnsupportedMediaType")
 
     def apply(self, name, manager, body=None, query="", text=None, **data):
         """Server-side apply of a ConfigMap."""
@@ -138,16 +138,16 @@ class Writes(ApiTest):
         headers = {"Content-Type": "application/apply-patch+yaml"}
         return self.call("PATCH", path, text or json.dumps(body), headers=headers)
 
-    def test_server_side_apply_creates_merges_and_tells_conflicts(self):
+    def test_server_side_apply_creates_merges_and_reports_conflicts(self):
         self.assertEqual(self.apply("ssa", "one", a="1", b="1").code, 201)
         first = self.apply("ssa", "one", a="1", b="1")
         again = self.apply("ssa", "one", a="1", b="1")
         self.assertEqual((again.code, again.json), (200, first.json))  # nothing was written
         both = self.apply("ssa", "two", c="1").json["data"]
         self.assertEqual(both, {"a": "1", "b": "1", "c": "1"})
-        answer = self.apply("ssa", "two", a="2", c="1")
-        self.refused(answer, 409, "Conflict", 'conflict with "one": .data.a')
-        cause = answer.json["details"]["causes"][0]
+        response = self.apply("ssa", "two", a="2", c="1")
+        self.rejected(response, 409, "Conflict", 'conflict with "one": .data.a')
+        cause = response.json["details"]["causes"][0]
         self.assertEqual((cause["reason"], cause["field"]), ("FieldManagerConflict", ".data.a"))
         self.assertEqual(self.apply("ssa", "two", query="&force=true", a="2").json["data"],
                          {"a": "2", "b": "1"})  # fmt: skip
@@ -157,31 +157,31 @@ class Writes(ApiTest):
 
     def test_server_side_apply_reads_yaml(self):
         text = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ssa-yaml}\ndata:\n  a: b\n"
-        answer = self.apply("ssa-yaml", "m", text=text)
-        self.assertEqual((answer.code, answer.json.get("data")), (201, {"a": "b"}))
+        response = self.apply("ssa-yaml", "m", text=text)
+        self.assertEqual((response.code, response.json.get("data")), (201, {"a": "b"}))
 
-    def test_server_side_apply_refuses_what_it_cannot_do(self):
-        self.refused(self.apply("ssa-no", "", a="1"), 422, "Invalid", "fieldManager: Required")
-        self.refused(self.apply("ssa-no", "m" * 129), 422, "Invalid", "Too long")
-        self.refused(self.apply("ssa-no", "m", text="a: [1"), 400, "BadRequest", "YAML")
-        answer = self.apply("ssa-no", "m", body={"foo": 1}, query="&fieldValidation=Strict")
-        self.refused(answer, 400, "BadRequest", 'unknown field "foo"')
+    def test_server_side_apply_rejects_invalid_requests(self):
+        self.rejected(self.apply("ssa-no", "", a="1"), 422, "Invalid", "fieldManager: Required")
+        self.rejected(self.apply("ssa-no", "m" * 129), 422, "Invalid", "Too long")
+        self.rejected(self.apply("ssa-no", "m", text="a: [1"), 400, "BadRequest", "YAML")
+        response = self.apply("ssa-no", "m", body={"foo": 1}, query="&fieldValidation=Strict")
+        self.rejected(response, 400, "BadRequest", 'unknown field "foo"')
         self.create("ssa-force", a="1")
         headers = {"Content-Type": "application/merge-patch+json"}
         path = CONFIGMAPS + "/ssa-force?force=true"
-        self.refused(self.call("PATCH", path, "{}", headers=headers), 422, "Invalid", "force")
+        self.rejected(self.call("PATCH", path, "{}", headers=headers), 422, "Invalid", "force")
 
     def test_strict_validation_names_every_unknown_field(self):
         body = configmap("strict")
         body["foo"] = 1
         body["metadata"]["bar"] = 2
-        answer = self.call("POST", CONFIGMAPS + "?fieldValidation=Strict", body)
-        self.refused(answer, 400, "BadRequest", "strict decoding error")
-        self.assertIn('unknown field "foo"', answer.json["message"])
-        self.assertIn('unknown field "metadata.bar"', answer.json["message"])
-        answer = self.call("POST", CONFIGMAPS + "?fieldValidation=Warn", body)
-        self.assertEqual(answer.code, 201)
-        warnings = " ".join(answer.headers.get_all("Warning"))
+        response = self.call("POST", CONFIGMAPS + "?fieldValidation=Strict", body)
+        self.rejected(response, 400, "BadRequest", "strict decoding error")
+        self.assertIn('unknown field "foo"', response.json["message"])
+        self.assertIn('unknown field "metadata.bar"', response.json["message"])
+        response = self.call("POST", CONFIGMAPS + "?fieldValidation=Warn", body)
+        self.assertEqual(response.code, 201)
+        warnings = " ".join(response.headers.get_all("Warning"))
         self.assertIn('unknown field \\"foo\\"', warnings)
         self.assertIn('unknown field \\"metadata.bar\\"', warnings)
 
@@ -196,27 +196,27 @@ class Writes(ApiTest):
         name = first.json["metadata"]["name"]
         headers = {"Tutti-Request-Id": "k-2"}
         for _ in range(2):
-            answer = self.call("DELETE", CONFIGMAPS + "/" + name, headers=headers)
-            self.assertEqual(answer.code, 200, answer.text)
-        self.refused(self.call("DELETE", CONFIGMAPS + "/" + name), 404, "NotFound")
+            response = self.call("DELETE", CONFIGMAPS + "/" + name, headers=headers)
+            self.assertEqual(response.code, 200, response.text)
+        self.rejected(self.call("DELETE", CONFIGMAPS + "/" + name), 404, "NotFound")
 
 
 CONFLICT, TIMEOUT, UNAVAILABLE, NO_SPACE = -9, -15, -16, -19
 
 
 class Faults(ApiTest):
-    def test_a_failed_compare_is_admitted_again(self):
+    def test_failed_comparison_is_retried(self):
         self.server.fail_next(ATTEMPTS - 1, CONFLICT)
         self.create("again")
         self.server.fail_next(ATTEMPTS, CONFLICT)
-        answer = self.call("POST", CONFIGMAPS, configmap("never"))
-        self.refused(answer, 409, "Conflict")
+        response = self.call("POST", CONFIGMAPS, configmap("never"))
+        self.rejected(response, 409, "Conflict")
         self.create("never")
 
     def test_an_unknown_outcome_is_a_timeout(self):
         self.server.fail_next(1, TIMEOUT)
-        answer = self.call("POST", CONFIGMAPS, configmap("unknown"))
-        self.refused(answer, 504, "Timeout", "may or may not")
+        response = self.call("POST", CONFIGMAPS, configmap("unknown"))
+        self.rejected(response, 504, "Timeout", "may or may not")
 
     def test_a_retry_after_an_unknown_outcome_is_exactly_once(self):
         headers = {"Tutti-Request-Id": "unknown-1"}
@@ -230,15 +230,15 @@ class Faults(ApiTest):
         names = [i["metadata"]["name"] for i in items if "retried-" in i["metadata"]["name"]]
         self.assertEqual(names, [again.json["metadata"]["name"]])
 
-    def test_no_leader_and_no_space_say_when_to_come_back(self):
+    def test_no_leader_and_no_space_set_retry_after(self):
         for code, http, reason in (
             (UNAVAILABLE, 503, "ServiceUnavailable"),
             (NO_SPACE, 507, "InsufficientStorage"),
         ):
             self.server.fail_next(1, code)
-            answer = self.call("POST", CONFIGMAPS, configmap("nowhere"))
-            self.refused(answer, http, reason)
-            self.assertEqual(answer.headers["Retry-After"], "1")
+            response = self.call("POST", CONFIGMAPS, configmap("nowhere"))
+            self.rejected(response, http, reason)
+            self.assertEqual(response.headers["Retry-After"], "1")
         self.assertEqual(self.call("GET", CONFIGMAPS + "/nowhere").code, 404)
 
 
@@ -254,8 +254,8 @@ class Logs(ApiTest):
         }
         headers = {"Content-Type": "application/merge-patch+json"}
         body = json.dumps({"status": status})
-        answer = cls.server.call("PATCH", "/api/v1/nodes/n1/status", body, headers=headers)
-        assert answer.code == 200, answer.text
+        response = cls.server.call("PATCH", "/api/v1/nodes/n1/status", body, headers=headers)
+        assert response.code == 200, response.text
         cls.pods = "/api/v1/namespaces/default/pods"
         for name, containers in (
             ("one", ["c"]),
@@ -263,44 +263,44 @@ class Logs(ApiTest):
             ("missing", ["c"]),
             ("big", ["c"]),
         ):
-            cls.make_pod(name, containers, "n1")
-        cls.make_pod("unbound", ["c"], "")
-        cls.make_pod("stray", ["c"], "n7")
+            cls.create_pod(name, containers, "n1")
+        cls.create_pod("unbound", ["c"], "")
+        cls.create_pod("stray", ["c"], "n7")
 
     @classmethod
-    def make_pod(cls, name, containers, node):
+    def create_pod(cls, name, containers, node):
         spec = {"containers": [{"name": c, "image": "x"} for c in containers]}
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
-        answer = cls.server.call("POST", cls.pods, pod)
-        assert answer.code == 201, answer.text
+        response = cls.server.call("POST", cls.pods, pod)
+        assert response.code == 201, response.text
         if node:
             target = {"target": {"kind": "Node", "name": node}}
-            answer = cls.server.call("POST", f"{cls.pods}/{name}/binding", target)
-            assert answer.code == 201, answer.text
+            response = cls.server.call("POST", f"{cls.pods}/{name}/binding", target)
+            assert response.code == 201, response.text
 
-    def test_the_agent_is_asked_by_this_server(self):
-        answer = self.call("GET", self.pods + "/one/log?tailLines=5&timestamps=true")
-        self.assertEqual(answer.code, 200, answer.text)
-        self.assertIn("/containerLogs/default/one/c?", answer.text)
-        self.assertIn("tailLines=5", answer.text)
-        self.assertIn("by spiffe://test/server/s1", answer.text)
+    def test_server_proxies_log_requests_to_the_agent(self):
+        response = self.call("GET", self.pods + "/one/log?tailLines=5&timestamps=true")
+        self.assertEqual(response.code, 200, response.text)
+        self.assertIn("/containerLogs/default/one/c?", response.text)
+        self.assertIn("tailLines=5", response.text)
+        self.assertIn("by spiffe://test/server/s1", response.text)
 
     def test_a_container_must_be_chosen(self):
-        self.refused(self.call("GET", self.pods + "/two/log"), 400, "BadRequest", "[a b]")
+        self.rejected(self.call("GET", self.pods + "/two/log"), 400, "BadRequest", "[a b]")
         self.assertIn("/two/b?", self.call("GET", self.pods + "/two/log?container=b").text)
-        answer = self.call("GET", self.pods + "/two/log?container=x%2Fy")
-        self.refused(answer, 400, "BadRequest", "not valid")
+        response = self.call("GET", self.pods + "/two/log?container=x%2Fy")
+        self.rejected(response, 400, "BadRequest", "not valid")
 
-    def test_what_cannot_be_asked_is_told(self):
-        answer = self.call("GET", self.pods + "/missing/log")
-        self.refused(answer, 404, "NotFound", "no such container")
-        self.refused(self.call("GET", self.pods + "/unbound/log"), 400, "BadRequest", "host")
-        self.refused(self.call("GET", self.pods + "/stray/log"), 404, "NotFound", "n7")
-        self.refused(self.call("GET", self.pods + "/nope/log"), 404, "NotFound")
-        self.refused(self.call("GET", self.pods + "/one/log", user="nobody"), 403, "Forbidden")
+    def test_unavailable_logs_return_errors(self):
+        response = self.call("GET", self.pods + "/missing/log")
+        self.rejected(response, 404, "NotFound", "no such container")
+        self.rejected(self.call("GET", self.pods + "/unbound/log"), 400, "BadRequest", "host")
+        self.rejected(self.call("GET", self.pods + "/stray/log"), 404, "NotFound", "n7")
+        self.rejected(self.call("GET", self.pods + "/nope/log"), 404, "NotFound")
+        self.rejected(self.call("GET", self.pods + "/one/log", user="nobody"), 403, "Forbidden")
 
-    def leave_logs(self):
-        for _ in range(LOGS_LEFT):
+    def abandon_logs(self):
+        for _ in range(ABANDONED_LOGS):
             connection = self.server.connect_slow()
             connection.request("GET", self.pods + "/big/log")
             self.assertEqual(connection.getresponse().status, 200)
@@ -309,37 +309,37 @@ class Logs(ApiTest):
             connection.close()
         self.call("GET", self.pods + "/one/log")
 
-    def test_what_a_client_did_not_take_of_a_log_is_freed(self):
-        self.leave_logs()  # warm-up: the allocator keeps this memory for the next run
+    def test_unread_log_data_is_freed(self):
+        self.abandon_logs()  # warm-up: the allocator keeps this memory for the next run
         before = self.server.memory()
-        self.leave_logs()
+        self.abandon_logs()
         if not self.server.is_sanitized():  # sanitizers retain freed memory and report leaks
-            self.assertLess(self.server.memory() - before, LOGS_LEFT * LOG_SIZE // 2)
+            self.assertLess(self.server.memory() - before, ABANDONED_LOGS * LOG_SIZE // 2)
 
-    def test_a_bound_pod_is_bound_once_and_goes_gracefully(self):
+    def test_pod_is_bound_once_and_deleted_gracefully(self):
         body = {"target": {"kind": "Node", "name": "n2"}}
-        answer = self.call("POST", self.pods + "/one/binding", body)
-        self.refused(answer, 409, "Conflict", "already assigned")
-        self.make_pod("going", ["c"], "n1")
+        response = self.call("POST", self.pods + "/one/binding", body)
+        self.rejected(response, 409, "Conflict", "already assigned")
+        self.create_pod("going", ["c"], "n1")
         marked = self.call("DELETE", self.pods + "/going")
         self.assertEqual(marked.json["metadata"]["deletionGracePeriodSeconds"], 30)
-        gone = self.call("DELETE", self.pods + "/going?gracePeriodSeconds=0", user="agent-n1")
-        self.assertEqual(gone.json["status"], "Success")
+        deleted = self.call("DELETE", self.pods + "/going?gracePeriodSeconds=0", user="agent-n1")
+        self.assertEqual(deleted.json["status"], "Success")
         self.assertEqual(self.call("GET", self.pods + "/going").code, 404)
 
 
 class Deletions(ApiTest):
-    def test_preconditions_hold_or_nothing_happens(self):
-        made = self.create("guarded")
+    def test_failed_precondition_deletes_nothing(self):
+        created = self.create("guarded")
         path = CONFIGMAPS + "/guarded"
         for preconditions in ({"uid": "other"}, {"resourceVersion": "1"}):
-            answer = self.call("DELETE", path, {"preconditions": preconditions})
-            self.refused(answer, 409, "Conflict", "Precondition failed")
-        answer = self.call("DELETE", path, {"preconditions": {"uid": made["metadata"]["uid"]}})
-        self.assertEqual(answer.json["status"], "Success")
-        self.assertEqual(answer.json["details"]["uid"], made["metadata"]["uid"])
+            response = self.call("DELETE", path, {"preconditions": preconditions})
+            self.rejected(response, 409, "Conflict", "Precondition failed")
+        response = self.call("DELETE", path, {"preconditions": {"uid": created["metadata"]["uid"]}})
+        self.assertEqual(response.json["status"], "Success")
+        self.assertEqual(response.json["details"]["uid"], created["metadata"]["uid"])
 
-    def test_finalizers_hold_an_object_until_the_last_is_gone(self):
+    def test_finalizers_block_deletion_until_removed(self):
         body = configmap("held")
         body["metadata"]["finalizers"] = ["example.com/a"]
         self.call("POST", CONFIGMAPS, body)
@@ -348,20 +348,20 @@ class Deletions(ApiTest):
         self.assertTrue(marked.json["metadata"]["deletionTimestamp"])
         headers = {"Content-Type": "application/merge-patch+json"}
         more = json.dumps({"metadata": {"finalizers": ["example.com/a", "example.com/b"]}})
-        self.refused(self.call("PATCH", path, more, headers=headers), 422, "Invalid")
+        self.rejected(self.call("PATCH", path, more, headers=headers), 422, "Invalid")
         none = json.dumps({"metadata": {"finalizers": None}})
         self.assertEqual(self.call("PATCH", path, none, headers=headers).code, 200)
         self.assertEqual(self.call("GET", path).code, 404)
 
-    def test_propagation_is_written_down_for_the_collector(self):
+    def test_propagation_policy_adds_a_finalizer(self):
         for policy, finalizer in (("Foreground", "foregroundDeletion"), ("Orphan", "orphan")):
             name = policy.lower()
             self.create(name)
-            answer = self.call("DELETE", CONFIGMAPS + "/" + name, {"propagationPolicy": policy})
-            self.assertEqual(answer.json["metadata"]["finalizers"], [finalizer])
+            response = self.call("DELETE", CONFIGMAPS + "/" + name, {"propagationPolicy": policy})
+            self.assertEqual(response.json["metadata"]["finalizers"], [finalizer])
         self.create("wrong")
-        answer = self.call("DELETE", CONFIGMAPS + "/wrong", {"propagationPolicy": "Sideways"})
-        self.refused(answer, 422, "Invalid")
+        response = self.call("DELETE", CONFIGMAPS + "/wrong", {"propagationPolicy": "Sideways"})
+        self.rejected(response, 422, "Invalid")
 
     def test_collection_by_selector(self):
         for i in range(70):
@@ -373,37 +373,37 @@ class Deletions(ApiTest):
         self.assertEqual({item["metadata"]["labels"]["half"] for item in left}, {"0"})
         self.assertEqual(len(left), 35)
 
-    def test_dry_run_of_a_collection_looks_at_all_of_it(self):
-        made = []
+    def test_dry_run_checks_the_whole_collection(self):
+        created = []
         for name in ("heavy-a", "heavy-b"):
             body = configmap(name, text="x" * (600 << 10))  # each fills a transaction
             body["metadata"]["labels"] = {"heavy": "yes"}
             body["metadata"]["finalizers"] = ["example.com/a"]
-            answer = self.call("POST", CONFIGMAPS, body)
-            self.assertEqual(answer.code, 201, answer.text)
-            made.append(answer.json)
+            response = self.call("POST", CONFIGMAPS, body)
+            self.assertEqual(response.code, 201, response.text)
+            created.append(response.json)
         path = CONFIGMAPS + "?labelSelector=heavy&dryRun=All"
         self.assertEqual(self.call("DELETE", path).code, 200)
-        options = {"preconditions": {"uid": made[0]["metadata"]["uid"]}}
-        self.refused(self.call("DELETE", path, options), 409, "Conflict", "heavy-b")
+        options = {"preconditions": {"uid": created[0]["metadata"]["uid"]}}
+        self.rejected(self.call("DELETE", path, options), 409, "Conflict", "heavy-b")
         left = self.call("GET", CONFIGMAPS + "?labelSelector=heavy").json["items"]
-        self.assertEqual(left, made)
+        self.assertEqual(left, created)
 
     def test_namespace_lifecycle(self):
         body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}
-        made = self.call("POST", "/api/v1/namespaces", body).json
-        self.assertEqual(made["spec"]["finalizers"], ["kubernetes"])
-        self.assertEqual(made["metadata"]["labels"]["kubernetes.io/metadata.name"], "shop")
+        created = self.call("POST", "/api/v1/namespaces", body).json
+        self.assertEqual(created["spec"]["finalizers"], ["kubernetes"])
+        self.assertEqual(created["metadata"]["labels"]["kubernetes.io/metadata.name"], "shop")
         marked = self.call("DELETE", "/api/v1/namespaces/shop").json
         self.assertEqual(marked["status"]["phase"], "Terminating")
         inside = "/api/v1/namespaces/shop/configmaps"
-        self.refused(self.call("POST", inside, configmap("x")), 403, "Forbidden", "terminated")
+        self.rejected(self.call("POST", inside, configmap("x")), 403, "Forbidden", "terminated")
         marked["spec"]["finalizers"] = []
         self.assertEqual(self.call("PUT", "/api/v1/namespaces/shop/finalize", marked).code, 200)
         self.assertEqual(self.call("GET", "/api/v1/namespaces/shop").code, 404)
-        answer = self.call("POST", inside, configmap("x"))
-        self.refused(answer, 404, "NotFound", 'namespaces "shop"')
-        self.refused(self.call("DELETE", "/api/v1/namespaces/default"), 403, "Forbidden")
+        response = self.call("POST", inside, configmap("x"))
+        self.rejected(response, 404, "NotFound", 'namespaces "shop"')
+        self.rejected(self.call("DELETE", "/api/v1/namespaces/default"), 403, "Forbidden")
 
 
 class Reads(ApiTest):
@@ -435,7 +435,7 @@ class Reads(ApiTest):
         self.assertEqual(names("labelSelector=parity+in+(odd,even)"), 25)
         self.assertEqual(names("fieldSelector=metadata.name%3Dpage-03"), 1)
         for query in ("labelSelector=%3D%3D", "fieldSelector=data.x%3D1", "labelSelector=a+in"):
-            self.refused(self.call("GET", CONFIGMAPS + "?" + query), 400, "BadRequest")
+            self.rejected(self.call("GET", CONFIGMAPS + "?" + query), 400, "BadRequest")
 
     def test_bad_list_options(self):
         for query in (
@@ -446,36 +446,36 @@ class Reads(ApiTest):
             "resourceVersionMatch=Exact",
             "resourceVersion=1&resourceVersionMatch=Sometimes",
         ):
-            self.refused(self.call("GET", CONFIGMAPS + "?" + query), 400, "BadRequest")
+            self.rejected(self.call("GET", CONFIGMAPS + "?" + query), 400, "BadRequest")
 
-    def test_revision_of_the_future_times_out(self):
-        answer = self.call("GET", CONFIGMAPS + "?resourceVersion=999999999")
-        self.refused(answer, 504, "Timeout", "Too large resource version")
+    def test_future_revision_times_out(self):
+        response = self.call("GET", CONFIGMAPS + "?resourceVersion=999999999")
+        self.rejected(response, 504, "Timeout", "Too large resource version")
 
     def test_table_and_metadata_forms(self):
         table = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"}
-        answer = self.call("GET", CONFIGMAPS + "?limit=3", headers=table).json
-        self.assertEqual((answer["kind"], len(answer["rows"])), ("Table", 3))
-        self.assertTrue(answer["metadata"]["continue"])
+        response = self.call("GET", CONFIGMAPS + "?limit=3", headers=table).json
+        self.assertEqual((response["kind"], len(response["rows"])), ("Table", 3))
+        self.assertTrue(response["metadata"]["continue"])
         partial = {"Accept": "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"}
-        answer = self.call("GET", CONFIGMAPS + "/page-00", headers=partial).json
-        self.assertEqual(answer["kind"], "PartialObjectMetadata")
-        self.assertNotIn("data", answer)
+        response = self.call("GET", CONFIGMAPS + "/page-00", headers=partial).json
+        self.assertEqual(response["kind"], "PartialObjectMetadata")
+        self.assertNotIn("data", response)
         unknown = "application/json;as=Table;v=v9;g=meta.k8s.io"
         for accept in ("text/html", unknown, "application/json;as=Chair;v=v1;g=meta.k8s.io"):
-            answer = self.call("GET", CONFIGMAPS, headers={"Accept": accept})
-            self.refused(answer, 406, "NotAcceptable")
-        answer = self.call("GET", CONFIGMAPS, headers={"Accept": unknown + ",application/json"})
-        self.assertEqual(answer.json["kind"], "ConfigMapList")
+            response = self.call("GET", CONFIGMAPS, headers={"Accept": accept})
+            self.rejected(response, 406, "NotAcceptable")
+        response = self.call("GET", CONFIGMAPS, headers={"Accept": unknown + ",application/json"})
+        self.assertEqual(response.json["kind"], "ConfigMapList")
 
 
 class Watches(ApiTest):
     def test_resume_sees_each_change_once(self):
-        made = self.create("seen", a="0")
-        revision = made["metadata"]["resourceVersion"]
+        created = self.create("seen", a="0")
+        revision = created["metadata"]["resourceVersion"]
         for i in range(1, 6):
-            made["data"] = {"a": str(i)}
-            made = self.call("PUT", CONFIGMAPS + "/seen", made).json
+            created["data"] = {"a": str(i)}
+            created = self.call("PUT", CONFIGMAPS + "/seen", created).json
         self.call("DELETE", CONFIGMAPS + "/seen")
         watch = self.server.watch(f"{CONFIGMAPS}?watch=1&resourceVersion={revision}")
         events = [watch.next() for _ in range(6)]
@@ -499,10 +499,10 @@ class Watches(ApiTest):
         watch.close()
         self.assertEqual(types[-1], "BOOKMARK")
         self.assertEqual(set(types[:-1]), {"ADDED"})
-        answer = self.call("GET", f"{CONFIGMAPS}?watch=1&sendInitialEvents=true")
-        self.refused(answer, 422, "Invalid")
+        response = self.call("GET", f"{CONFIGMAPS}?watch=1&sendInitialEvents=true")
+        self.rejected(response, 422, "Invalid")
 
-    def bookmarks_of_three_seconds(self):
+    def count_bookmarks(self):
         """Returns the number of bookmarks in a 3 s watch and how long the stream was open."""
         revision = self.call("GET", CONFIGMAPS).revision
         query = f"watch=1&resourceVersion={revision}&allowWatchBookmarks=true&timeoutSeconds=3"
@@ -514,39 +514,39 @@ class Watches(ApiTest):
         watch.close()
         return count, time.monotonic() - begun
 
-    def test_bookmarks_come_each_second(self):
+    def test_bookmarks_are_sent_every_second(self):
         for _ in range(3):  # timers fire late on a busy host
-            count, open_s = self.bookmarks_of_three_seconds()
+            count, open_s = self.count_bookmarks()
             self.assertLess(count, open_s + 1, "more than one a second")
             if count in (2, 3) and abs(open_s - 3) < 1:
                 return
         self.fail(f"{count} bookmarks, and the end after {open_s:.1f} s")
 
-    def test_a_watch_from_the_future_times_out(self):
-        answer = self.call("GET", "/api/v1/pods?watch=1&resourceVersion=999999999")
-        self.refused(answer, 504, "Timeout")
+    def test_watch_from_a_future_revision_times_out(self):
+        response = self.call("GET", "/api/v1/pods?watch=1&resourceVersion=999999999")
+        self.rejected(response, 504, "Timeout")
 
 
 class BadInput(ApiTest):
     def test_malformed_bodies(self):
         for body in ("", "{", "[]", "null", '{"a":1}x', '{"a":"\\ud800"}', '"text"'):
             headers = {"Content-Type": "application/json"}
-            answer = self.call("POST", CONFIGMAPS, body, headers=headers)
-            self.refused(answer, 400, "BadRequest")
+            response = self.call("POST", CONFIGMAPS, body, headers=headers)
+            self.rejected(response, 400, "BadRequest")
 
-    def test_depth_bomb_is_refused(self):
+    def test_depth_bomb_is_rejected(self):
         body = '{"apiVersion":"v1","kind":"ConfigMap","metadata":' + '{"a":' * 5000
-        answer = self.call("POST", CONFIGMAPS, body)
-        self.assertIn(answer.code, (400, 413))
+        response = self.call("POST", CONFIGMAPS, body)
+        self.assertIn(response.code, (400, 413))
 
-    def test_oversized_body_is_refused(self):
-        answer = self.call("POST", CONFIGMAPS, configmap("big", a="x" * (3 << 20)))
-        self.assertEqual(answer.code, 413)
-        answer = self.call("POST", CONFIGMAPS, configmap("big", a="x" * ((1 << 20) + 100)))
-        self.assertIn(answer.code, (413, 422))
+    def test_oversized_body_is_rejected(self):
+        response = self.call("POST", CONFIGMAPS, configmap("big", a="x" * (3 << 20)))
+        self.assertEqual(response.code, 413)
+        response = self.call("POST", CONFIGMAPS, configmap("big", a="x" * ((1 << 20) + 100)))
+        self.assertIn(response.code, (413, 422))
         self.assertEqual(self.call("GET", CONFIGMAPS + "/big").code, 404)
 
-    def test_an_object_that_is_full_can_still_be_deleted(self):
+    def test_object_at_the_size_limit_can_be_deleted(self):
         body = configmap("full", a="x" * ((1 << 20) - 4096))
         body["metadata"]["finalizers"] = ["example.com/wait"]
         url = CONFIGMAPS + "/full"
@@ -554,8 +554,8 @@ class BadInput(ApiTest):
         headers = {"Content-Type": "application/merge-patch+json"}
         patch = '{"data":{"b":"%s"}}'
         codes = []
-        for room in range(4096, 0, -32):
-            codes.append(self.call("PATCH", url, patch % ("x" * room), headers=headers).code)
+        for size in range(4096, 0, -32):
+            codes.append(self.call("PATCH", url, patch % ("x" * size), headers=headers).code)
             if codes[-1] == 200:
                 break
         self.assertEqual(codes[-2:], [413, 200])
@@ -565,50 +565,50 @@ class BadInput(ApiTest):
         self.assertEqual(self.call("GET", url).code, 404)
 
     def test_wrong_content_type(self):
-        answer = self.call("POST", CONFIGMAPS, "a: b", headers={"Content-Type": "text/plain"})
-        self.refused(answer, 415, "UnsupportedMediaType")
+        response = self.call("POST", CONFIGMAPS, "a: b", headers={"Content-Type": "text/plain"})
+        self.rejected(response, 415, "UnsupportedMediaType")
 
     def test_wrong_kind_name_and_namespace(self):
         body = configmap("x")
         body["kind"] = "Secret"
-        self.refused(self.call("POST", CONFIGMAPS, body), 400, "BadRequest")
+        self.rejected(self.call("POST", CONFIGMAPS, body), 400, "BadRequest")
         body = configmap("x")
         body["metadata"]["namespace"] = "other"
-        self.refused(self.call("POST", CONFIGMAPS, body), 400, "BadRequest", "namespace")
-        answer = self.call("POST", CONFIGMAPS, configmap("Not Valid"))
-        self.refused(answer, 422, "Invalid", "metadata.name")
-        self.assertEqual(answer.json["details"]["kind"], "ConfigMap")
-        self.assertTrue(answer.json["details"]["causes"])
+        self.rejected(self.call("POST", CONFIGMAPS, body), 400, "BadRequest", "namespace")
+        response = self.call("POST", CONFIGMAPS, configmap("Not Valid"))
+        self.rejected(response, 422, "Invalid", "metadata.name")
+        self.assertEqual(response.json["details"]["kind"], "ConfigMap")
+        self.assertTrue(response.json["details"]["causes"])
 
     def test_unknown_paths_and_methods(self):
-        self.refused(self.call("GET", "/api/v1/namespaces/default/gizmos"), 404, "NotFound")
-        self.refused(self.call("GET", "/apis/nowhere/v1"), 404, "NotFound")
-        self.refused(self.call("DELETE", "/version"), 405, "MethodNotAllowed")
-        self.refused(self.call("PUT", CONFIGMAPS, configmap("x")), 405, "MethodNotAllowed")
-        self.refused(self.call("GET", "/api/v1/namespaces/default/nodes/x"), 404, "NotFound")
+        self.rejected(self.call("GET", "/api/v1/namespaces/default/gizmos"), 404, "NotFound")
+        self.rejected(self.call("GET", "/apis/nowhere/v1"), 404, "NotFound")
+        self.rejected(self.call("DELETE", "/version"), 405, "MethodNotAllowed")
+        self.rejected(self.call("PUT", CONFIGMAPS, configmap("x")), 405, "MethodNotAllowed")
+        self.rejected(self.call("GET", "/api/v1/namespaces/default/nodes/x"), 404, "NotFound")
 
 
 class Security(ApiTest):
-    def test_without_a_certificate_only_health_and_joining(self):
+    def test_anonymous_access_is_limited_to_health_and_join(self):
         self.assertEqual(self.call("GET", "/healthz", user=None).text, "ok")
         for path in ("/version", "/api", CONFIGMAPS, "/metrics", "/tutti/v1/cluster", "/nowhere"):
-            self.refused(self.call("GET", path, user=None), 401, "Unauthorized")
+            self.rejected(self.call("GET", path, user=None), 401, "Unauthorized")
 
-    def test_reader_and_nobody(self):
+    def test_reader_and_unprivileged_user(self):
         self.assertEqual(self.call("GET", CONFIGMAPS, user="reader").code, 200)
-        self.refused(self.call("GET", SECRETS, user="reader"), 403, "Forbidden")
-        self.refused(self.call("POST", CONFIGMAPS, configmap("x"), user="reader"), 403, "Forbidden")
-        self.refused(self.call("GET", CONFIGMAPS, user="nobody"), 403, "Forbidden")
+        self.rejected(self.call("GET", SECRETS, user="reader"), 403, "Forbidden")
+        self.rejected(self.call("POST", CONFIGMAPS, configmap("x"), user="reader"), 403, "Forbidden")
+        self.rejected(self.call("GET", CONFIGMAPS, user="nobody"), 403, "Forbidden")
         self.assertEqual(self.call("GET", "/apis", user="nobody").code, 200)
 
     def test_agent_creates_only_its_own_node(self):
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}
-        self.refused(self.call("POST", "/api/v1/nodes", node, user="agent-n1"), 403, "Forbidden")
+        self.rejected(self.call("POST", "/api/v1/nodes", node, user="agent-n1"), 403, "Forbidden")
         node["metadata"]["name"] = "n1"
-        answer = self.call("POST", "/api/v1/nodes", node, user="agent-n1")
-        self.assertEqual(answer.code, 201, answer.text)
+        response = self.call("POST", "/api/v1/nodes", node, user="agent-n1")
+        self.assertEqual(response.code, 201, response.text)
 
-    def test_agent_reports_about_a_large_pod(self):
+    def test_agent_reports_status_of_a_large_pod(self):
         pod = {"apiVersion": "v1", "kind": "Pod",
                "metadata": {"name": "large", "annotations": {"example.com/x": "x" * 200000}},
                "spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "x"}]}}  # fmt: skip
@@ -621,16 +621,16 @@ class Security(ApiTest):
             return self.call("PATCH", f"{pods}/large/status", json.dumps(body), user="agent-n1",
                              headers=headers)  # fmt: skip
 
-        answer = report("it runs")
-        self.assertEqual(answer.code, 200, answer.text)
-        self.refused(report("x" * 200000), 413, "RequestEntityTooLarge")
+        response = report("it runs")
+        self.assertEqual(response.code, 200, response.text)
+        self.rejected(report("x" * 200000), 413, "RequestEntityTooLarge")
 
-    def test_secrets_are_sealed_at_rest(self):
+    def test_secrets_are_encrypted_at_rest(self):
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}}
         secret["stringData"] = {"p": "canary-4711"}
-        answer = self.call("POST", SECRETS, secret)
-        self.assertEqual(answer.code, 201, answer.text)
-        self.assertIn("Y2FuYXJ5LTQ3MTE", answer.text)
+        response = self.call("POST", SECRETS, secret)
+        self.assertEqual(response.code, 201, response.text)
+        self.assertIn("Y2FuYXJ5LTQ3MTE", response.text)
         self.assertIn("Y2FuYXJ5LTQ3MTE", self.call("GET", SECRETS + "/s").text)
         self.assertIn("Y2FuYXJ5LTQ3MTE", self.call("GET", SECRETS).text)
         connection = self.server.connect()
@@ -652,9 +652,9 @@ class Security(ApiTest):
         with open(csr, encoding="ascii") as handle:
             return handle.read()
 
-    def save_certificate(self, name, answer):
+    def save_certificate(self, name, response):
         with open(self.server.path(name + ".crt"), "w", encoding="ascii") as handle:
-            handle.write(answer.json["certificate"])
+            handle.write(response.json["certificate"])
 
     def test_join_renew_revoke(self):
         token = self.call("POST", "/tutti/v1/tokens", {"role": "agent", "name": "n9"}).json["token"]
@@ -662,11 +662,11 @@ class Security(ApiTest):
         join = lambda name: self.call(
             "POST", "/tutti/v1/join", {"token": token, "name": name, "csr": csr}, user=None
         )
-        self.refused(join("n8"), 401, "Unauthorized")
+        self.rejected(join("n8"), 401, "Unauthorized")
         joined = join("n9")
         self.assertEqual(joined.code, 201, joined.text)
         self.save_certificate("n9", joined)
-        self.refused(join("n9"), 401, "Unauthorized")
+        self.rejected(join("n9"), 401, "Unauthorized")
         who = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
         review = self.call("POST", who, {}, user="n9").json
         self.assertEqual(review["status"]["userInfo"]["username"], "system:node:n9")
@@ -679,8 +679,8 @@ class Security(ApiTest):
             ["openssl", "x509", "-noout", "-serial", "-in", self.server.path("n9.crt")],
             check=True, capture_output=True, text=True,
         ).stdout.strip().split("=")[1].lower()  # fmt: skip
-        answer = self.call("POST", "/tutti/v1/certificates/revoked", {"serial": serial})
-        self.assertEqual(answer.code, 200, answer.text)
+        response = self.call("POST", "/tutti/v1/certificates/revoked", {"serial": serial})
+        self.assertEqual(response.code, 200, response.text)
         begun = time.monotonic()
         with self.assertRaises(Exception):
             while time.monotonic() - begun < 10:
@@ -696,8 +696,8 @@ class Security(ApiTest):
 
     def test_only_admins_mint_tokens(self):
         for user in ("reader", "nobody", "agent-n1"):
-            answer = self.call("POST", "/tutti/v1/tokens", {"role": "agent"}, user=user)
-            self.refused(answer, 403, "Forbidden")
+            response = self.call("POST", "/tutti/v1/tokens", {"role": "agent"}, user=user)
+            self.rejected(response, 403, "Forbidden")
 
 
 class Operations(ApiTest):
@@ -717,9 +717,9 @@ class Operations(ApiTest):
 
     def test_discovery_forms(self):
         accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-        answer = self.call("GET", "/apis", headers={"Accept": accept + ",application/json"})
-        self.assertEqual(answer.headers["Content-Type"], accept)
-        self.assertEqual(answer.json["kind"], "APIGroupDiscoveryList")
+        response = self.call("GET", "/apis", headers={"Accept": accept + ",application/json"})
+        self.assertEqual(response.headers["Content-Type"], accept)
+        self.assertEqual(response.json["kind"], "APIGroupDiscoveryList")
         self.assertEqual(self.call("GET", "/apis").json["kind"], "APIGroupList")
         self.assertEqual(self.call("GET", "/api/v1").json["kind"], "APIResourceList")
 
@@ -735,23 +735,23 @@ class Operations(ApiTest):
                 for verb in resource["verbs"] if sub else ():
                     body = None if verb == "get" else "{}"
                     path = f"{base}{place}/{plural}/nothing-here/{sub}"
-                    answer = self.call(methods[verb], path, body, headers=headers)
-                    self.assertNotEqual(answer.code, 405, f"{verb} {path}: {answer.text}")
-                    self.assertNotIn("does not serve", answer.text)
+                    response = self.call(methods[verb], path, body, headers=headers)
+                    self.assertNotEqual(response.code, 405, f"{verb} {path}: {response.text}")
+                    self.assertNotIn("does not serve", response.text)
                     seen.add(sub)
         self.assertEqual(
             seen,
             {"status", "scale", "log", "binding", "eviction", "finalize", "token", "exec",
              "attach", "portforward", "proxy", "ephemeralcontainers"},
         )  # fmt: skip
-        answer = self.call("POST", "/api/v1/namespaces/default/pods/p/resize")
-        self.refused(answer, 404, "NotFound", "does not serve pods/resize")
+        response = self.call("POST", "/api/v1/namespaces/default/pods/p/resize")
+        self.rejected(response, 404, "NotFound", "does not serve pods/resize")
 
-    def test_openapi_is_fetched_once(self):
+    def test_openapi_supports_etags(self):
         url = self.call("GET", "/openapi/v3").json["paths"]["api/v1"]["serverRelativeURL"]
-        answer = self.call("GET", url)
-        self.assertEqual(answer.code, 200)
-        again = self.call("GET", url, headers={"If-None-Match": answer.headers["ETag"]})
+        response = self.call("GET", url)
+        self.assertEqual(response.code, 200)
+        again = self.call("GET", url, headers={"If-None-Match": response.headers["ETag"]})
         self.assertEqual((again.code, again.text), (304, ""))
 
 

@@ -35,7 +35,7 @@ THROTTLED = b"""<?xml version="1.0"?><Response><Errors><Error><Code>RequestLimit
 <Message>Request limit exceeded.</Message></Error></Errors></Response>"""
 
 
-class Front(BaseHTTPRequestHandler):
+class Proxy(BaseHTTPRequestHandler):
     """Forwards requests and responses, injecting any queued fault."""
 
     protocol_version = "HTTP/1.1"
@@ -49,28 +49,28 @@ class Front(BaseHTTPRequestHandler):
         except (OSError, http.client.HTTPException):
             self.close_connection = True
 
-    def ask(self):
+    def handle_request(self):
         aws = self.server.aws
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         action = dict(urllib.parse.parse_qsl(body.decode("utf-8", "replace"))).get("Action")
         action = action or f"{self.command} {self.path}"
         with aws.lock:
-            aws.asked[action] += 1
-            fate = aws.fates[action].popleft() if aws.fates[action] else None
-        if fate == "slow":
+            aws.request_counts[action] += 1
+            fault = aws.faults[action].popleft() if aws.faults[action] else None
+        if fault == "slow":
             self.reply(503, "text/xml", THROTTLED)
             return
-        if fate == "blind":
+        if fault == "blind":
             body = urllib.parse.urlencode(
                 {"Action": action, "Version": "2016-11-15", "Filter.1.Name": "tag:none",
                  "Filter.1.Value.1": "none"}).encode()  # fmt: skip
-        answer = aws.forward(self.command, self.path, body, dict(self.headers))
-        if fate == "lose":
+        response = aws.forward(self.command, self.path, body, dict(self.headers))
+        if fault == "lose":
             self.close_connection = True
             return
-        self.reply(answer.status, answer.headers.get("Content-Type", ""), answer.body)
+        self.reply(response.status, response.headers.get("Content-Type", ""), response.body)
 
-    do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = ask
+    do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = handle_request
 
     def reply(self, status, kind, body):
         self.send_response(status)
@@ -88,8 +88,8 @@ class Aws:
         self.dir = tempfile.mkdtemp(prefix="tutti-aws-")
         self.port, self.moto_port = free_ports(2)
         self.lock = threading.Lock()
-        self.fates = collections.defaultdict(collections.deque)
-        self.asked = collections.Counter()
+        self.faults = collections.defaultdict(collections.deque)
+        self.request_counts = collections.Counter()
 
     def __enter__(self):
         found = subprocess.run(["bash", "-c", TOOL, "bash", ROOT], stdout=subprocess.PIPE,
@@ -109,19 +109,19 @@ class Aws:
              f"{self.dir}/ca.crt"], check=True, capture_output=True)  # fmt: skip
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(f"{self.dir}/ca.crt", f"{self.dir}/key")
-        self.front = ThreadingHTTPServer(("127.0.0.1", self.port), Front)
-        self.front.aws = self
-        self.front.daemon_threads = True
-        self.front.socket = context.wrap_socket(
-            self.front.socket, server_side=True, do_handshake_on_connect=False
+        self.proxy = ThreadingHTTPServer(("127.0.0.1", self.port), Proxy)
+        self.proxy.aws = self
+        self.proxy.daemon_threads = True
+        self.proxy.socket = context.wrap_socket(
+            self.proxy.socket, server_side=True, do_handshake_on_connect=False
         )
-        threading.Thread(target=self.front.serve_forever, daemon=True).start()
+        threading.Thread(target=self.proxy.serve_forever, daemon=True).start()
         wait_for("moto answers", self.is_up, 60)
         return self
 
     def __exit__(self, *_):
-        self.front.shutdown()
-        self.front.server_close()
+        self.proxy.shutdown()
+        self.proxy.server_close()
         self.moto.kill()
         self.moto.wait()
         shutil.rmtree(self.dir, ignore_errors=True)
@@ -134,17 +134,17 @@ class Aws:
 
     def forward(self, method, path, body, headers):
         connection = http.client.HTTPConnection("127.0.0.1", self.moto_port, timeout=120)
-        ours = ("connection", "content-length")
-        headers = {k: v for k, v in headers.items() if k.lower() not in ours}
+        dropped = ("connection", "content-length")
+        headers = {k: v for k, v in headers.items() if k.lower() not in dropped}
         connection.request(method, path, body, headers)
-        answer = connection.getresponse()
-        answer.body = answer.read()
+        response = connection.getresponse()
+        response.body = response.read()
         connection.close()
-        return answer
+        return response
 
-    def tell(self, fate, action, times):
+    def tell(self, fault, action, times):
         with self.lock:
-            self.fates[action].extend([fate] * times)
+            self.faults[action].extend([fault] * times)
 
     def lose(self, action, times=1):
         self.tell("lose", action, times)
@@ -168,10 +168,10 @@ class Aws:
         version = "2016-11-15" if service == "ec2" else "2015-12-01"
         fields = {name.replace("_", "."): value for name, value in fields.items()}
         body = urllib.parse.urlencode({"Action": action, "Version": version, **fields}).encode()
-        answer = self.request(service, body=body)
-        assert answer.status == 200, answer.body
+        response = self.request(service, body=body)
+        assert response.status == 200, response.body
         # Strip the XML namespaces.
-        root = xml.etree.ElementTree.fromstring(answer.body)
+        root = xml.etree.ElementTree.fromstring(response.body)
         for element in root.iter():
             element.tag = element.tag.rpartition("}")[2]
         return root
@@ -214,10 +214,10 @@ class AwsTest(unittest.TestCase):
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
 
-    def make(self, path, wish):
-        made = self.call("POST", path, wish, (201, 409))  # 409: an earlier response was lost
-        name = wish["metadata"]["name"]
-        return made["metadata"].get("uid") or self.get(path, name)["metadata"]["uid"]
+    def create(self, path, manifest):
+        created = self.call("POST", path, manifest, (201, 409))  # 409: an earlier response was lost
+        name = manifest["metadata"]["name"]
+        return created["metadata"].get("uid") or self.get(path, name)["metadata"]["uid"]
 
     def get(self, path, name):
         return self.call("GET", f"{path}/{name}")

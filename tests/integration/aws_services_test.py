@@ -25,8 +25,8 @@ class Services(AwsTest):
                          "bucket": f"tutti-{name}", **spec}}  # fmt: skip
 
     def s3(self, method, path, body=b""):
-        answer = self.aws.request("s3", method, path, body)
-        return answer.status, answer.body.decode()
+        response = self.aws.request("s3", method, path, body)
+        return response.status, response.body.decode()
 
     def is_safe(self, name):
         """Reports whether the bucket is encrypted, blocks public access and has its tags."""
@@ -36,53 +36,53 @@ class Services(AwsTest):
             and "<Value>a &amp; b</Value>" in self.s3("GET", f"/tutti-{name}?tagging")[1]
         )
 
-    def test_a_bucket_is_kept_safe_and_deleted_only_when_it_is_empty(self):
+    def test_bucket_is_secured_and_deleted_only_when_empty(self):
         self.aws.lose("PUT /tutti-data")
-        self.make(BUCKETS, self.bucket("data", tags={"team": "a & b"}, deletionPolicy="Delete"))
+        self.create(BUCKETS, self.bucket("data", tags={"team": "a & b"}, deletionPolicy="Delete"))
         self.wait_ready(BUCKETS, "data")
         self.assertTrue(self.is_safe("data"))
         for what in ("encryption", "publicAccessBlock", "tagging"):
             self.assertEqual(self.s3("DELETE", f"/tutti-data?{what}")[0], 204)
         self.assertFalse(self.is_safe("data"))
-        wish = self.get(BUCKETS, "data")
-        wish["spec"]["versioning"] = True  # triggers a refresh
-        self.call("PUT", f"{BUCKETS}/data", wish)
+        manifest = self.get(BUCKETS, "data")
+        manifest["spec"]["versioning"] = True  # triggers a refresh
+        self.call("PUT", f"{BUCKETS}/data", manifest)
         wait_for("the drift is repaired", lambda: self.is_safe("data"))
         wait_for("all of it", lambda: "Enabled" in self.s3("GET", "/tutti-data?versioning")[1])
-        self.looks_from_time_to_time()
+        self.check_periodic_refresh()
         self.s3("PUT", "/tutti-data/file", b"hello")
         self.call("DELETE", f"{BUCKETS}/data")
         wait_for("the reason is reported", lambda: "is not empty" in self.ready(BUCKETS, "data")[2])
         self.assertEqual(self.s3("GET", "/tutti-data/file"), (200, "hello"))
-        wish = self.get(BUCKETS, "data")
-        wish["spec"]["deletionPolicy"] = "Retain"
-        self.call("PUT", f"{BUCKETS}/data", wish)
+        manifest = self.get(BUCKETS, "data")
+        manifest["spec"]["deletionPolicy"] = "Retain"
+        self.call("PUT", f"{BUCKETS}/data", manifest)
         self.remove(BUCKETS, "data")
         self.assertEqual(self.s3("GET", "/tutti-data/file"), (200, "hello"))
 
-    def looks_from_time_to_time(self):
+    def check_periodic_refresh(self):
         """Checks that periodic refresh reports drift in one bucket and repairs it in another."""
-        self.make(BUCKETS, self.bucket("told", driftPolicy="Report", deletionPolicy="Delete"))
+        self.create(BUCKETS, self.bucket("told", driftPolicy="Report", deletionPolicy="Delete"))
         for name in ("data", "told"):
             self.wait_ready(BUCKETS, name)
             self.assertEqual(self.s3("DELETE", f"/tutti-{name}?encryption")[0], 204)
         wait_for("the drift is reported", lambda: self.ready(BUCKETS, "told")[1] == "Drifted", 90)
         wait_for("the other is safe", lambda: self.is_safe("data"), 90)
-        told = {"S3Bucket/told": {"encryption": (None, None)}}
-        wait_for("nothing else differs", lambda: self.cluster.drift() == told)
+        expected = {"S3Bucket/told": {"encryption": (None, None)}}
+        wait_for("nothing else differs", lambda: self.cluster.drift() == expected)
         self.assertNotIn("AES256", self.s3("GET", "/tutti-told?encryption")[1])
         self.remove(BUCKETS, "told")
 
-    def test_a_bucket_of_others_is_left_alone_until_it_is_adopted(self):
+    def test_existing_bucket_is_unchanged_until_adopted(self):
         place = b"<LocationConstraint>eu-central-1</LocationConstraint>"
         body = b"<CreateBucketConfiguration>" + place + b"</CreateBucketConfiguration>"
         self.s3("PUT", "/tutti-old", body)
-        self.make(BUCKETS, self.bucket("old", tags={"team": "a & b"}))
+        self.create(BUCKETS, self.bucket("old", tags={"team": "a & b"}))
         wait_for("the conflict is reported", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
         self.assertFalse(self.is_safe("old"))
-        wish = self.get(BUCKETS, "old")
-        wish["spec"]["adopt"] = True
-        self.call("PUT", f"{BUCKETS}/old", wish)
+        manifest = self.get(BUCKETS, "old")
+        manifest["spec"]["adopt"] = True
+        self.call("PUT", f"{BUCKETS}/old", manifest)
         self.wait_ready(BUCKETS, "old")
         self.assertTrue(self.is_safe("old"))
         self.remove(BUCKETS, "old")
@@ -91,7 +91,7 @@ class Services(AwsTest):
     def elb(self, action, **fields):
         return self.aws.query("elasticloadbalancing", action, **fields)
 
-    def test_a_target_group_has_the_backends_and_nothing_of_them_is_left(self):
+    def test_target_group_follows_backends_and_is_cleaned_up(self):
         network = self.aws.ec2("DescribeVpcs").findtext("vpcSet/item/vpcId")
         group = self.elb("CreateTargetGroup", Name="web", Protocol="HTTP", Port="80",
                          TargetType="ip", VpcId=network)  # fmt: skip
@@ -103,11 +103,11 @@ class Services(AwsTest):
             root = self.elb("DescribeTargetHealth", TargetGroupArn=arn)
             return sorted(element.text for element in root.iter("Id"))
 
-        self.make(BALANCERS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancer",
+        self.create(BALANCERS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancer",
                               "metadata": {"name": "elb"},
                               "spec": {"aws": account, "namespaces": ["default"]}})  # fmt: skip
         for i in (1, 2):
-            self.make(BACKENDS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
+            self.create(BACKENDS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
                                  "metadata": {"name": f"b{i}"},
                                  "spec": {"loadBalancer": "elb", "address": f"172.31.0.{i}",
                                           "port": 80}})  # fmt: skip
@@ -121,7 +121,7 @@ class Services(AwsTest):
         wait_for("it has moved", lambda: targets() == ["172.31.0.1", "172.31.0.3"])
         twin = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
                 "metadata": {"name": "b3"}, "spec": moved["spec"]}  # fmt: skip
-        self.make(BACKENDS, twin)
+        self.create(BACKENDS, twin)
         self.remove(BACKENDS, "b2")
         wait_for("its address stays", lambda: targets() == ["172.31.0.1", "172.31.0.3"])
         for i in (1, 3):
@@ -134,8 +134,8 @@ class Services(AwsTest):
     def zone(self):
         body = (b"<CreateHostedZoneRequest><Name>example.com.</Name><CallerReference>1"
                 b"</CallerReference></CreateHostedZoneRequest>")  # fmt: skip
-        answer = self.aws.request("route53", "POST", "/2013-04-01/hostedzone", body).body.decode()
-        return re.search("hostedzone/([A-Z0-9]+)<", answer)[1]
+        response = self.aws.request("route53", "POST", "/2013-04-01/hostedzone", body).body.decode()
+        return re.search("hostedzone/([A-Z0-9]+)<", response)[1]
 
     def records_of(self, zone):
         """Returns {(name, type): values} for the zone's records in Route 53."""
@@ -147,24 +147,24 @@ class Services(AwsTest):
             found[(name, kind)] = re.findall("<Value>(.*?)<", one)
         return found
 
-    def test_records_of_route_53_are_kept_and_those_of_others_left_alone(self):
+    def test_route53_records_are_synced_and_foreign_ones_unchanged(self):
         zone = self.zone()
 
-        def wish(name, kind, values, **spec):
+        def record_set(name, kind, values, **spec):
             account = {"hostedZoneId": zone, "credentialsSecretRef": {"name": "aws"}}
             return {"apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",
                     "metadata": {"name": name}, "spec": {
                         "aws": account, "zone": "example.com", "name": name, "type": kind,
                         "values": values, **spec}}  # fmt: skip
 
-        self.make(RECORDS, wish("www", "A", ["192.0.2.2", "192.0.2.1"]))
+        self.create(RECORDS, record_set("www", "A", ["192.0.2.2", "192.0.2.1"]))
         self.aws.lose(f"POST /2013-04-01/hostedzone/{zone}/rrset")
-        self.make(RECORDS, wish("note", "TXT", ['it "is" & 1']))
+        self.create(RECORDS, record_set("note", "TXT", ['it "is" & 1']))
         self.wait_ready(RECORDS, "www")
         self.wait_ready(RECORDS, "note")
-        there = self.records_of(zone)
-        self.assertEqual(sorted(there[("www.example.com.", "A")]), ["192.0.2.1", "192.0.2.2"])
-        self.assertIn(("note.example.com.", "TXT"), there)
+        records = self.records_of(zone)
+        self.assertEqual(sorted(records[("www.example.com.", "A")]), ["192.0.2.1", "192.0.2.2"])
+        self.assertIn(("note.example.com.", "TXT"), records)
         changed = self.get(RECORDS, "www")
         changed["spec"]["values"] = ["192.0.2.3"]
         self.call("PUT", f"{RECORDS}/www", changed)
@@ -172,9 +172,9 @@ class Services(AwsTest):
             ("www.example.com.", "A")) == ["192.0.2.3"])  # fmt: skip
         self.remove(RECORDS, "www")
         for value in ("mine", 'it "is" & 1'):  # even if the values already match
-            other = wish("note", "TXT", [value])
+            other = record_set("note", "TXT", [value])
             other["metadata"]["name"] = "other"
-            self.make(RECORDS, other)
+            self.create(RECORDS, other)
             wait_for("it is refused", lambda: self.ready(RECORDS, "other")[1] == "NotOwned")
             self.remove(RECORDS, "other")
             self.assertIn(("note.example.com.", "TXT"), self.records_of(zone))

@@ -19,7 +19,7 @@ SERVERS = f"{API}/servers"
 RULES = f"{API}/firewallrules"
 POOLS = f"{API}/serverpools"
 # Provider for a data centre whose machines exist as long as the file `power` does.
-HALL = """#!/usr/bin/python3
+DATA_CENTRE = """#!/usr/bin/python3
 import os, sys
 power = os.path.dirname(os.path.realpath(__file__)) + "/power"
 if not os.path.exists(power):
@@ -34,7 +34,7 @@ class Servers(AwsTest):
         cls.dir = tempfile.mkdtemp(prefix="tutti-hall-")
         cls.addClassCleanup(shutil.rmtree, cls.dir, True)
         with open(f"{cls.dir}/hall", "w", encoding="utf-8") as program:
-            program.write(HALL)
+            program.write(DATA_CENTRE)
         os.chmod(f"{cls.dir}/hall", 0o755)
         cls.options = ["--providers", cls.dir]
         super().setUpClass()
@@ -66,7 +66,7 @@ class Servers(AwsTest):
     def groups(self):
         return [e.text for e in self.aws.ec2("DescribeSecurityGroups").iter("groupName")]
 
-    def test_one_instance_whenever_the_leader_dies_and_answers_get_lost(self):
+    def test_one_instance_despite_failover_and_lost_responses(self):
         for i in range(Settings.rounds):
             name = f"fate-{i}"
             self.aws.lose("RunInstances")
@@ -74,7 +74,7 @@ class Servers(AwsTest):
             leader = self.cluster.leader()
             timer = threading.Timer(self.rng.random(), leader.kill)
             timer.start()
-            uid = self.make(SERVERS, self.server(name))
+            uid = self.create(SERVERS, self.server(name))
             self.wait_ready(SERVERS, name)
             timer.join()
             leader.start(wait=True)
@@ -84,13 +84,13 @@ class Servers(AwsTest):
             self.assertEqual(self.alive(uid), [])
             self.assertNotIn(f"tutti-{uid}", self.groups())
 
-    def test_what_is_ended_by_hand_is_made_anew_and_what_comes_late_is_not(self):
-        uid = self.make(SERVERS, self.server("web"))
+    def test_terminated_instance_is_recreated_but_a_delayed_one_is_not(self):
+        uid = self.create(SERVERS, self.server("web"))
         first = self.wait_ready(SERVERS, "web")["machine"]
         self.assertEqual(self.alive(uid), [first])
         self.assertEqual(self.allowed(uid), set())
         self.aws.blind("DescribeInstances", 2)
-        self.make(RULES, self.rule("web", [80, 443]))  # triggers a refresh
+        self.create(RULES, self.rule("web", [80, 443]))  # triggers a refresh
         wait_for("it lets them in", lambda: self.ready(RULES, "web")[1] == "Enforced")
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0"), ("443", "0.0.0.0/0")})
         self.assertEqual(self.alive(uid), [first])
@@ -101,11 +101,11 @@ class Servers(AwsTest):
         wait_for("another one", lambda: self.get(SERVERS, "web")["status"]["machine"] != first, 60)
         self.assertEqual(self.alive(uid), [self.get(SERVERS, "web")["status"]["machine"]])
         self.assertEqual(self.allowed(uid), {("443", "0.0.0.0/0")})
-        self.looks_from_time_to_time(uid)
+        self.check_periodic_refresh(uid)
         self.remove(RULES, "web")
         self.remove(SERVERS, "web")
 
-    def what_is_left_of_a_rule_stays(self, uid, group):
+    def check_rule_drift_is_only_reported(self, uid, group):
         """Checks that a rule's drift is only reported, even though its Server repairs drift."""
         rule = self.get(RULES, "web")
         rule["spec"].update(ports=[80, 443], driftPolicy="Report")
@@ -120,13 +120,13 @@ class Servers(AwsTest):
         self.assertNotIn("Server/web", differences)
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0")})
 
-    def looks_from_time_to_time(self, uid):
+    def check_periodic_refresh(self, uid):
         """Checks that periodic refresh repairs a rule but only reports a terminated instance whose
         policy is to report drift.
         """
-        told = self.server("told")
-        told["spec"]["driftPolicy"] = "Report"
-        told_uid = self.make(SERVERS, told)
+        reporting = self.server("told")
+        reporting["spec"]["driftPolicy"] = "Report"
+        reporting_uid = self.create(SERVERS, reporting)
         machine = self.wait_ready(SERVERS, "told")["machine"]
         self.aws.ec2("TerminateInstances", InstanceId_1=machine)
         groups = self.aws.ec2("DescribeSecurityGroups", Filter_1_Name="group-name",
@@ -138,20 +138,20 @@ class Servers(AwsTest):
         self.assertEqual(self.allowed(uid), set())
         wait_for("the drift is reported", lambda: self.ready(SERVERS, "told")[:2] == ("False", "Drifted"), 60)
         wait_for("the rule is back", lambda: self.allowed(uid) == {("443", "0.0.0.0/0")}, 60)
-        gone = {"Server/told": {"machine": (f"the instance {machine} is gone", "runs")}}
-        wait_for("all else is as wanted", lambda: self.cluster.drift() == gone)
-        self.what_is_left_of_a_rule_stays(uid, group)
-        self.assertEqual(self.alive(told_uid), [])
+        expected = {"Server/told": {"machine": (f"the instance {machine} is gone", "runs")}}
+        wait_for("all else is as wanted", lambda: self.cluster.drift() == expected)
+        self.check_rule_drift_is_only_reported(uid, group)
+        self.assertEqual(self.alive(reporting_uid), [])
         self.remove(SERVERS, "told")
 
-    def test_a_pool_heals_across_a_hall_and_a_cloud(self):
+    def test_a_pool_heals_across_a_data_centre_and_a_cloud(self):
         with open(f"{self.dir}/power", "w", encoding="utf-8"):
             pass
         cloud = self.server("")["spec"]
-        wish = {"replicas": 2, "failureSeconds": 1, "server": {"provider": "hall"}}
-        self.make(POOLS, {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
+        spec = {"replicas": 2, "failureSeconds": 1, "server": {"provider": "hall"}}
+        self.create(POOLS, {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
                           "metadata": {"name": "web"},
-                          "spec": {**wish, "elsewhere": [cloud]}})  # fmt: skip
+                          "spec": {**spec, "elsewhere": [cloud]}})  # fmt: skip
         self.wait_ready(POOLS, "web")
         addresses = [m["address"] for m in self.get(POOLS, "web")["status"]["members"]]
         self.assertEqual(len(addresses), 2)
@@ -159,7 +159,7 @@ class Servers(AwsTest):
         os.unlink(f"{self.dir}/power")
         rule = self.rule("all", [80])
         rule["spec"]["servers"] = {}
-        self.make(RULES, rule)  # triggers a refresh of the Servers
+        self.create(RULES, rule)  # triggers a refresh of the Servers
 
         def is_healed():
             members = self.get(POOLS, "web")["status"]["members"]
@@ -173,13 +173,13 @@ class Servers(AwsTest):
         self.remove(POOLS, "web")
         self.assertEqual(self.call("GET", SERVERS)["items"], [])
 
-    def test_the_object_says_what_is_wrong(self):
+    def test_status_reports_errors(self):
         wrong = (
             ("no-subnet", {"subnetId": "subnet-0"}, "InvalidSubnetID"),
             ("no-secret", {"credentialsSecretRef": {"name": "none"}}, "there is no Secret none"),
         )
         for name, fields, words in wrong:
-            self.make(SERVERS, self.server(name, **fields))
+            self.create(SERVERS, self.server(name, **fields))
             wait_for(f"{name} reports the error", lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
             self.assertEqual(self.ready(SERVERS, name)[:2], ("False", "CreateFailed"))
             self.remove(SERVERS, name)

@@ -81,8 +81,8 @@ class Balancer:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         try:
             connection.request(method, path)
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode()
+            response = connection.getresponse()
+            return response.status, response.read().decode()
         finally:
             connection.close()
 
@@ -98,8 +98,8 @@ class LoadBalancers(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster())
         cls.make("web", cls.balancer.api)
         cls.make("lost", free_ports(1)[0])
-        silent = cls.enterClassContext(socket.create_server(("127.0.0.1", 0)))
-        cls.make("silent", silent.getsockname()[1])  # accepts connections, never responds
+        unresponsive = cls.enterClassContext(socket.create_server(("127.0.0.1", 0)))
+        cls.make("silent", unresponsive.getsockname()[1])  # accepts connections, never responds
 
     @classmethod
     def make(cls, name, port):
@@ -113,10 +113,10 @@ class LoadBalancers(unittest.TestCase):
     def join(self, name, server, balancer="web", namespace="default", **more):
         spec = {"loadBalancer": balancer, "address": "127.0.0.1", "port": server.server_port,
                 **more}  # fmt: skip
-        wish = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
+        manifest = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
                 "metadata": {"name": name}, "spec": spec}  # fmt: skip
         path = f"{GROUP}/namespaces/{namespace}/loadbalancerbackends"
-        self.cluster.call("POST", path, wish, codes=(201, 409))  # 409: an earlier response was lost
+        self.cluster.call("POST", path, manifest, codes=(201, 409))  # 409: an earlier response was lost
 
     def serve(self, name):
         server = Web(name)
@@ -127,83 +127,83 @@ class LoadBalancers(unittest.TestCase):
         status = self.cluster.call("GET", path)["status"]
         return next((c["reason"] for c in status.get("conditions", [])), "")
 
-    def is_said(self, name, reason):
+    def wait_reason(self, name, reason):
         wait_for(f"{name} is {reason}", lambda: self.reason(f"{PATH}/{name}") == reason)
 
-    def leave(self, *names):
+    def remove(self, *names):
         for name in names:
             self.cluster.call("DELETE", f"{PATH}/{name}")
         for name in names:
             wait_for(f"{name} is gone", lambda path=f"{PATH}/{name}": self.cluster.call(
                 "GET", path, codes=(200, 404))["kind"] == "Status")  # fmt: skip
 
-    def test_requests_go_to_those_that_are_up_also_after_a_restart(self):
+    def test_requests_reach_healthy_backends_after_a_restart(self):
         one, two = self.serve("one"), Web("two")
         self.join("one", one)
         self.join("two", two)
-        self.is_said("one", "Up")
-        self.is_said("two", "Up")
+        self.wait_reason("one", "Up")
+        self.wait_reason("two", "Up")
         self.assertEqual(self.balancer.names(), {"one", "two"})
         self.balancer.stop()
-        self.is_said("one", "Unreachable")
+        self.wait_reason("one", "Unreachable")
         self.balancer.start()
-        self.is_said("one", "Up")
-        self.is_said("two", "Up")
+        self.wait_reason("one", "Up")
+        self.wait_reason("two", "Up")
         self.assertEqual(self.balancer.names(), {"one", "two"})
         two.stop()
-        self.is_said("two", "Down")
+        self.wait_reason("two", "Down")
         self.assertEqual(self.balancer.names(), {"one"})
         status = self.cluster.call("GET", f"{GROUP}/loadbalancers/web")["status"]
         self.assertEqual((status["address"], status["servers"], status["up"]), ("192.0.2.1", 2, 1))
-        self.leave("one", "two")
+        self.remove("one", "two")
         self.assertEqual(self.balancer.get()[0], 503)
 
-    def test_who_leaves_ends_its_requests_first(self):
+    def test_removed_backend_is_drained(self):
         old, new = self.serve("old"), self.serve("new")
         self.join("old", old)
-        self.is_said("old", "Up")
-        answers = []
-        slow = threading.Thread(target=lambda: answers.append(self.balancer.get("/slow")))
+        self.wait_reason("old", "Up")
+        responses = []
+        slow = threading.Thread(target=lambda: responses.append(self.balancer.get("/slow")))
         slow.start()
         self.assertTrue(old.slow.wait(10))
         self.join("new", new)
-        self.is_said("new", "Up")
+        self.wait_reason("new", "Up")
         self.cluster.call("DELETE", f"{PATH}/old")
-        self.is_said("old", "Leaving")
+        self.wait_reason("old", "Leaving")
         wait_for("new requests go elsewhere", lambda: self.balancer.names() == {"new"})
         self.assertEqual(self.reason(f"{PATH}/old"), "Leaving")
         old.go.set()
         slow.join(10)
-        self.assertEqual(answers, [(200, "old")])
-        self.leave("new")
+        self.assertEqual(responses, [(200, "old")])
+        self.remove("new")
         wait_for("old is gone", lambda: self.cluster.call(
             "GET", f"{PATH}/old", codes=(200, 404))["kind"] == "Status")  # fmt: skip
 
-    def test_a_leader_that_dies_leaves_nothing_half_done(self):
+    def test_changes_complete_after_leader_failover(self):
         servers = {f"s{i}": self.serve(f"s{i}") for i in range(4)}
         leader = self.cluster.leader()
         for name, server in servers.items():
             self.join(name, server)
         leader.kill()
         for name in servers:
-            self.is_said(name, "Up")
+            self.wait_reason(name, "Up")
         self.assertEqual(self.balancer.names(), set(servers))
         leader.start(wait=True)
         leader = self.cluster.leader()
         for name in servers:
             self.cluster.call("DELETE", f"{PATH}/{name}")
         leader.kill()
-        self.leave()
+        self.remove()
         wait_for("none is left", lambda: self.balancer.get()[0] == 503)
         leader.start(wait=True)
 
-    def order(self, *orders):
+    def run_commands(self, *commands):
         """Sends commands to HAProxy's runtime API, as a manual change would."""
         with socket.create_connection(("127.0.0.1", self.balancer.api), 10) as api:
-            api.sendall(("; ".join(orders) + "\n").encode())
+            api.sendall(("; ".join(commands) + "\n").encode())
             return b"".join(iter(lambda: api.recv(4096), b"")).decode()
 
-    def who_may_not_read_all_sees_what_he_may(self):
+    def check_drift_with_limited_permissions(self):
         """Checks that `tuttictl drift` works for a reader, who may not read Stacks."""
         cluster = self.cluster
         cluster.issue("user", "eve", "--groups", "tutti:readers")
@@ -214,38 +214,38 @@ class LoadBalancers(unittest.TestCase):
         found = cluster.ctl("drift", "--kubeconfig", path, code=2)
         self.assertIn("LoadBalancerBackend default/report", found)
 
-    def test_what_others_change_stays_or_is_put_back_as_its_policy_says(self):
+    def test_drift_is_handled_according_to_policy(self):
         for name in ("repair", "report", "ignore"):
             self.join(name, self.serve(name), driftPolicy=name.capitalize())
         for name in ("repair", "report", "ignore"):
-            self.is_said(name, "Up")
+            self.wait_reason(name, "Up")
         names = [f"web/default.{name}" for name in ("repair", "report", "ignore")]
-        self.order(*(f"set server {name} state maint" for name in names))
-        self.is_said("report", "Drifted")
-        self.is_said("ignore", "OutOfService")
+        self.run_commands(*(f"set server {name} state maint" for name in names))
+        self.wait_reason("report", "Drifted")
+        self.wait_reason("ignore", "OutOfService")
         wait_for("it is back", lambda: self.balancer.names() == {"repair"})
-        self.is_said("repair", "Up")
+        self.wait_reason("repair", "Up")
         taken_out = {"state": ("taken out", "gets requests")}
         self.assertEqual(self.cluster.drift(), {"LoadBalancerBackend/report": taken_out,
                                                 "LoadBalancerBackend/ignore": taken_out})
-        self.who_may_not_read_all_sees_what_he_may()
+        self.check_drift_with_limited_permissions()
         backend = self.cluster.call("GET", f"{PATH}/report")
         backend["spec"]["weight"] = 50
         self.cluster.call("PUT", f"{PATH}/report", backend)
-        self.is_said("report", "Up")
-        self.order(f"set server {names[1]} weight 7")
-        self.is_said("report", "Drifted")
+        self.wait_reason("report", "Up")
+        self.run_commands(f"set server {names[1]} weight 7")
+        self.wait_reason("report", "Drifted")
         differences = self.cluster.drift()["LoadBalancerBackend/report"]
         self.assertEqual(differences, {"weight": ("7", "50")})
         self.balancer.stop()
         self.balancer.start()  # losing all servers in a restart is not drift
         wait_for("all are back", lambda: self.balancer.names() == {"repair", "report", "ignore"})
-        self.is_said("report", "Up")
-        self.is_said("ignore", "Up")
-        self.leave("repair", "report", "ignore")
+        self.wait_reason("report", "Up")
+        self.wait_reason("ignore", "Up")
+        self.remove("repair", "report", "ignore")
         self.assertIn("All is as wanted", self.cluster.ctl("drift"))
 
-    def test_what_cannot_be_is_told(self):
+    def test_status_reports_errors(self):
         server = self.serve("x")
         space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}}
         self.cluster.call("POST", "/api/v1/namespaces", space, codes=(201,))
@@ -254,16 +254,16 @@ class LoadBalancers(unittest.TestCase):
         self.join("no-answer", server, "lost")
         other = f"{GROUP}/namespaces/other/loadbalancerbackends/x"
         wait_for("others may not", lambda: self.reason(other) == "NotAllowed")
-        self.is_said("no-balancer", "LoadBalancerNotFound")
-        self.is_said("no-answer", "Unreachable")
+        self.wait_reason("no-balancer", "LoadBalancerNotFound")
+        self.wait_reason("no-answer", "Unreachable")
         self.join("hangs", server, "silent")
-        self.is_said("hangs", "Unreachable")
-        def told():
+        self.wait_reason("hangs", "Unreachable")
+        def message():
             status = self.cluster.call("GET", f"{GROUP}/loadbalancers/silent")["status"]
             return status["conditions"][0]["message"]
 
-        wait_for("the error is reported", lambda: told() == "the load balancer does not answer")
-        self.leave("no-balancer", "no-answer", "hangs")
+        wait_for("the error is reported", lambda: message() == "the load balancer does not answer")
+        self.remove("no-balancer", "no-answer", "hangs")
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ class Bind:
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
-    def ask(self, name, kind="A"):
+    def query(self, name, kind="A"):
         done = subprocess.run(
             ["dig", "@127.0.0.1", "-p", str(self.port), "+short", "+time=2", f"{name}", kind],
             capture_output=True, text=True, timeout=30,
@@ -60,40 +60,40 @@ class Bind:
 
     def serial(self):
         """Returns the zone's serial number, which each effective update increments."""
-        return int(self.ask(ZONE, "SOA")[0].split()[2])
+        return int(self.query(ZONE, "SOA")[0].split()[2])
 
     def update(self, lines):
         self.tool("bind_update", self.dir, str(self.port), ZONE, lines)
 
 
-class Stop:
+class Breakpoint:
     """A step at which one message is held until the test releases it."""
 
     def __init__(self, step, kind):
         self.place = (step, kind)
-        self.is_there = threading.Event()
-        self.may_go = threading.Event()
+        self.reached = threading.Event()
+        self.released = threading.Event()
         self.instead = None
 
     def wait(self):
-        assert self.is_there.wait(HELD_S), f"no {self.place[1]} has {self.place[0]}"
+        assert self.reached.wait(HELD_S), f"no {self.place[1]} has {self.place[0]}"
 
-    def go_on(self, instead=None):
+    def release(self, instead=None):
         """Releases the message, or sends `instead` in its place."""
         self.instead = instead
-        self.may_go.set()
+        self.released.set()
 
     def lose(self):
         """Drops the message and closes the connection."""
-        self.go_on(b"")
+        self.release(b"")
 
     def hold(self, message):
-        self.is_there.set()
-        self.may_go.wait()
+        self.reached.set()
+        self.released.wait()
         return message if self.instead is None else self.instead
 
 
-class Way:
+class DnsProxy:
     """A TCP proxy for the name server at `port`.
 
     Each message, a query or an update, passes three steps: `arrived` at the proxy, `done` by the
@@ -117,7 +117,7 @@ class Way:
 
     def stop(self, step, kind):
         """Returns a Breakpoint that holds the next message of this kind at this step."""
-        self.next = Stop(step, kind)
+        self.next = Breakpoint(step, kind)
         return self.next
 
     def listen(self):
@@ -126,24 +126,24 @@ class Way:
                 near, _ = self.listener.accept()
             except OSError:
                 return
-            threading.Thread(target=self.carry, args=(near,), daemon=True).start()
+            threading.Thread(target=self.forward, args=(near,), daemon=True).start()
 
-    def carry(self, near):
+    def forward(self, near):
         with contextlib.suppress(OSError), near, \
                 socket.create_connection(("127.0.0.1", self.port)) as far:  # fmt: skip
             message = b""
             while request := read_message(near):
-                message = self.come("arrived", request)
+                message = self.intercept("arrived", request)
                 if message:
                     far.sendall(message)
-                    message = self.come("done", read_message(far))
+                    message = self.intercept("done", read_message(far))
                 if not message:
                     return
                 near.sendall(message)
             if message:
-                self.come("ended", message)
+                self.intercept("ended", message)
 
-    def come(self, step, message):
+    def intercept(self, step, message):
         """Returns the message to forward; an empty one closes the connection."""
         kind = "update" if len(message) > 4 and message[4] >> 3 & 15 == 5 else "look"
         with self.lock:
@@ -158,10 +158,10 @@ def read_message(connection):
     """Returns one message with its length prefix, or b"" at the end of the stream."""
     message = b""
     while len(message) < 2 or len(message) < 2 + int.from_bytes(message[:2], "big"):
-        piece = connection.recv(1 << 16)
-        if not piece:
+        chunk = connection.recv(1 << 16)
+        if not chunk:
             return b""
-        message += piece
+        message += chunk
     return message
 
 
@@ -187,9 +187,9 @@ class RecordTest(unittest.TestCase):
         spec.update(more)
         if is_signed:
             spec["tsigSecretRef"] = {"name": "zone-key"}
-        wish = {"apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",
+        manifest = {"apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",
                 "metadata": {"name": name}, "spec": spec}  # fmt: skip
-        self.call("POST", PATH, wish, code=201)
+        self.call("POST", PATH, manifest, code=201)
 
     def change(self, name, **spec):
         self.call("PATCH", f"{PATH}/{name}", {"spec": spec},
@@ -199,25 +199,25 @@ class RecordTest(unittest.TestCase):
         status = self.call("GET", f"{PATH}/{name}")["status"]
         return next((c["reason"] for c in status.get("conditions", [])), "")
 
-    def says(self, name, reason):
+    def wait_reason(self, name, reason):
         wait_for(f"{name} reports {reason}", lambda: self.reason(name) == reason, 60)
 
-    def has(self, name, *values):
+    def wait_values(self, name, *values):
         wait_for(f"{name} is {values}",
-                 lambda: self.bind.ask(f"{name}.{ZONE}") == sorted(values), 60)  # fmt: skip
+                 lambda: self.bind.query(f"{name}.{ZONE}") == sorted(values), 60)  # fmt: skip
 
-    def knows(self, name, value):
+    def wait_applied(self, name, value):
         """Waits until the status reports that the latest spec, with `value`, is in the zone."""
 
-        def is_known():
+        def is_applied():
             item = self.call("GET", f"{PATH}/{name}")
             status = item["status"]
             return (status.get("appliedGeneration") == item["metadata"]["generation"]
                     and status["values"] == [value])  # fmt: skip
 
-        wait_for(f"{name} is known to be {value}", is_known, 60)
+        wait_for(f"{name} is known to be {value}", is_applied, 60)
 
-    def is_gone(self, name):
+    def wait_deleted(self, name):
         def names():
             return [item["metadata"]["name"] for item in self.call("GET", PATH)["items"]]
 

@@ -11,16 +11,16 @@ import sys
 import unittest
 
 from cluster import ROOT, SKIP
-from example import play
+from example import run_example
 
-SETS_UP = "source tools/lib.sh && source tools/packages.sh && source tools/moto.sh && moto_install"
+INSTALL_MOTO = "source tools/lib.sh && source tools/packages.sh && source tools/moto.sh && moto_install"
 
 
-def why_not():
+def skip_reason():
     """Returns the reason why the example cannot run on this host, or None."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return "network namespaces need root, ip, ssh and sshd"
-    moto = subprocess.run(["bash", "-c", SETS_UP], cwd=ROOT, env=dict(os.environ, TT_ROOT=ROOT),
+    moto = subprocess.run(["bash", "-c", INSTALL_MOTO], cwd=ROOT, env=dict(os.environ, TT_ROOT=ROOT),
                           capture_output=True, check=False)  # fmt: skip
     if moto.returncode != 0:
         return "moto, the emulator of AWS, can neither be found nor installed"
@@ -30,16 +30,16 @@ def why_not():
 
 
 class Clouds(unittest.TestCase):
-    def test_all_three_come_back_and_a_project_is_taken_over(self):
-        said = play("clouds")  # BASE_PORT overrides its ports
-        self.assertRegex(said, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
+    def test_all_three_recover_and_a_project_is_imported(self):
+        output = run_example("clouds")  # BASE_PORT overrides its ports
+        self.assertRegex(output, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
         if shutil.which("terraform"):
-            self.assertRegex(said, r"\d\.\d{3} s  notes +written by terraform\n")
-        self.assertRegex(said, r"\d\.\d{3} s  cloud +i-\w+\n")
+            self.assertRegex(output, r"\d\.\d{3} s  notes +written by terraform\n")
+        self.assertRegex(output, r"\d\.\d{3} s  cloud +i-\w+\n")
 
 
 if __name__ == "__main__":
-    reason = why_not()
+    reason = skip_reason()
     if reason:
         print(reason)
         sys.exit(SKIP)

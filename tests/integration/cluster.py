@@ -89,13 +89,13 @@ class Unknown(Exception):
     """The outcome of a request is unknown: timeout, connection reset or 5xx."""
 
 
-class Answer:
+class Response:
     """Status, headers and body of a response."""
 
-    def __init__(self, response):
-        self.code = response.status
-        self.headers = response.headers
-        self.text = response.read().decode("utf-8", "replace")
+    def __init__(self, raw):
+        self.code = raw.status
+        self.headers = raw.headers
+        self.text = raw.read().decode("utf-8", "replace")
 
     @property
     def json(self):
@@ -150,7 +150,7 @@ class Client:
                     self.connection.connect()
                 self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.connection.request(method, path, body, sent)
-            return Answer(self.connection.getresponse())
+            return Response(self.connection.getresponse())
         except BaseException:
             self.close()
             raise
@@ -158,12 +158,12 @@ class Client:
     def try_call(self, *args, **kwargs):
         """Returns the Response, or raises Unknown if none arrives or its status is 5xx."""
         try:
-            answer = self.call(*args, **kwargs)
+            response = self.call(*args, **kwargs)
         except (OSError, http.client.HTTPException) as error:
             raise Unknown(repr(error)) from error
-        if answer.code >= 500:
-            raise Unknown(answer.text)
-        return answer
+        if response.code >= 500:
+            raise Unknown(response.text)
+        return response
 
 
 class Server:
@@ -235,7 +235,7 @@ class Server:
 
         wait_for(f"{self.name} is ready: {self.log_path}", ready, timeout_s)
 
-    def wait_end(self, timeout_s=READY_S):
+    def wait_exit(self, timeout_s=READY_S):
         """Waits for the server to exit and returns its exit code (negative for a signal)."""
         code = self.process.wait(timeout_s)
         self.process = None
@@ -244,21 +244,21 @@ class Server:
     def kill(self):
         self.process.kill()
         self.paused = False
-        self.wait_end()
+        self.wait_exit()
 
     def stop(self):
         """Stops the server gracefully and returns its exit code."""
         self.resume()
         self.process.send_signal(signal.SIGTERM)
-        return self.wait_end()
+        return self.wait_exit()
 
     def pause(self):
         """Suspends the server with SIGSTOP and waits until all its threads have stopped."""
         self.process.send_signal(signal.SIGSTOP)
         self.paused = True
-        wait_for(f"{self.name} stands still", self.is_still, 10, 0.001)
+        wait_for(f"{self.name} stands still", self.is_suspended, 10, 0.001)
 
-    def is_still(self):
+    def is_suspended(self):
         for path in glob.glob(f"/proc/{self.pid}/task/*/stat"):
             with open(path, encoding="ascii") as handle:
                 if handle.read().rpartition(")")[2].split()[0] != "T":
@@ -277,8 +277,8 @@ class Server:
         """Returns the server's view of the cluster, or {} if it does not respond."""
         try:
             with self.client(timeout_s=1) as client:
-                answer = client.call("GET", "/tutti/v1/cluster")
-                return answer.json if answer.code == 200 else {}
+                response = client.call("GET", "/tutti/v1/cluster")
+                return response.json if response.code == 200 else {}
         except (OSError, http.client.HTTPException):
             return {}
 
@@ -352,10 +352,10 @@ class Cluster:
         """Returns the drift that tuttictl reports as {"kind/name": {field: (actual, desired)}}.
         Fails if there is none.
         """
-        said = json.loads(self.ctl("drift", *args, "-o", "json", code=2))
+        report = json.loads(self.ctl("drift", *args, "-o", "json", code=2))
         return {f"{one['kind']}/{one['name']}": {
             what["field"]: (what.get("actual"), what.get("desired")) for what in one["differences"]}
-            for one in said["outside"]}  # fmt: skip
+            for one in report["outside"]}  # fmt: skip
 
     def issue(self, role, name, *args, pki=None):
         self.ctl("pki", "issue", "--dir", pki or self.pki, role, name, *args)
@@ -406,14 +406,14 @@ class Cluster:
         def done():
             try:
                 with self.client(timeout_s=15) as client:
-                    answer = client.call(method, path, body, headers)
+                    response = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed
-            return answer if answer.code < 500 else None
+            return response if response.code < 500 else None
 
-        answer = wait_for(f"{method} {path}", done, 60)
-        assert answer.code in codes, answer.text
-        return answer.json
+        response = wait_for(f"{method} {path}", done, 60)
+        assert response.code in codes, response.text
+        return response.json
 
     def running(self):
         return [s for s in self.servers.values() if s.alive() and not s.paused]

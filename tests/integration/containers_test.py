@@ -23,7 +23,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import SKIP, Cluster, free_ports, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
-from nodes import Nodes, mounts_below, why_not  # noqa: E402
+from nodes import Nodes, mounts_below, skip_reason  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 COUNTERS = ("counter", "counter-2")  # one for each client that follows logs
@@ -62,10 +62,10 @@ def hello(ports):
         SERVE.replace("PORTS", " ".join(map(str, ports))), env=field,
         volumeMounts=[{"name": "config", "mountPath": "/config"}],
     )  # fmt: skip
-    soon = {"key": "node.kubernetes.io/unreachable", "operator": "Exists",
+    toleration = {"key": "node.kubernetes.io/unreachable", "operator": "Exists",
             "effect": "NoExecute", "tolerationSeconds": 1}  # fmt: skip
     spec = pod("hello", main, [{"name": "config", "configMap": {"name": "hello"}}],
-               tolerations=[soon])["spec"]  # fmt: skip
+               tolerations=[toleration])["spec"]  # fmt: skip
     labels = {"app": "hello"}
     return {
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "hello"},
@@ -86,7 +86,7 @@ def probe(command, **more):
     return {"exec": {"command": command}, "periodSeconds": 1, "failureThreshold": 2, **more}
 
 
-def helpers():
+def fixtures():
     """Returns the pods that later tests check, with their ConfigMap and Secrets."""
     both = [
         {"name": "FROM_MAP", "valueFrom": {"configMapKeyRef": {"name": "values", "key": "word"}}},
@@ -101,22 +101,22 @@ def helpers():
     shared_mount = mounted("shared", "/shared")
     crash = container("date +%s >> /shared/starts; exit 3", volumeMounts=shared_mount)
     counter = container("n=0; while true; do n=$((n + 1)); echo line $n; sleep 0.2; done")
-    sick = container(
+    unhealthy = container(
         "touch /tmp/well; sleep 4; rm /tmp/well; exec sleep 1000",
         livenessProbe=probe(["test", "-e", "/tmp/well"]),
     )
-    shy = container(
+    unready = container(
         "exec sleep 1000", volumeMounts=shared_mount,
         readinessProbe=probe(["test", "-e", "/shared/ready"]),
     )  # fmt: skip
     hooks = {"postStart": {"exec": {"command": ["touch", "/shared/hello"]}},
              "preStop": {"exec": {"command": ["touch", "/shared/leaving"]}}}  # fmt: skip
-    polite = container(
+    graceful = container(
         "trap 'test -e /shared/leaving && sleep 2 && echo bye > /shared/bye; exit 0' TERM;"
         "while true; do sleep 0.1; done",
         volumeMounts=shared_mount, lifecycle=hooks,
     )  # fmt: skip
-    deaf = container("trap '' TERM; while true; do sleep 0.1; done")
+    ignores_term = container("trap '' TERM; while true; do sleep 0.1; done")
     return [
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "values"},
          "data": {"word": "plain"}},
@@ -127,10 +127,10 @@ def helpers():
         pod("reader", reader, [secret]),
         pod("crash", crash, [shared()]),
         *(pod(name, counter) for name in COUNTERS),
-        pod("sick", sick),
-        pod("shy", shy, [shared()]),
-        pod("polite", polite, [{"name": "shared", "hostPath": {"path": "POLITE"}}], grace_s=20),
-        pod("deaf", deaf, grace_s=2),
+        pod("sick", unhealthy),
+        pod("shy", unready, [shared()]),
+        pod("polite", graceful, [{"name": "shared", "hostPath": {"path": "POLITE"}}], grace_s=20),
+        pod("deaf", ignores_term, grace_s=2),
     ]  # fmt: skip
 
 
@@ -161,14 +161,14 @@ class ContainersTest(unittest.TestCase):
         cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 2))
         cls.ctl = Ctl(cls.cluster, list(cls.cluster.servers.values()))
         cls.ports = free_ports(2 * REPLICAS + 2)
-        cls.polite_dir = f"{cls.cluster.dir}/polite"
-        os.mkdir(cls.polite_dir)
+        cls.graceful_dir = f"{cls.cluster.dir}/polite"
+        os.mkdir(cls.graceful_dir)
         for name in cls.nodes:
             cls.ctl.ok("wait", f"node/{name}", "--for=create", "--timeout=30s")
             cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", "--timeout=30s")
         greeting = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "hello"},
                     "data": {"greeting": "first"}}  # fmt: skip
-        cls.apply(greeting, hello(cls.ports), *helpers())
+        cls.apply(greeting, hello(cls.ports), *fixtures())
 
     def setUp(self):
         if not self.cluster.keep:
@@ -183,13 +183,13 @@ class ContainersTest(unittest.TestCase):
     @classmethod
     def apply(cls, *objects):
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
-        return cls.ctl.ok("apply", "-f", "-", stdin=text.replace("POLITE", cls.polite_dir))
+        return cls.ctl.ok("apply", "-f", "-", stdin=text.replace("POLITE", cls.graceful_dir))
 
     def get(self, path):
         with self.cluster.client() as client:
-            answer = client.call("GET", path)
-        self.assertEqual(answer.code, 200, answer.text)
-        return answer.json
+            response = client.call("GET", path)
+        self.assertEqual(response.code, 200, response.text)
+        return response.json
 
     def pod(self, name):
         return self.get(f"{PODS}/{name}")
@@ -219,8 +219,8 @@ class ContainersTest(unittest.TestCase):
 
     def fetch(self, port, path):
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=20) as answer:
-                return answer.read().decode().strip()
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=20) as response:
+                return response.read().decode().strip()
         except OSError:
             return None
 
@@ -235,16 +235,16 @@ class ContainersTest(unittest.TestCase):
 
     def delete(self, path, **options):
         with self.cluster.client() as client:
-            answer = client.call("DELETE", path, options)
-        self.assertIn(answer.code, (200, 202), answer.text)
-        return answer.json
+            response = client.call("DELETE", path, options)
+        self.assertIn(response.code, (200, 202), response.text)
+        return response.json
 
-    def wait_gone(self, name, timeout_s=30):
-        def gone():
+    def wait_deleted(self, name, timeout_s=30):
+        def is_deleted():
             with self.cluster.client() as client:
                 return client.call("GET", f"{PODS}/{name}").code == 404
 
-        wait_for(f"pod {name} is gone", gone, timeout_s, 0.02)
+        wait_for(f"pod {name} is gone", is_deleted, timeout_s, 0.02)
 
     # ---- basics ----
 
@@ -268,8 +268,8 @@ class ContainersTest(unittest.TestCase):
 
     def test_03_environment_and_secret_volume(self):
         reader = self.wait_running("reader")
-        said = wait_for("its first line", lambda: self.ctl.ok("logs", "reader"))
-        self.assertEqual(said, "env plain in-env plain in-env\n")
+        output = wait_for("its first line", lambda: self.ctl.ok("logs", "reader"))
+        self.assertEqual(output, "env plain in-env plain in-env\n")
         path = f"{self.volume(reader, 'secret')}/token"
         with open(path, encoding="ascii") as handle:
             self.assertEqual(handle.read(), "hidden-1")
@@ -287,10 +287,10 @@ class ContainersTest(unittest.TestCase):
         wait_for("the new secret in the volume", renewed)
         found = subprocess.run(["grep", "-rlsF", "hidden-", "--exclude=*.log", self.cluster.dir],
                                capture_output=True, text=True, check=False, timeout=60)  # fmt: skip
-        told = [name for name in found.stdout.split() if not name.startswith(path[:-5])]
-        self.assertEqual(told, [], "a secret lies on the disk")
+        leaks = [name for name in found.stdout.split() if not name.startswith(path[:-5])]
+        self.assertEqual(leaks, [], "a secret lies on the disk")
 
-    def test_21_a_container_is_its_service_account(self):
+    def test_21_container_authenticates_as_its_service_account(self):
         token_dir = "/var/run/secrets/kubernetes.io/serviceaccount"
         script = (f"cd {token_dir}; cat namespace; echo; cat token; echo;"
                   "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT; exec sleep 1000")
@@ -300,30 +300,30 @@ class ContainersTest(unittest.TestCase):
         self.apply(account, robot)
         found = self.wait_running("robot")
         lines = wait_for("what it sees", lambda: len(
-            said := self.ctl.ok("logs", "robot").splitlines()) == 3 and said)  # fmt: skip
+            output := self.ctl.ok("logs", "robot").splitlines()) == 3 and output)  # fmt: skip
         self.assertEqual(lines[0], "default")
         host, _, port = lines[2].rpartition(":")
         with open(f"{self.access(found)}/ca.crt", encoding="ascii") as handle:
             context = ssl.create_default_context(cadata=handle.read())
 
-        def who():
+        def whoami():
             connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=20)
             headers = {"Authorization": "Bearer " + lines[1], "Content-Type": "application/json"}
             path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
             connection.request("POST", path, "{}", headers)
-            answer = connection.getresponse()
-            text = answer.read()
+            response = connection.getresponse()
+            text = response.read()
             connection.close()
-            return answer.status, json.loads(text)
+            return response.status, json.loads(text)
 
-        code, review = who()
+        code, review = whoami()
         self.assertEqual(code, 201, review)
         user = review["status"]["userInfo"]
         self.assertEqual(user["username"], "system:serviceaccount:default:robot")
         self.assertEqual(user["extra"]["authentication.kubernetes.io/pod-name"], ["robot"])
         self.delete(f"{PODS}/robot")
-        self.wait_gone("robot")
-        wait_for("the token is dead", lambda: who()[0] == 401)
+        self.wait_deleted("robot")
+        wait_for("the token is dead", lambda: whoami()[0] == 401)
 
     def access(self, pod_object):
         """Returns the path of the pod's ServiceAccount volume on its node."""
@@ -379,10 +379,10 @@ class ContainersTest(unittest.TestCase):
 
     def clients(self):
         """Returns the `logs` command lines of tuttictl and, if installed, kubectl."""
-        ours = [self.ctl.program, "logs", f"--kubeconfig={self.ctl.kubeconfig}"]
-        theirs = ["kubectl", f"--kubeconfig={self.ctl.kubeconfig}",
+        tuttictl = [self.ctl.program, "logs", f"--kubeconfig={self.ctl.kubeconfig}"]
+        kubectl = ["kubectl", f"--kubeconfig={self.ctl.kubeconfig}",
                   f"--cache-dir={self.cluster.dir}/cache", "logs"]  # fmt: skip
-        return [ours, theirs] if shutil.which("kubectl") else [ours]
+        return [tuttictl, kubectl] if shutil.which("kubectl") else [tuttictl]
 
     def follow(self, command, name):
         """Checks that `logs -f` streams new lines and exits when the container is killed."""
@@ -437,16 +437,16 @@ class ContainersTest(unittest.TestCase):
     # ---- probes ----
 
     def test_07_liveness_and_readiness(self):
-        sick = self.wait_pod("sick", "is restarted", lambda p: restarts(p) >= 1)
-        self.assertEqual(status_of(sick)["lastState"]["terminated"]["exitCode"], 137)
-        shy = self.wait_running("shy")
-        self.assertFalse(is_ready(shy))
-        with open(f"{self.volume(shy, 'shared')}/ready", "w", encoding="ascii"):
+        unhealthy = self.wait_pod("sick", "is restarted", lambda p: restarts(p) >= 1)
+        self.assertEqual(status_of(unhealthy)["lastState"]["terminated"]["exitCode"], 137)
+        unready = self.wait_running("shy")
+        self.assertFalse(is_ready(unready))
+        with open(f"{self.volume(unready, 'shared')}/ready", "w", encoding="ascii"):
             pass
         self.wait_pod("shy", "is ready", is_ready)
-        os.unlink(f"{self.volume(shy, 'shared')}/ready")
-        shy = self.wait_pod("shy", "is ready no more", lambda p: not is_ready(p))
-        self.assertEqual(restarts(shy), 0)
+        os.unlink(f"{self.volume(unready, 'shared')}/ready")
+        unready = self.wait_pod("shy", "is ready no more", lambda p: not is_ready(p))
+        self.assertEqual(restarts(unready), 0)
 
     # ---- pod termination ----
 
@@ -463,24 +463,24 @@ class ContainersTest(unittest.TestCase):
         wait_for(f"nothing is left: {left()}", lambda: not left())
 
     def test_09_deletion_with_grace_leaves_nothing(self):
-        polite, deaf = self.wait_running("polite"), self.wait_running("deaf")
+        graceful, ignores_term = self.wait_running("polite"), self.wait_running("deaf")
         began = time.monotonic()
-        self.assertTrue(os.path.exists(f"{self.polite_dir}/hello"), "no postStart hook")
+        self.assertTrue(os.path.exists(f"{self.graceful_dir}/hello"), "no postStart hook")
         marked = self.delete(f"{PODS}/polite")
         self.delete(f"{PODS}/deaf")
         self.assertEqual(marked["metadata"]["deletionGracePeriodSeconds"], 20)
-        self.wait_gone("polite")
+        self.wait_deleted("polite")
         self.assertGreaterEqual(time.monotonic() - began, 2)
-        self.assertTrue(os.path.exists(f"{self.polite_dir}/bye"), "it was not let finish")
-        self.wait_gone("deaf")
+        self.assertTrue(os.path.exists(f"{self.graceful_dir}/bye"), "it was not let finish")
+        self.wait_deleted("deaf")
         self.assertGreaterEqual(time.monotonic() - began, 2)
         self.assertLess(time.monotonic() - began, 20, "the whole grace was waited out")
-        self.assert_nothing_left(polite)
-        self.assert_nothing_left(deaf)
+        self.assert_nothing_left(graceful)
+        self.assert_nothing_left(ignores_term)
 
     # ---- process failures ----
 
-    def test_10_a_killed_agent_adopts_what_runs(self):
+    def test_10_restarted_agent_adopts_running_containers(self):
         self.wait_web()
         before = {p["metadata"]["name"]: p for p in self.get(PODS)["items"]
                   if p["metadata"]["name"] in {*self.web(), "reader", "shy"}}  # fmt: skip
@@ -515,19 +515,19 @@ class ContainersTest(unittest.TestCase):
             self.assertEqual(id_of(after[other]), id_of(before[other]), f"{other} was restarted")
         leader.start(wait=True)
 
-    def check_endpoint_comes_back(self):
+    def check_endpoint_is_restored(self):
         """Checks that the agent restores its port, which typed Kubernetes clients set to 0 when
         they patch the status.
         """
         at = "/api/v1/nodes/n1"
-        told = self.get(at)["status"]["daemonEndpoints"]
+        endpoints = self.get(at)["status"]["daemonEndpoints"]
         wrong = {"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}}}
         with self.cluster.client() as client:
-            answer = client.call("PATCH", f"{at}/status", wrong,
+            response = client.call("PATCH", f"{at}/status", wrong,
                                  {"Content-Type": "application/merge-patch+json"})  # fmt: skip
-        self.assertEqual(answer.code, 200, answer.text)
+        self.assertEqual(response.code, 200, response.text)
         wait_for("the node reports its agent's port",
-                 lambda: self.get(at)["status"]["daemonEndpoints"] == told)  # fmt: skip
+                 lambda: self.get(at)["status"]["daemonEndpoints"] == endpoints)  # fmt: skip
 
     def test_12_a_killed_containerd_keeps_containers(self):
         before = self.wait_web()
@@ -535,15 +535,15 @@ class ContainersTest(unittest.TestCase):
         node = self.nodes["n1"]
         node.kill_containerd()
 
-        def ready(wanted):
+        def ready(expected_status):
             conditions = self.get("/api/v1/nodes/n1")["status"]["conditions"]
-            return next(c["status"] for c in conditions if c["type"] == "Ready") == wanted
+            return next(c["status"] for c in conditions if c["type"] == "Ready") == expected_status
 
         wait_for("the node is not ready without a runtime", lambda: ready("False"))
         self.assertEqual(len(self.pages()), REPLICAS)
         node.start_containerd()
         wait_for("the node is ready again", lambda: ready("True"))
-        self.check_endpoint_comes_back()
+        self.check_endpoint_is_restored()
         for name, was in before.items():
             self.assertEqual(id_of(self.pod(name)), id_of(was), f"{name} was restarted")
         victim = next(p for p in before.values() if self.node_of(p) is node)
@@ -582,7 +582,7 @@ class ContainersTest(unittest.TestCase):
             counts[event["reason"]] += event["count"]
         return counts
 
-    def test_14_events_tell_what_happened(self):
+    def test_14_events_are_recorded(self):
         expected = {
             ("Deployment", "hello"): {"ScalingReplicaSet"},
             ("Pod", "crash"): {"Scheduled", "Pulled", "Created", "Started", "BackOff"},
@@ -617,17 +617,17 @@ class ContainersTest(unittest.TestCase):
                               ("Succeeded", "Failed") and status_of(p)["state"])  # fmt: skip
         return status_of(found)["state"]["terminated"]
 
-    def test_18_what_guards_the_node_holds_or_nothing_starts(self):
+    def test_18_security_settings_are_enforced_or_block_start(self):
         once = {"restartPolicy": "Never"}
         show = "echo $(id -u) $(cat /proc/sys/kernel/shm_rmid_forced) >/dev/termination-log"
-        nobody = {"runAsNonRoot": True, "runAsUser": 65534}
+        non_root = {"runAsNonRoot": True, "runAsUser": 65534}
         sysctls = [{"name": "kernel.shm_rmid_forced", "value": "1"}]
         absent = {"seccompProfile": {"type": "Localhost", "localhostProfile": "absent.json"}}
         self.apply(
             pod("root", container("id", securityContext={"runAsNonRoot": True}), **once),
             pod("filter", container("id", securityContext=absent), **once),
             pod("users", container("id"), hostUsers=False, hostNetwork=False, **once),
-            pod("tuned", container(show, securityContext=nobody),
+            pod("tuned", container(show, securityContext=non_root),
                 securityContext={"sysctls": sysctls}, **once),
         )  # fmt: skip
         self.assertIn("image will run as root", self.waiting("root"))
@@ -638,7 +638,7 @@ class ContainersTest(unittest.TestCase):
         for name in ("root", "filter", "users", "tuned"):
             self.delete(f"{PODS}/{name}")
 
-    def test_23_a_class_says_what_runs_the_pod(self):
+    def test_23_runtime_class_selects_the_handler(self):
         self.apply(*({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
                       "metadata": {"name": f"by-{handler}"}, "handler": handler}
                      for handler in ("runc", "absent")))  # fmt: skip
@@ -652,7 +652,7 @@ class ContainersTest(unittest.TestCase):
         for name in ("runc", "absent"):
             self.delete(f"{PODS}/{name}", gracePeriodSeconds=0)
 
-    def test_19_parts_of_volumes_and_resources(self):
+    def test_19_sub_paths_and_resource_field_refs(self):
         limits = {"limits": {"memory": "64Mi", "cpu": "500m"}}
         field = [{"name": name, "valueFrom": {"resourceFieldRef": {"resource": what, **more}}}
                  for name, what, more in (("MEMORY", "limits.memory", {}),
@@ -664,7 +664,7 @@ class ContainersTest(unittest.TestCase):
                   ">/dev/termination-log; exit 3")  # fmt: skip
         good = container(script, env=field, volumeMounts=mounts) | {"resources": limits}
         out = container("ls /x", volumeMounts=[{"name": "h", "mountPath": "/x", "subPath": "out"}])
-        os.symlink("/etc", f"{self.polite_dir}/out")
+        os.symlink("/etc", f"{self.graceful_dir}/out")
         self.apply(
             pod("parts", good, [shared(), {"name": "map", "configMap": {"name": "values"}}],
                 restartPolicy="Never"),
@@ -676,11 +676,11 @@ class ContainersTest(unittest.TestCase):
         parts = self.pod("parts")
         for name in ("parts", "thief"):
             self.delete(f"{PODS}/{name}")
-            self.wait_gone(name)
+            self.wait_deleted(name)
         self.assert_nothing_left(parts)
-        self.assertTrue(os.path.islink(f"{self.polite_dir}/out"))
+        self.assertTrue(os.path.islink(f"{self.graceful_dir}/out"))
 
-    def test_20_a_pod_has_its_time_and_its_gates(self):
+    def test_20_active_deadline_and_readiness_gates(self):
         gates = [{"conditionType": "example.org/open"}]
         self.apply(pod("brief", container("exec sleep 1000"), activeDeadlineSeconds=2),
                    pod("gated", container("exec sleep 1000"), readinessGates=gates))  # fmt: skip
@@ -690,16 +690,16 @@ class ContainersTest(unittest.TestCase):
         self.assertFalse(is_ready(self.pod("gated")))
         condition = {"type": "example.org/open", "status": "True"}
         with self.cluster.client() as client:
-            answer = client.call(
+            response = client.call(
                 "PATCH", f"{PODS}/gated/status", {"status": {"conditions": [condition]}},
                 {"Content-Type": "application/strategic-merge-patch+json"},
             )  # fmt: skip
-        self.assertEqual(answer.code, 200, answer.text)
+        self.assertEqual(response.code, 200, response.text)
         self.wait_pod("gated", "is ready", is_ready)
         for name in ("brief", "gated"):
             self.delete(f"{PODS}/{name}", gracePeriodSeconds=0)
 
-    def test_22_a_sidecar_serves_until_the_work_is_done(self):
+    def test_22_sidecar_runs_until_the_main_container_exits(self):
         shared_mount = mounted("shared", "/shared")
         serve = ("trap 'touch /shared/late; exit 0' TERM; touch /shared/up;"
                  "while true; do sleep 0.1; done")  # fmt: skip
@@ -717,7 +717,7 @@ class ContainersTest(unittest.TestCase):
 
     # ---- unsupported features ----
 
-    def test_15_what_has_no_effect_is_said(self):
+    def test_15_unsupported_fields_produce_a_warning(self):
         odd = pod("odd", container("exec sleep 1000"), schedulingGates=[{"name": "a/b"}])
         text = json.dumps(odd)
         expected = "spec.schedulingGates: not supported yet: it is stored and has no effect"
@@ -731,7 +731,7 @@ class ContainersTest(unittest.TestCase):
             )  # fmt: skip
             self.assertIn(f"Warning: {expected}", done.stderr)
 
-    def test_17_a_pod_without_a_network_waits_and_goes_at_once(self):
+    def test_17_pod_without_a_network_is_pending_and_deleted_immediately(self):
         # These nodes have no CNI configuration, so only hostNetwork pods can start.
         alone = pod("alone", container("exec sleep 1000"), grace_s=30, hostNetwork=False)
         self.apply(alone)
@@ -740,7 +740,7 @@ class ContainersTest(unittest.TestCase):
         self.assertIn("network is not ready", self.ctl.ok("describe", "pod/alone"))
         self.assertEqual(self.pod("alone")["status"]["phase"], "Pending")
         self.delete(f"{PODS}/alone")
-        self.wait_gone("alone", 25)  # its grace period is 30 s
+        self.wait_deleted("alone", 25)  # its grace period is 30 s
 
     # ---- node failure ----
 
@@ -778,7 +778,7 @@ class ContainersTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = why_not()
+    reason = skip_reason()
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

@@ -22,18 +22,18 @@ MERGE = {"Content-Type": "application/merge-patch+json"}
 def setUpModule():
     module = sys.modules[__name__]
     module.server = Server(SERVER).__enter__()
-    make("/api/v1/nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}})
+    create("/api/v1/nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}})
     merge("/api/v1/nodes/n1/status", {"status": {
         "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": server.agent_port}},
     }})  # fmt: skip
-    make_pod("web-1", {"app": "web"}, ["c"])
-    make_pod("web-2", {"app": "web"}, ["c", "side"])
-    make_pod("missing", {"app": "broken"}, ["c"])
+    create_pod("web-1", {"app": "web"}, ["c"])
+    create_pod("web-2", {"app": "web"}, ["c", "side"])
+    create_pod("missing", {"app": "broken"}, ["c"])
     merge(f"{PODS}/web-2/status", {"status": {"phase": "Running"}})
     template = {"metadata": {"labels": {"app": "web"}},
                 "spec": {"containers": [{"name": "c", "image": "x"}]}}  # fmt: skip
-    make(DEPLOYMENTS, {
+    create(DEPLOYMENTS, {
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
         "spec": {"replicas": 2, "selector": {"matchLabels": {"app": "web"}}, "template": template},
     })  # fmt: skip
@@ -45,12 +45,12 @@ def setUpModule():
         {"key": "app", "operator": "Exists"},
         {"key": "none", "operator": "DoesNotExist"},
     ]
-    make("/apis/apps/v1/namespaces/default/replicasets", {
+    create("/apis/apps/v1/namespaces/default/replicasets", {
         "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "expr"},
         "spec": {"replicas": 0, "selector": {"matchExpressions": expressions},
                  "template": template},
     })  # fmt: skip
-    make("/api/v1/namespaces/default/services", {
+    create("/api/v1/namespaces/default/services", {
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
         "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]},
     })  # fmt: skip
@@ -60,22 +60,22 @@ def tearDownModule():
     server.__exit__()
 
 
-def make(path, body):
-    answer = server.call("POST", path, body)
-    assert answer.code in (200, 201), answer.text
+def create(path, body):
+    response = server.call("POST", path, body)
+    assert response.code in (200, 201), response.text
 
 
 def merge(path, body):
-    answer = server.call("PATCH", path, json.dumps(body), headers=MERGE)
-    assert answer.code == 200, answer.text
+    response = server.call("PATCH", path, json.dumps(body), headers=MERGE)
+    assert response.code == 200, response.text
 
 
-def make_pod(name, labels, containers):
-    make(PODS, {
+def create_pod(name, labels, containers):
+    create(PODS, {
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": labels},
         "spec": {"containers": [{"name": c, "image": "x"} for c in containers]},
     })  # fmt: skip
-    make(f"{PODS}/{name}/binding", {"target": {"kind": "Node", "name": "n1"}})
+    create(f"{PODS}/{name}/binding", {"target": {"kind": "Node", "name": "n1"}})
 
 
 class CtlTest(unittest.TestCase):
@@ -98,7 +98,7 @@ class CtlTest(unittest.TestCase):
 
 
 class Logs(CtlTest):
-    def test_of_one_pod(self):
+    def test_logs_of_one_pod(self):
         out = self.ok("logs", "web-1", "--tail", "3", "--since=90s", "--timestamps")
         self.assertIn("/containerLogs/default/web-1/c?", out)
         for part in ("tailLines=3", "sinceSeconds=90", "timestamps=true", "follow=false"):
@@ -114,12 +114,12 @@ class Logs(CtlTest):
         lines = self.ok("logs", "web-2", "--all-containers", "--prefix").splitlines()
         self.assertEqual([line.split()[0] for line in lines], ["[pod/web-2/c]", "[pod/web-2/side]"])
         self.fails(2, "not valid for pod", "logs", "web-2", "-c", "none")
-        look = {"spec": {"ephemeralContainers": [{"name": "look", "image": "x"}]}}
-        make_pod("seen", {}, ["c"])
-        merge(f"{PODS}/seen/ephemeralcontainers", look)
+        patch = {"spec": {"ephemeralContainers": [{"name": "look", "image": "x"}]}}
+        create_pod("seen", {}, ["c"])
+        merge(f"{PODS}/seen/ephemeralcontainers", patch)
         self.assertIn("/seen/look?", self.ok("logs", "seen", "--all-containers"))
 
-    def test_of_a_workload(self):
+    def test_logs_of_a_workload(self):
         done = self.run_ctl("logs", "deployment/web", "-c", "c")
         self.assertEqual(len(done.stdout.splitlines()), 1)
         self.assertIn("/web-2/c?", done.stdout)  # the running pod
@@ -127,7 +127,7 @@ class Logs(CtlTest):
         for owner in ("deploy/web", "svc/web", "rs/expr"):
             self.assertEqual(len(self.ok("logs", owner, "--all-pods").splitlines()), 2, owner)
 
-    def test_of_all_with_a_label(self):
+    def test_logs_by_label(self):
         out = self.ok("logs", "-l", "app=web", "--all-containers", "--prefix", "-f")
         self.assertEqual(
             sorted(line.split()[0] for line in out.splitlines()),
@@ -138,12 +138,12 @@ class Logs(CtlTest):
                    "--all-containers", "--max-log-requests", "2")  # fmt: skip
 
     def test_one_failure_does_not_hide_the_others(self):
-        told = "(?s)pod/missing, container c: .*no such container.*1 of 3 logs not shown"
-        out = self.fails(5, told, "logs", "-l", "app in (web,broken)")
+        pattern = "(?s)pod/missing, container c: .*no such container.*1 of 3 logs not shown"
+        out = self.fails(5, pattern, "logs", "-l", "app in (web,broken)")
         self.assertEqual(len(out.splitlines()), 2)
         self.fails(5, "^tuttictl logs: no such container$", "logs", "missing")
 
-    def test_what_is_not_there_is_told(self):
+    def test_missing_targets_are_reported(self):
         self.fails(5, 'pods "nope" not found', "logs", "nope")
         self.fails(5, "no pods with app=none", "logs", "-l", "app=none")
         self.fails(2, "say whose", "logs")
@@ -151,8 +151,8 @@ class Logs(CtlTest):
         self.fails(2, "--since=soon", "logs", "web-1", "--since", "soon")
 
 
-class Words(CtlTest):
-    def test_options_of_the_connection_stand_before_or_behind(self):
+class Syntax(CtlTest):
+    def test_global_options_before_or_after_the_command(self):
         everything = ("-n", "kube-system", "--request-timeout=9")
         self.assertEqual(self.ok("get", "pods", "-o", "name", before=everything), "")
         self.assertIn("pod/web-1", self.ok("get", "pods", "-o=name", before=("-ndefault",)))
@@ -189,7 +189,7 @@ class Describe(CtlTest):
         for line in lines:
             self.assertRegex(out, f"(?m)^ *{line}")
 
-    def test_what_belongs_on_a_page_is_read_beside_the_object(self):
+    def test_describe_includes_related_objects(self):
         self.described("deploy/web", lines=(
             r"Replicas: +2 desired \|", r"Image: +x$", r"NewReplicaSet: +<none>$", r"Events: ",
         ))  # fmt: skip
@@ -205,8 +205,8 @@ class Describe(CtlTest):
 
 
 class Wait(CtlTest):
-    def test_no_value_is_taken_for_absence(self):
-        make("/api/v1/namespaces/default/configmaps", {
+    def test_field_value_is_not_mistaken_for_a_missing_object(self):
+        create("/api/v1/namespaces/default/configmaps", {
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "odd"},
             "data": {"k": "not there"},
         })  # fmt: skip
@@ -217,9 +217,9 @@ class Wait(CtlTest):
 
 
 class Delete(CtlTest):
-    def test_more_than_one_round_goes(self):
+    def test_deletes_more_than_one_batch(self):
         path = "/api/v1/namespaces/many/configmaps"
-        make("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace",
+        create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace",
                                     "metadata": {"name": "many"}})  # fmt: skip
         connection = server.connect()
         for i in range(10001):  # tuttictl's ROUND_MAX + 1
@@ -252,12 +252,12 @@ class Prune(CtlTest):
         items = server.call("GET", self.CONFIGMAPS).json["items"]
         return {item["metadata"]["name"] for item in items}
 
-    def test_of_what_was_applied_only_what_is_in_no_manifest_goes(self):
+    def test_only_applied_objects_missing_from_manifests_are_pruned(self):
         apply = ("apply", "--prune", "-l", "set=p", "-f")
         self.ok("apply", "-f", self.manifest("other", labels={"set": "q"}))
         by_hand = {"apiVersion": "v1", "kind": "ConfigMap",
                    "metadata": {"name": "by-hand", "labels": {"set": "p"}}}  # fmt: skip
-        make(self.CONFIGMAPS, by_hand)
+        create(self.CONFIGMAPS, by_hand)
         self.ok("apply", "-f", self.manifest("account", kind="ServiceAccount"))
         out = self.ok(*apply, self.manifest("a", "b", "c"))
         self.assertEqual(out.splitlines()[:3], [f"configmap/{n} created" for n in "abc"])
@@ -334,13 +334,13 @@ class Rollouts(CtlTest):
         self.fails(5, "is not there", "rollout", "status", "deploy/none")
         self.fails(2, "only Deployments", "rollout", "status", "pod/web-1")
 
-    def check_set(self, kind, plural, status, told):
+    def check_set(self, kind, plural, status, expected):
         """Checks the rollout commands on a kind whose history is in ControllerRevisions."""
         path, labels = f"/apis/apps/v1/namespaces/default/{plural}", {"set": plural}
         spec = {"serviceName": "x"} if kind == "StatefulSet" else {}
         template = {"metadata": {"labels": labels},
                     "spec": {"containers": [{"name": "c", "image": "x:2"}]}}  # fmt: skip
-        make(path, {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "s"},
+        create(path, {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "s"},
                     "spec": {"selector": {"matchLabels": labels}, "template": template, **spec}})
         found = server.call("GET", f"{path}/s").json
         owner = {"apiVersion": "apps/v1", "kind": kind, "name": "s", "controller": True,
@@ -348,7 +348,7 @@ class Rollouts(CtlTest):
         for number in (1, 2):
             kept = json.loads(json.dumps(found["spec"]["template"]))
             kept["spec"]["containers"][0]["image"] = f"x:{number}"
-            make("/apis/apps/v1/namespaces/default/controllerrevisions", {
+            create("/apis/apps/v1/namespaces/default/controllerrevisions", {
                 "apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": number,
                 "metadata": {"name": f"{plural}-{number}", "labels": labels,
                              "ownerReferences": [owner]},
@@ -356,7 +356,7 @@ class Rollouts(CtlTest):
             })  # fmt: skip
         status["observedGeneration"] = found["metadata"]["generation"]
         merge(f"{path}/s/status", {"status": status})
-        self.assertIn(told, self.ok("rollout", "status", f"{kind}/s", "-w=false"))
+        self.assertIn(expected, self.ok("rollout", "status", f"{kind}/s", "-w=false"))
         self.assertRegex(self.ok("rollout", "history", f"{kind}/s"), r"(?m)^1 .*\n2 ")
         self.assertIn("rolled back to revision 1", self.ok("rollout", "undo", f"{kind}/s"))
         self.ok("rollout", "restart", f"{kind}/s")
@@ -381,24 +381,24 @@ class Revisions(CtlTest):
         cls.path = f"{DEPLOYMENTS}/rev"
         template = {"metadata": {"labels": labels},
                     "spec": {"containers": [{"name": "c", "image": "x:3"}]}}  # fmt: skip
-        make(DEPLOYMENTS, {
+        create(DEPLOYMENTS, {
             "apiVersion": "apps/v1", "kind": "Deployment",
             "metadata": {"name": "rev", "annotations": {"why": "three", "only": "now"}},
             "spec": {"selector": {"matchLabels": labels}, "template": template},
         })  # fmt: skip
         uid = server.call("GET", cls.path).json["metadata"]["uid"]
         for number, owner in ((1, uid), (2, uid), (3, uid), (9, "somebody-else")):
-            cls.make_set(number, owner, {**labels, "pod-template-hash": f"h{number}"})
+            cls.create_replica_set(number, owner, {**labels, "pod-template-hash": f"h{number}"})
 
     @staticmethod
-    def make_set(number, uid, labels):
+    def create_replica_set(number, uid, labels):
         template = {"metadata": {"labels": labels},
                     "spec": {"containers": [{"name": "c", "image": f"x:{number}"}]}}  # fmt: skip
         owner = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "rev", "uid": uid,
                  "controller": True}  # fmt: skip
         annotations = {"deployment.kubernetes.io/revision": str(number), "why": f"was {number}",
                        "kubernetes.io/change-cause": f"cause {number}"}  # fmt: skip
-        make("/apis/apps/v1/namespaces/default/replicasets", {
+        create("/apis/apps/v1/namespaces/default/replicasets", {
             "apiVersion": "apps/v1", "kind": "ReplicaSet",
             "metadata": {"name": f"rev-h{number}", "labels": labels, "annotations": annotations,
                          "ownerReferences": [owner]},
@@ -417,7 +417,7 @@ class Revisions(CtlTest):
         self.fails(5, "not found", "rollout", "history", "deploy/none")
         self.fails(2, "only Deployments", "rollout", "history", "pod/web-1")
 
-    def test_undo_brings_template_and_annotations_back(self):
+    def test_undo_restores_template_and_annotations(self):
         before = self.deployment()
         applied = {"kubectl.kubernetes.io/last-applied-configuration": "{}"}
         merge(self.path, {"metadata": {"annotations": applied}})

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import SKIP, Cluster, Server, wait_for  # noqa: E402
 
-AT_ONCE_S = 15  # half the request timeout, which a command that keeps retrying would reach
+PROMPT_S = 15  # half the request timeout, which a command that keeps retrying would reach
 MANIFEST = """\
 apiVersion: v1
 kind: ConfigMap
@@ -181,7 +181,7 @@ def check_rollout(ctl, kubectl):
     ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=2")
 
 
-def check_refusals(ctl, directory):
+def check_invalid_input(ctl, directory):
     """Checks that invalid manifests change nothing and report line numbers and exit codes."""
     path = f"{directory}/bad.yaml"
     with open(path, "w", encoding="utf-8") as handle:
@@ -199,7 +199,7 @@ def check_refusals(ctl, directory):
     ctl.fails(2, "nonsense")
 
 
-def check_looking(ctl):
+def check_reading(ctl):
     """Checks tables, selectors, names, describe and watch."""
     out = ctl.ok("get", "ns")
     assert out.splitlines()[0].split() == ["NAME", "STATUS", "AGE"], out
@@ -271,9 +271,9 @@ def check_help(ctl):
         assert f'"{name} nonsense"' in ctl.fails(2, name, "nonsense")
     ctl.fails(2, "pk")
     with open(f"{os.path.dirname(os.path.abspath(__file__))}/../../docs/guides/tuttictl.md") as handle:
-        told = handle.read().partition("## Commands")[2].partition("## Output")[0]
-    untold = [name for name in names if set(name.split()) - set(re.findall(r"[a-z-]+", told))]
-    assert not untold, f"docs/guides/tuttictl.md does not name {untold}"
+        documented = handle.read().partition("## Commands")[2].partition("## Output")[0]
+    undocumented = [name for name in names if set(name.split()) - set(re.findall(r"[a-z-]+", documented))]
+    assert not undocumented, f"docs/guides/tuttictl.md does not name {undocumented}"
 
 
 def check_gate(ctl, cluster):
@@ -304,7 +304,7 @@ def check_removal(ctl, cluster):
     leader = ctl.json("cluster", "status")["leader"]
     began = time.monotonic()
     assert f"{leader} is no member any more" in ctl.ok("cluster", "remove", leader)
-    assert time.monotonic() - began < AT_ONCE_S
+    assert time.monotonic() - began < PROMPT_S
 
     def shown():
         status = ctl.json("cluster", "status")
@@ -343,7 +343,7 @@ def check_identities(ctl, cluster):
     ctl.ok("pki", "revoke", f"{cluster.pki}/mallory.crt")
     quick = ["get", "ns"]
     wait_for("mallory is out", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
-    check_refusal(mallory, quick)
+    check_rejected_credentials(mallory, quick)
     # A new certificate for the user is valid until the user is revoked by name.
     cluster.issue("user", "mallory", "--groups", "tutti:admins")
     mallory.ok(*quick)
@@ -357,20 +357,20 @@ def check_identities(ctl, cluster):
     cluster.issue("user", "mallory", "--groups", "tutti:admins", pki=f"{cluster.dir}/foreign")
     for end in ("crt", "key"):
         shutil.copy(f"{cluster.dir}/foreign/mallory.{end}", f"{cluster.pki}/mallory.{end}")
-    check_refusal(mallory, quick)
+    check_rejected_credentials(mallory, quick)
 
 
-def check_refusal(ctl, words):
+def check_rejected_credentials(ctl, words):
     """Checks that rejected credentials fail a command immediately, with the cause and a remedy."""
     began = time.monotonic()
     done = ctl.run(*words)
-    assert time.monotonic() - began < AT_ONCE_S, done.stderr
+    assert time.monotonic() - began < PROMPT_S, done.stderr
     assert done.returncode == 4, done.stderr
     for text in ("does not accept these credentials", "alert", "tuttictl pki"):
         assert text in done.stderr, done.stderr
 
 
-def expired_after(server, revision):
+def check_watch_expired(server, revision):
     """Checks that a watch from `revision` of the old cluster, or slightly later, gets 410."""
     # The status is cached, not rebuilt for each request.
     wait_for("a revision far ahead",
@@ -378,8 +378,8 @@ def expired_after(server, revision):
     for seen in (revision, revision + 1000):
         with server.client() as client:
             path = f"/api/v1/configmaps?watch=true&resourceVersion={seen}&timeoutSeconds=1"
-            answer = client.call("GET", path)
-            assert answer.code == 410 or '"code":410' in answer.text, answer.text
+            response = client.call("GET", path)
+            assert response.code == 410 or '"code":410' in response.text, response.text
 
 
 def check_restore(ctl, cluster):
@@ -408,7 +408,7 @@ def check_restore(ctl, cluster):
     try:
         restored = Ctl(cluster, [server])
         assert restored.json("cluster", "status")["clusterId"] != old
-        expired_after(server, before["revision"])
+        check_watch_expired(server, before["revision"])
         assert restored.json("get", "cm/one", "-n", "shop")["data"] == {"a": "1", "b": "2"}
         out = restored.ok("apply", "-f", "-", stdin=MANIFEST)
         assert "created" not in out, out
@@ -443,11 +443,11 @@ def check_recover(cluster):
     alone = Ctl(cluster, [survivor])
     wait_for("a leader", lambda: alone.json("cluster", "status")["leader"] == survivor.name)
     assert len(alone.json("cluster", "status")["members"]) == 1
-    expired_after(survivor, before["revision"])
+    check_watch_expired(survivor, before["revision"])
     began = time.monotonic()
     assert "the last voter" in alone.fails(6, "cluster", "remove", survivor.name)
     assert "the only voter" in alone.fails(6, "cluster", "transfer-leader")
-    assert time.monotonic() - began < AT_ONCE_S
+    assert time.monotonic() - began < PROMPT_S
     assert alone.json("get", "cm/one", "-n", "shop")["data"]["b"] == "last"
     lost[0].start()
     lost[1].start()
@@ -476,8 +476,8 @@ def main():
             ("help", lambda: check_help(ctl)),
             ("apply", lambda: check_apply(ctl)),
             ("kubectl", lambda: check_kubectl(ctl)),
-            ("refusals", lambda: check_refusals(ctl, cluster.dir)),
-            ("looking", lambda: check_looking(ctl)),
+            ("refusals", lambda: check_invalid_input(ctl, cluster.dir)),
+            ("looking", lambda: check_reading(ctl)),
             ("waiting", lambda: check_waiting(ctl)),
             ("cluster", lambda: check_cluster(ctl, cluster)),
             ("gate", lambda: check_gate(ctl, cluster)),

@@ -71,23 +71,23 @@ class CustomKinds(unittest.TestCase):
         self.assertEqual(done.returncode, 0, f"{args}: {done.stderr}")
         return done.stdout
 
-    def refused(self, expected, server, *args, body=None):
+    def rejected(self, expected, server, *args, body=None):
         done = self.kubectl(server, *args, body=body)
         self.assertNotEqual(done.returncode, 0, done.stdout)
         self.assertIn(expected, done.stderr)
 
-    def test_a_kind_is_defined_used_everywhere_and_gone_with_its_objects(self):
+    def test_custom_kind_is_served_by_all_servers_and_deleted_with_its_objects(self):
         first, second, third = self.names
         self.run_kubectl(first, "apply", "-f", "-", body=DEFINITION)
         with self.cluster.client(second) as client:  # immediately, on a server that may lag
-            answer = client.call("POST", PATH, crontab("early", odd=1))
-            self.assertEqual(answer.code, 201, answer.text)
-            self.assertEqual(answer.json["spec"], {"cron": "* * * * *", "replicas": 2})
+            response = client.call("POST", PATH, crontab("early", odd=1))
+            self.assertEqual(response.code, 201, response.text)
+            self.assertEqual(response.json["spec"], {"cron": "* * * * *", "replicas": 2})
         self.run_kubectl(first, "wait", "--for=condition=Established", f"crd/{NAME}",
                          "--timeout=20s")  # fmt: skip
-        self.refused("spec.replicas: Invalid value: 11", third, "apply", "-f", "-",
+        self.rejected("spec.replicas: Invalid value: 11", third, "apply", "-f", "-",
                      body=crontab("a", replicas=11))  # fmt: skip
-        self.refused('unknown field "spec.odd"', third, "apply", "-f", "-",
+        self.rejected('unknown field "spec.odd"', third, "apply", "-f", "-",
                      body=crontab("a", odd=1))  # fmt: skip
         self.run_kubectl(third, "apply", "-f", "-", body=crontab("a", replicas=3))
         self.run_kubectl(second, "scale", "ct/a", "--replicas=4")
@@ -97,7 +97,7 @@ class CustomKinds(unittest.TestCase):
                                           "json"))  # fmt: skip
         self.assertEqual((old["apiVersion"], old["spec"]["replicas"]), (f"{GROUP}/v1beta1", 4))
         self.restart(second)
-        self.take_away(first, second)
+        self.delete_definition(first, second)
 
     def restart(self, name):
         """Restarts a server and checks that its first response already serves the custom kind."""
@@ -105,18 +105,18 @@ class CustomKinds(unittest.TestCase):
         server.kill()
         server.start()
         with server.client(timeout_s=30) as client:
-            answer = wait_for("an answer", lambda: self.ask(client, f"{PATH}/a"))
-        self.assertEqual(answer.code, 200, answer.text)
+            response = wait_for("an answer", lambda: self.try_get(client, f"{PATH}/a"))
+        self.assertEqual(response.code, 200, response.text)
 
     @staticmethod
-    def ask(client, path):
+    def try_get(client, path):
         try:
-            answer = client.call("GET", path)
+            response = client.call("GET", path)
         except OSError:
             return None  # not listening yet
-        return answer if answer.code < 500 else None
+        return response if response.code < 500 else None
 
-    def take_away(self, first, second):
+    def delete_definition(self, first, second):
         self.run_kubectl(first, "patch", "ct", "a", "--type=merge", "-p",
                          '{"metadata":{"finalizers":["example.com/hold"]}}')  # fmt: skip
         self.run_kubectl(first, "delete", "crd", NAME, "--wait=false")

@@ -21,7 +21,7 @@ import unittest
 import lan
 from cluster import ROOT, SKIP, Cluster, free_ports, run_tests, wait_for
 from link import Link
-from nodes import Nodes, why_not
+from nodes import Nodes, skip_reason
 from rotation_test import shorten
 
 SITES = "/apis/site.tutti.dev/v1/sites"
@@ -36,7 +36,7 @@ CUT_S = 10
 LIFE_S = 6  # lifetime of a short certificate; it cannot be renewed during a partition
 NOTICE = "tuttictl site invite"  # logged by a site agent whose certificate has expired
 WRITERS = 8
-OLD = 900000  # bytes that each write adds to the hub's 64 MiB history
+WRITE_SIZE = 900000  # bytes that each write adds to the hub's 64 MiB history
 
 
 def wait(what, condition):
@@ -65,11 +65,11 @@ def leaves(value, path=""):
     return {k: v for name in value for k, v in leaves(value[name], f"{path}/{name}").items()}
 
 
-def wanted(thing):
+def desired_fields(item):
     """Returns the leaf fields of an object's desired state."""
-    kept = {"spec": thing.get("spec"), "data": thing.get("data"),
-            "state": thing.get("status", {}).get("state")}  # fmt: skip
-    kept.update((name, thing["metadata"].get(name)) for name in ("labels", "annotations"))
+    kept = {"spec": item.get("spec"), "data": item.get("data"),
+            "state": item.get("status", {}).get("state")}  # fmt: skip
+    kept.update((name, item["metadata"].get(name)) for name in ("labels", "annotations"))
     return leaves({name: value for name, value in kept.items() if value})
 
 
@@ -113,7 +113,7 @@ class Site:
         self.link.stop()
         self.link.start()
 
-    def is_outdated(self):
+    def is_expired(self):
         return self.link.log().count(NOTICE) > self.notices
 
     def change(self, turn):
@@ -121,9 +121,9 @@ class Site:
         self.replicas += 1
         patch = {"metadata": {"annotations": {"site": str(turn)}},
                  "spec": {"replicas": self.replicas}}  # fmt: skip
-        ended = self.get(PODS)["items"][0]["metadata"]["name"]
+        deleted = self.get(PODS)["items"][0]["metadata"]["name"]
         self.cluster.call("PATCH", f"{DEPLOYMENTS}/web", patch, MERGE)
-        self.cluster.call("DELETE", f"{PODS}/{ended}")
+        self.cluster.call("DELETE", f"{PODS}/{deleted}")
         own = {"metadata": {"name": f"own-{turn}"}, "data": {"by": "the site"}}
         self.cluster.call("POST", MAPS, own, codes=(201,))
 
@@ -132,7 +132,7 @@ class Site:
         self.before = {"revision": revision, "pods": self.pods()}
 
 
-class Cuts(unittest.TestCase):
+class Partitions(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.lan = cls.enterClassContext(lan.Lan())
@@ -186,7 +186,7 @@ class Cuts(unittest.TestCase):
                 return False
         return True
 
-    def change_home(self, turn):
+    def change_hub(self, turn):
         """Makes the hub's changes during a partition."""
         self.mark(str(turn))
         patch = {"metadata": {"labels": {"turn": str(turn)}}}
@@ -198,7 +198,7 @@ class Cuts(unittest.TestCase):
     def mark(self, value):
         self.home.call("PATCH", f"{MAPS}/conf", {"data": {"mark": value}}, MERGE)
 
-    def is_gone(self, revision):
+    def is_compacted(self, revision):
         """Reports whether the hub has compacted `revision`."""
         with self.home.client() as client:
             connection = client.open()
@@ -214,7 +214,7 @@ class Cuts(unittest.TestCase):
         numbers = itertools.count()
 
         def create(name):
-            old = {"metadata": {"name": name}, "data": {"text": "x" * OLD}}
+            old = {"metadata": {"name": name}, "data": {"text": "x" * WRITE_SIZE}}
             self.home.call("POST", maps, old, codes=(201, 409))
 
         def change(name):
@@ -223,7 +223,7 @@ class Cuts(unittest.TestCase):
 
         def change_all():
             list(pool.map(change, names))
-            return self.is_gone(revision)
+            return self.is_compacted(revision)
 
         names = [f"old-{i}" for i in range(WRITERS)]
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
@@ -235,16 +235,16 @@ class Cuts(unittest.TestCase):
         self.healed = self.home.call("GET", MAPS)["metadata"]["resourceVersion"]
         place.heal()
 
-    def changed_meanwhile(self, turn):
+    def change_both_sides(self, turn):
         """Changes both sides during a partition and waits until the sites' pods are ready."""
-        self.change_home(turn)
+        self.change_hub(turn)
         for site in self.sites.values():
             site.change(turn)
         wait("the sites go on", lambda: self.all_sites(Site.runs))
         for site in self.sites.values():
             site.remember()
 
-    def check_return(self, turn):
+    def check_convergence(self, turn):
         """Checks convergence after all partitions have healed."""
         wait("home's changes have come", lambda: self.all_sites(lambda s: s.has(str(turn))))
         wait("home knows it", self.is_placed)
@@ -262,25 +262,25 @@ class Cuts(unittest.TestCase):
                 site.get(f"{MAPS}/own-{turn}")
                 revision = site.before["revision"]
                 self.check_history(site.cluster, DEPLOYMENTS, revision, f"end-{turn}")
-                told = self.check_history(site.cluster, MAPS, revision, None)
-                self.assertIn(f'"{turn}, later"', told["conf", "/data/mark"], "the history was checked")
-                told = f"/apis/site.tutti.dev/v1/namespaces/site-{site.name}/deliveries"
-                self.check_history(self.home, told, self.healed, f"default.deployments.end-{turn}")
+                result = self.check_history(site.cluster, MAPS, revision, None)
+                self.assertIn(f'"{turn}, later"', result["conf", "/data/mark"], "the history was checked")
+                result = f"/apis/site.tutti.dev/v1/namespaces/site-{site.name}/deliveries"
+                self.check_history(self.home, result, self.healed, f"default.deployments.end-{turn}")
 
-    def check_history(self, cluster, path, revision, ended):
+    def check_history(self, cluster, path, revision, deleted):
         """Asserts that only `deleted` was deleted and that no field returned to an earlier value.
         Returns the values that each field had.
         """
         with cluster.client() as client:
-            told = client.call("GET", f"{path}?watch=true&timeoutSeconds=1&resourceVersion="
+            stream = client.call("GET", f"{path}?watch=true&timeoutSeconds=1&resourceVersion="
                                       f"{revision}").text  # fmt: skip
         values = {}
-        for event in map(json.loads, told.splitlines()):
+        for event in map(json.loads, stream.splitlines()):
             name = event["object"]["metadata"]["name"]
             if event["type"] == "DELETED":
-                self.assertEqual(name, ended)
+                self.assertEqual(name, deleted)
                 continue
-            now = wanted(event["object"])
+            now = desired_fields(event["object"])
             for field in {*now, *(of for where, of in values if where == name)}:
                 had = values.setdefault((name, field), [])
                 if not had or had[-1] != now.get(field):
@@ -288,7 +288,7 @@ class Cuts(unittest.TestCase):
                     had.append(now.get(field))
         return values
 
-    def test_what_ran_goes_on_and_what_changed_meets(self):
+    def test_pods_keep_running_and_changes_converge_after_partitions(self):
         self.place_all()
         wait("all is placed", self.is_placed)
         brief, outdated = self.sites["brief"], self.sites["outdated"]
@@ -298,38 +298,38 @@ class Cuts(unittest.TestCase):
             for router in self.routers.values():
                 router.cut()
             began = time.monotonic()
-            self.changed_meanwhile(1)
+            self.change_both_sides(1)
             wait("ten seconds are over", lambda: time.monotonic() > began + CUT_S)
             self.routers["brief"].heal()
             wait("the first one is back", functools.partial(brief.has, "1"))
             self.outlive_history()
             self.heal(self.routers["long"])
-            wait("the certificate has ended", outdated.is_outdated)
+            wait("the certificate has ended", outdated.is_expired)
             self.routers["outdated"].heal()
             outdated.link.join()  # the remedy in its log is sufficient
-            self.check_return(1)
+            self.check_convergence(1)
 
         with self.subTest("home is cut off, for a moment"):
             self.place.cut()
             began = time.monotonic()
-            self.changed_meanwhile(2)
+            self.change_both_sides(2)
             wait("ten seconds are over", lambda: time.monotonic() > began + CUT_S)
             self.heal(self.place)
-            self.check_return(2)
+            self.check_convergence(2)
 
         with self.subTest("home is cut off for long"):
             outdated.shorten()
             self.place.cut()
-            self.changed_meanwhile(3)
+            self.change_both_sides(3)
             self.outlive_history()
-            wait("the certificate has ended", outdated.is_outdated)
+            wait("the certificate has ended", outdated.is_expired)
             self.heal(self.place)
             outdated.link.join()
-            self.check_return(3)
+            self.check_convergence(3)
 
 
 if __name__ == "__main__":
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         print(f"skipped: {reason}")
         sys.exit(SKIP)

@@ -5,28 +5,28 @@
 import asyncio
 import sys
 
-PIECE = 1 << 16
-HELD_MAX = 256  # maximum chunks in flight
+CHUNK_SIZE = 1 << 16
+QUEUE_MAX = 256  # maximum chunks in flight
 
 
-async def take(reader, held, delay_s):
+async def receive(reader, queue, delay_s):
     while True:
-        piece = await reader.read(PIECE)
-        await held.put((asyncio.get_running_loop().time() + delay_s, piece))
+        chunk = await reader.read(CHUNK_SIZE)
+        await queue.put((asyncio.get_running_loop().time() + delay_s, chunk))
 
 
-async def give(held, writer):
+async def deliver(queue, writer):
     while True:
-        due, piece = await held.get()
+        due, chunk = await queue.get()
         await asyncio.sleep(due - asyncio.get_running_loop().time())
-        if not piece:
+        if not chunk:
             raise EOFError
-        writer.write(piece)
+        writer.write(chunk)
         await writer.drain()
 
 
-def carrier(target, delay_s):
-    async def carry(reader, writer):
+def relay_handler(target, delay_s):
+    async def relay(reader, writer):
         """Relays both directions until one side disconnects, then closes the other."""
         ends = [writer]
         try:
@@ -34,20 +34,20 @@ def carrier(target, delay_s):
             ends.append(far_writer)
             async with asyncio.TaskGroup() as group:
                 for one, other in ((reader, far_writer), (far_reader, writer)):
-                    held = asyncio.Queue(HELD_MAX)
-                    group.create_task(take(one, held, delay_s))
-                    group.create_task(give(held, other))
+                    queue = asyncio.Queue(QUEUE_MAX)
+                    group.create_task(receive(one, queue, delay_s))
+                    group.create_task(deliver(queue, other))
         except* (OSError, EOFError):
             pass
         finally:
             for end in ends:
                 end.close()
 
-    return carry
+    return relay
 
 
 async def main(port, target, delay_ms):
-    server = await asyncio.start_server(carrier(target, delay_ms / 1000), "0.0.0.0", port)
+    server = await asyncio.start_server(relay_handler(target, delay_ms / 1000), "0.0.0.0", port)
     print("ready", flush=True)
     await server.serve_forever()
 

@@ -14,9 +14,9 @@ class DevTest(unittest.TestCase):
         # `down` would remove this directory.
         os.mkdir(f"{self.dir.name}/run")
 
-    def dev(self, *words):
+    def dev(self, *arguments):
         environment = dict(os.environ, TUTTI_RUN_DIR=f"{self.dir.name}/run")
-        return subprocess.run([f"{ROOT}/dev", *words], cwd=self.dir.name, env=environment,
+        return subprocess.run([f"{ROOT}/dev", *arguments], cwd=self.dir.name, env=environment,
                               capture_output=True, text=True, timeout=60, check=False)  # fmt: skip
 
     def test_help_of_each_command_only_prints(self):
@@ -27,10 +27,10 @@ class DevTest(unittest.TestCase):
                 self.assertIn("usage: ./dev COMMAND", done.stdout)
         self.assertTrue(os.path.isdir(f"{self.dir.name}/run"))
 
-    def test_wrong_words_are_refused(self):
+    def test_invalid_arguments_are_rejected(self):
         target = f"{self.dir.name}/cluster"
         start = ["cluster", "start", "--dir", target]
-        for words in (
+        for arguments in (
             ["nothing"], ["down", "now"], ["run", "fast"], ["build", "debug"], ["format", "x.c"],
             ["test", "--ful"], ["check", "no-such-revision"], ["check", "HEAD", "HEAD"],
             ["test", "unti"], ["lint", "one"], ["lint", "tidy", "nope"], ["bench"], ["bench", "x"],
@@ -38,8 +38,8 @@ class DevTest(unittest.TestCase):
             [*start, "--servers", "0"], [*start, "--servers", "10"], [*start, "--servers", "03"],
             [*start, "--agents", "-1"], [*start, "--base-port", "70000"], [*start, "--servers"],
         ):  # fmt: skip
-            done = self.dev(*words)
-            self.assertEqual(done.returncode, 2, f"{words}: {done.stdout}{done.stderr}")
+            done = self.dev(*arguments)
+            self.assertEqual(done.returncode, 2, f"{arguments}: {done.stdout}{done.stderr}")
             self.assertNotEqual(done.stderr, "")
         self.assertFalse(os.path.exists(target))
         self.assertTrue(os.path.isdir(f"{self.dir.name}/run"))

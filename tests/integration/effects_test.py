@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 
-from bind import PATH, ZONE, RecordTest, Way
+from bind import PATH, ZONE, RecordTest, DnsProxy
 from cluster import SKIP, Settings, run_tests, wait_for
 
 KILLS = 3
@@ -25,23 +25,23 @@ class Leaders(RecordTest):
 
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
-        self.way = self.enterContext(Way(self.bind.port))
+        self.proxy = self.enterContext(DnsProxy(self.bind.port))
 
     def begin(self, name):
         """Creates a record set and returns the zone's serial number and the leader."""
-        self.create(name, self.way.server, "10.0.1.0")
-        self.says(name, "Synced")
+        self.create(name, self.proxy.server, "10.0.1.0")
+        self.wait_reason(name, "Synced")
         return self.bind.serial(), self.cluster.leader()
 
     def check(self, name, value, serial):
         """Checks that the zone and the status have `value` and that the zone is at `serial`."""
-        self.has(name, value)
-        self.knows(name, value)
+        self.wait_values(name, value)
+        self.wait_applied(name, value)
         self.assertEqual(self.bind.serial(), serial)
 
     def test_killed_between_intent_and_call(self):
         serial, leader = self.begin("intent")
-        arrived = self.way.stop("arrived", "update")
+        arrived = self.proxy.stop("arrived", "update")
         self.change("intent", values=["10.0.1.1"])
         arrived.wait()
         leader.kill()
@@ -51,7 +51,7 @@ class Leaders(RecordTest):
 
     def test_killed_between_call_and_result(self):
         serial, leader = self.begin("call")
-        done = self.way.stop("done", "update")
+        done = self.proxy.stop("done", "update")
         self.change("call", values=["10.0.1.1"])
         done.wait()
         leader.kill()
@@ -62,16 +62,16 @@ class Leaders(RecordTest):
     def test_killed_between_result_and_commit(self):
         serial, leader = self.begin("result")
         others = [server for server in self.cluster.running() if server is not leader]
-        done = self.way.stop("done", "update")
+        done = self.proxy.stop("done", "update")
         self.change("result", values=["10.0.1.1"])
         done.wait()
         for server in others:
             server.pause()  # nothing can be committed
-        ended = self.way.stop("ended", "update")
-        done.go_on()
+        ended = self.proxy.stop("ended", "update")
+        done.release()
         ended.wait()  # the leader has read the response
         leader.kill()
-        ended.go_on()
+        ended.release()
         for server in others:
             server.resume()
         self.check("result", "10.0.1.1", serial + 1)
@@ -79,20 +79,20 @@ class Leaders(RecordTest):
 
     def test_killed_after_the_commit(self):
         serial, leader = self.begin("commit")
-        done = self.way.stop("done", "update")
+        done = self.proxy.stop("done", "update")
         self.change("commit", values=["10.0.1.1"])
         done.wait()
-        looks = self.way.stop("arrived", "look")  # sent once the result is committed
-        done.go_on()
-        looks.wait()
+        refresh = self.proxy.stop("arrived", "look")  # sent once the result is committed
+        done.release()
+        refresh.wait()
         leader.kill()
-        looks.lose()
+        refresh.lose()
         self.check("commit", "10.0.1.1", serial + 1)
         leader.start(wait=True)
 
-    def test_paused_for_ten_seconds_it_goes_on_and_changes_nothing_more(self):
+    def test_paused_leader_changes_nothing_after_resuming(self):
         serial, leader = self.begin("pause")
-        arrived = self.way.stop("arrived", "update")
+        arrived = self.proxy.stop("arrived", "update")
         self.change("pause", values=["10.0.1.1"])
         arrived.wait()
         leader.pause()
@@ -102,14 +102,14 @@ class Leaders(RecordTest):
         self.check("pause", "10.0.1.2", serial + 2)
         time.sleep(max(0, PAUSE_S - (time.monotonic() - since)))
         leader.resume()
-        done = self.way.stop("done", "update")
-        arrived.go_on()  # the update from before the pause arrives only now
+        done = self.proxy.stop("done", "update")
+        arrived.release()  # the update from before the pause arrives only now
         done.wait()
-        done.go_on()
+        done.release()
         leader.wait_ready()
         self.check("pause", "10.0.1.2", serial + 2)
 
-    def test_killed_or_paused_at_any_moment(self):
+    def test_killed_or_paused_at_a_random_time(self):
         serial, _ = self.begin("fate")
         for i in range(1, KILLS * Settings.rounds + 1):
             leader = self.cluster.leader()
@@ -118,68 +118,68 @@ class Leaders(RecordTest):
             timer.start()
             self.change("fate", values=[f"10.0.1.{i}"])
             timer.join()
-            self.has("fate", f"10.0.1.{i}")
+            self.wait_values("fate", f"10.0.1.{i}")
             if leader.paused:
                 leader.resume()
                 leader.wait_ready()
             else:
                 leader.start(wait=True)
             self.assertEqual(self.bind.serial(), serial + i, f"after a kill at {delay_s:.4f} s")
-        self.says("fate", "Synced")
+        self.wait_reason("fate", "Synced")
 
 
 class Targets(RecordTest):
     """The name server fails."""
 
-    def test_updates_without_an_answer_are_done_once(self):
+    def test_updates_without_a_response_are_applied_once(self):
         serial = self.bind.serial()
         steps = {"lost": "done", "spoilt": "done", "unheard": "arrived", "unanswered": "done"}
-        ways = {name: self.enterContext(Way(self.bind.port)) for name in steps}
-        stops = {name: ways[name].stop(step, "update") for name, step in steps.items()}
-        for name, way in ways.items():
-            self.create(name, way.server, "10.0.2.1")
+        proxies = {name: self.enterContext(DnsProxy(self.bind.port)) for name in steps}
+        stops = {name: proxies[name].stop(step, "update") for name, step in steps.items()}
+        for name, proxy in proxies.items():
+            self.create(name, proxy.server, "10.0.2.1")
         for stop in stops.values():
             stop.wait()
         stops["lost"].lose()
-        stops["spoilt"].go_on(b"\x00\x05hello")
-        self.says("unheard", "Unreachable")  # `unheard` and `unanswered` hang
+        stops["spoilt"].release(b"\x00\x05hello")
+        self.wait_reason("unheard", "Unreachable")  # `unheard` and `unanswered` hang
         for name in steps:
-            self.says(name, "Synced")
-            self.assertEqual(self.bind.ask(f"{name}.{ZONE}"), ["10.0.2.1"])
+            self.wait_reason(name, "Synced")
+            self.assertEqual(self.bind.query(f"{name}.{ZONE}"), ["10.0.2.1"])
         self.assertEqual(self.bind.serial(), serial + len(steps))
-        late = ways["unheard"].stop("done", "update")
-        stops["unheard"].go_on()  # the delayed update arrives
+        late = proxies["unheard"].stop("done", "update")
+        stops["unheard"].release()  # the delayed update arrives
         late.wait()
         self.assertEqual(self.bind.serial(), serial + len(steps))
 
-    def test_an_answer_that_is_lost_makes_nobodys_records_ours(self):
+    def test_lost_response_does_not_adopt_foreign_records(self):
         self.bind.update(f"update add theirs.{ZONE} 300 A 10.9.9.9")
-        with Way(self.bind.port) as way:
-            done = way.stop("done", "update")
-            self.create("theirs", way.server, "10.9.9.9")
+        with DnsProxy(self.bind.port) as proxy:
+            done = proxy.stop("done", "update")
+            self.create("theirs", proxy.server, "10.9.9.9")
             done.wait()
             done.lose()
-            self.says("theirs", "NotOwned")
+            self.wait_reason("theirs", "NotOwned")
             self.call("DELETE", f"{PATH}/theirs")
-            self.is_gone("theirs")
-        self.assertEqual(self.bind.ask(f"theirs.{ZONE}"), ["10.9.9.9"])
+            self.wait_deleted("theirs")
+        self.assertEqual(self.bind.query(f"theirs.{ZONE}"), ["10.9.9.9"])
 
-    def test_servers_that_hang_refuse_or_talk_nonsense_are_told_and_hold_nobody_up(self):
-        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        with Way(self.bind.port) as way:
-            looks = way.stop("done", "look")
-            self.create("hangs", "127.0.0.1:%d" % silent.getsockname()[1], "10.0.0.1")
-            self.create("mad", way.server, "10.0.0.1")
-            looks.wait()
-            looks.go_on(b"\x00\x05hello")
+    def test_server_failures_are_reported_and_block_nothing(self):
+        unresponsive = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        with DnsProxy(self.bind.port) as proxy:
+            refresh = proxy.stop("done", "look")
+            self.create("hangs", "127.0.0.1:%d" % unresponsive.getsockname()[1], "10.0.0.1")
+            self.create("mad", proxy.server, "10.0.0.1")
+            refresh.wait()
+            refresh.release(b"\x00\x05hello")
             self.create("unsigned", self.server, "10.0.0.1", is_signed=False)
             self.create("well", self.server, "10.0.0.1")
-            self.has("well", "10.0.0.1")
-            told = {"unsigned": "Refused", "mad": "Refused", "hangs": "Unreachable"}
-            for name, reason in told.items():
-                self.says(name, reason)
+            self.wait_values("well", "10.0.0.1")
+            reasons = {"unsigned": "Refused", "mad": "Refused", "hangs": "Unreachable"}
+            for name, reason in reasons.items():
+                self.wait_reason(name, reason)
                 self.call("DELETE", f"{PATH}/{name}")
-                self.is_gone(name)  # immediately: it created no records
+                self.wait_deleted(name)  # immediately: it created no records
 
 
 if __name__ == "__main__":

@@ -10,17 +10,17 @@ from cluster import ROOT, programs
 HANG_S = 700
 
 
-def play(name):
+def run_example(name):
     """Runs docs/examples/NAME/run and returns its output."""
     environment = dict(os.environ, TUTTI_BUILD=programs())
     with subprocess.Popen([f"{ROOT}/docs/examples/{name}/run"], env=environment, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           start_new_session=True) as example:  # fmt: skip
         try:
-            said, _ = example.communicate(timeout=HANG_S)
+            output, _ = example.communicate(timeout=HANG_S)
         except subprocess.TimeoutExpired:
             os.killpg(example.pid, signal.SIGTERM)  # lets it clean up
-            said, _ = example.communicate()
-            raise AssertionError(f"it takes more than {HANG_S} s:\n{said}") from None
-    assert example.returncode == 0, said
-    return said
+            output, _ = example.communicate()
+            raise AssertionError(f"it takes more than {HANG_S} s:\n{output}") from None
+    assert example.returncode == 0, output
+    return output

@@ -24,16 +24,16 @@ class Writer(threading.Thread):
         self.client = client
         self.prefix = name
         self.ended = ended
-        self.answers = []  # (begin, end, code, text)
+        self.results = []  # (begin, end, code, text)
         self.error = None
 
     def run(self):
         try:
             while not self.ended.is_set():
                 begin = time.monotonic()
-                name = f"{self.prefix}-{len(self.answers)}"
-                answer = self.client.call("POST", PATH, configmap(name, "x"))
-                self.answers.append((begin, time.monotonic(), answer.code, answer.text))
+                name = f"{self.prefix}-{len(self.results)}"
+                response = self.client.call("POST", PATH, configmap(name, "x"))
+                self.results.append((begin, time.monotonic(), response.code, response.text))
         except BaseException as error:  # reported by the test
             self.error = error
             raise
@@ -45,7 +45,7 @@ class KilledLeader(unittest.TestCase):
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
 
-    def one_kill(self, cluster, number):
+    def kill_leader(self, cluster, number):
         """Kills the leader under load and returns the number of writes that were in flight."""
         leader = cluster.leader()
         follower = self.rng.choice([s for s in cluster.running() if s is not leader])
@@ -54,25 +54,25 @@ class KilledLeader(unittest.TestCase):
                    for i in range(WRITERS)]
         for writer in writers:
             writer.start()
-        wait_for("all writers write", lambda: all(w.answers or w.error for w in writers))
+        wait_for("all writers write", lambda: all(w.results or w.error for w in writers))
         time.sleep(self.rng.random() * 0.2)
         killed = time.monotonic()
         leader.kill()
         wait_for("all writers write again", lambda: all(
-            w.error or w.answers[-1][0] > killed for w in writers))
+            w.error or w.results[-1][0] > killed for w in writers))
         ended.set()
         for writer in writers:
             writer.join()
             self.assertIsNone(writer.error)
-            for begin, end, code, text in writer.answers:
+            for begin, end, code, text in writer.results:
                 self.assertEqual(code, 201, f"after {end - begin:.3f} s: {text}")
         leader.start(wait=True)
-        return sum(b <= killed < e for w in writers for b, e, _, _ in w.answers)
+        return sum(b <= killed < e for w in writers for b, e, _, _ in w.results)
 
-    def test_writes_through_a_follower_are_done_once_and_told(self):
+    def test_writes_through_a_follower_are_applied_once_and_acknowledged(self):
         with Cluster() as cluster:
-            under_way = sum(self.one_kill(cluster, i) for i in range(ROUNDS * Settings.rounds))
-            self.assertGreater(under_way, 0)
+            in_flight = sum(self.kill_leader(cluster, i) for i in range(ROUNDS * Settings.rounds))
+            self.assertGreater(in_flight, 0)
             cluster.wait_equal()
 
 

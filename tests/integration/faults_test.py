@@ -95,7 +95,7 @@ class Killed(FaultTest):
             load.stop()
             load.verify()
 
-    def test_who_is_left_alone_says_so(self):
+    def test_server_without_quorum_reports_it(self):
         with Cluster() as cluster:
             alone, *others = cluster.servers.values()
             for server in others:
@@ -114,7 +114,7 @@ class Killed(FaultTest):
 
 
 class Paused(FaultTest):
-    def test_reads_queued_on_a_paused_leader_are_not_old(self):
+    def test_reads_queued_on_a_paused_leader_are_not_stale(self):
         """Sends reads to a suspended leader after a new leader has acknowledged a write."""
         with Cluster() as cluster:
             load = self.load(cluster, timeout_s=20)
@@ -124,9 +124,9 @@ class Paused(FaultTest):
             with old.client() as client:
                 client.call("POST", PATH, configmap("stale", "before"))
             gate = threading.Barrier(9)
-            answers = []
+            responses = []
             readers = [
-                threading.Thread(target=self.late_read, args=(old, gate, answers)) for _ in range(8)
+                threading.Thread(target=self.late_read, args=(old, gate, responses)) for _ in range(8)
             ]
             for reader in readers:
                 reader.start()
@@ -141,20 +141,20 @@ class Paused(FaultTest):
             for reader in readers:
                 reader.join()
             load.allowed = None
-            self.assertEqual(len(answers), 8)
-            for code, value in answers:
+            self.assertEqual(len(responses), 8)
+            for code, value in responses:
                 self.assertTrue(code >= 500 or value == "after", (code, value))
             self.progress(load)
             load.stop()
             load.verify()
 
-    def late_read(self, server, gate, answers):
+    def late_read(self, server, gate, responses):
         with server.client(timeout_s=60) as client:
             client.call("GET", "/healthz")
             gate.wait(GATE_S)
             gate.wait(GATE_S)
-            answer = client.call("GET", f"{PATH}/stale")
-            answers.append((answer.code, answer.json.get("data", {}).get("v")))
+            response = client.call("GET", f"{PATH}/stale")
+            responses.append((response.code, response.json.get("data", {}).get("v")))
 
     def overwritten(self, cluster):
         leader = cluster.find_leader()
@@ -181,7 +181,7 @@ class BrokenDisk(FaultTest):
             victim.start(["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={call}",
                           "-e", f"inject={call}:error={error}:when={after}+"])  # fmt: skip
             wait_for("it ends by itself", lambda: load.errors or not victim.alive(), 90)
-            self.assertEqual(victim.wait_end(), FATAL, victim.tail())
+            self.assertEqual(victim.wait_exit(), FATAL, victim.tail())
             last = [line for line in victim.log().splitlines() if '"error"' in line][-1]
             self.assertIn("the member cannot go on", last)
             self.assertIn(os.strerror(getattr(errno, error)), last)
@@ -201,7 +201,7 @@ class BrokenDisk(FaultTest):
 class FullDisk(FaultTest):
     SIZE_MIB = 900
     # Unmounts the tmpfs when the test ends, even if the test is killed, because it uses memory.
-    JANITOR = 'read -r word; umount -l "$1" && rmdir "$1"'
+    CLEANER = 'read -r word; umount -l "$1" && rmdir "$1"'
 
     def setUp(self):
         super().setUp()
@@ -209,9 +209,9 @@ class FullDisk(FaultTest):
 
     def tearDown(self):
         if self.mount:
-            self.janitor.stdin.close()
-            self.janitor.stdout.read()  # waits for it to exit
-            self.janitor.stdout.close()
+            self.cleaner.stdin.close()
+            self.cleaner.stdout.read()  # waits for it to exit
+            self.cleaner.stdout.close()
             self.assertFalse(os.path.exists(self.mount))
 
     def small_disk(self):
@@ -223,9 +223,9 @@ class FullDisk(FaultTest):
             os.rmdir(path)
             self.skipTest("this kernel does not let us mount a small disk")
         self.mount = path
-        self.janitor = subprocess.Popen(["setsid", "sh", "-c", self.JANITOR, "-", path],
+        self.cleaner = subprocess.Popen(["setsid", "sh", "-c", self.CLEANER, "-", path],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)  # fmt: skip
-        self.addCleanup(self.janitor.wait)
+        self.addCleanup(self.cleaner.wait)
         return path
 
     def leave_free(self, size_mib):
@@ -246,7 +246,7 @@ class FullDisk(FaultTest):
         with cluster.client(cluster.leader().name, timeout_s=20) as client:
             return client.call(method, path, body)
 
-    def test_full_disk_refuses_growth_and_recovers(self):
+    def test_full_disk_rejects_growth_and_recovers(self):
         disk = self.small_disk()
         cluster = Cluster()
         for server in cluster.servers.values():
@@ -258,13 +258,13 @@ class FullDisk(FaultTest):
                 self.assertEqual(self.call(cluster, "POST", PATH, configmap(name, "1")).code, 201)
             self.leave_free(200)
 
-            def refused():
-                answer = self.call(cluster, "POST", PATH, {**configmap("new", "x"), "metadata": {
+            def rejected():
+                response = self.call(cluster, "POST", PATH, {**configmap("new", "x"), "metadata": {
                     "generateName": "new-"}})  # fmt: skip
-                return answer if answer.code == 507 else None
+                return response if response.code == 507 else None
 
-            answer = wait_for("creates are refused", refused)
-            self.assertEqual(answer.json["reason"], "InsufficientStorage")
+            response = wait_for("creates are refused", rejected)
+            self.assertEqual(response.json["reason"], "InsufficientStorage")
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/kept").code, 200)
             self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/gone").code, 200)
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/gone").code, 404)
@@ -282,7 +282,7 @@ class FullDisk(FaultTest):
             cluster.wait_equal()
 
 
-    def lead(self, cluster, server):
+    def transfer_to(self, cluster, server):
         """Transfers leadership to `server`."""
         def leads():
             if cluster.leader().name != server.name:
@@ -292,11 +292,11 @@ class FullDisk(FaultTest):
 
         wait_for(f"{server.name} leads", leads)
 
-    def test_one_full_disk_stops_nobody(self):
+    def test_one_full_disk_does_not_stop_the_cluster(self):
         disk = self.small_disk()
         cluster = Cluster()
-        poor = cluster.servers["s1"]
-        poor.data_dir = f"{disk}/{poor.name}"
+        constrained = cluster.servers["s1"]
+        constrained.data_dir = f"{disk}/{constrained.name}"
         with cluster:
             numbers = iter(range(10000))
 
@@ -305,28 +305,28 @@ class FullDisk(FaultTest):
                                  configmap(f"full-{next(numbers)}", "1")).code == 201  # fmt: skip
 
             self.assertTrue(written())
-            self.lead(cluster, poor)
+            self.transfer_to(cluster, constrained)
             self.leave_free(100)
-            wait_for("another one leads", lambda: cluster.leader().name != poor.name)
+            wait_for("another one leads", lambda: cluster.leader().name != constrained.name)
             for free_mib in (100, 0):
                 self.leave_free(free_mib)
                 for _ in range(30):
                     self.assertTrue(written())
-                self.assertNotEqual(cluster.leader().name, poor.name)
-                self.assertTrue(poor.alive(), poor.tail())
-            with poor.client() as client:
+                self.assertNotEqual(cluster.leader().name, constrained.name)
+                self.assertTrue(constrained.alive(), constrained.tail())
+            with constrained.client() as client:
                 self.assertIn("disk", client.call("GET", "/readyz").text)
                 self.assertIn("tutti_disk_pressure 1", client.call("GET", "/metrics").text)
             short = [m["name"] for m in cluster.leader().status()["members"] if m["diskShort"]]
-            self.assertEqual(short, [poor.name])
+            self.assertEqual(short, [constrained.name])
             os.unlink(f"{disk}/ballast")
             cluster.wait_equal()
 
 
-class SetBack(FaultTest):
+class RestoredCopy(FaultTest):
     """A server's data directory is replaced with an older copy, as by a VM snapshot restore."""
 
-    def test_an_older_copy_is_refused_after_all_were_down(self):
+    def test_older_copy_is_rejected_after_a_full_restart(self):
         with Cluster() as cluster:
             load = self.load(cluster)
             load.start()
@@ -346,7 +346,7 @@ class SetBack(FaultTest):
             os.rename(copy, victim.data_dir)
             victim.start()
             others[0].start()
-            self.assertNotIn(victim.wait_end(), (CLEAN, None), victim.tail())
+            self.assertNotIn(victim.wait_exit(), (CLEAN, None), victim.tail())
             self.assertRegex(victim.log(), "is an older copy: .* add it anew .docs/ops/recovery.md")
             others[1].start()
             for server in others:
@@ -354,7 +354,7 @@ class SetBack(FaultTest):
             load.verify()  # against the two intact servers
 
 
-class Rot(FaultTest):
+class Corruption(FaultTest):
     """A stopped member's data is corrupted. It must fail to start and never vote with its old ID.
     """
 
@@ -373,7 +373,7 @@ class Rot(FaultTest):
             for attempt in range(2):  # as a supervisor would restart it
                 victim.start()
                 wait_for("it refuses", lambda: not victim.alive())
-                self.assertNotEqual(victim.wait_end(), CLEAN)
+                self.assertNotEqual(victim.wait_exit(), CLEAN)
             self.assertIn("damaged", victim.tail(4))
             self.assertTrue(os.path.exists(f"{victim.data_dir}/quarantine-1/reason"))
             self.assertFalse(os.path.exists(f"{victim.data_dir}/quarantine-2"))
@@ -387,8 +387,8 @@ class Rot(FaultTest):
     def snapshot(self, cluster):
         for server in cluster.running():
             with server.client(timeout_s=30) as client:
-                answer = client.call("POST", "/tutti/v1/cluster/snapshot")
-                self.assertEqual(answer.code, 200, answer.text)
+                response = client.call("POST", "/tutti/v1/cluster/snapshot")
+                self.assertEqual(response.code, 200, response.text)
 
     def rejoin(self, cluster, server):
         """Follows the documented procedure for a member that has lost its data."""
@@ -398,13 +398,13 @@ class Rot(FaultTest):
                 ("remove", {"name": server.name}),
                 ("members", {"name": server.name, "peerAddress": server.peer_address}),
             ):
-                answer = client.call("POST", f"/tutti/v1/cluster/{what}", body)
-                self.assertEqual(answer.code, 200, answer.text)
+                response = client.call("POST", f"/tutti/v1/cluster/{what}", body)
+                self.assertEqual(response.code, 200, response.text)
             reissue(cluster, server.name)
             server.membership = ["--join", f"https://127.0.0.1:{leader.api_port}"]
             server.start()
-            answer = client.call("POST", "/tutti/v1/cluster/promote", {"name": server.name})
-            self.assertEqual(answer.code, 200, answer.text)
+            response = client.call("POST", "/tutti/v1/cluster/promote", {"name": server.name})
+            self.assertEqual(response.code, 200, response.text)
         server.wait_ready()
 
     def log_bytes(self, server):

@@ -32,9 +32,9 @@ class FinishedTest(unittest.TestCase):
             for number in numbers:
                 spec = {"stateMachine": "flow", "input": {"n": number, "text": TEXT}}
                 body = {"metadata": {"name": f"e{number}"}, "spec": spec}
-                answer = client.call("POST", f"{API}/executions", body)
-                self.assertEqual(answer.code, 201, answer.text)
-                self.assertEqual(answer.json["status"]["phase"], "Succeeded")
+                response = client.call("POST", f"{API}/executions", body)
+                self.assertEqual(response.code, 201, response.text)
+                self.assertEqual(response.json["status"]["phase"], "Succeeded")
 
     def read_all(self):
         """Lists all executions, checks their output, and reads the history of one."""
@@ -55,14 +55,14 @@ class FinishedTest(unittest.TestCase):
         before = anonymous_bytes(self.server)
         self.run_all(range(FIRST, FIRST + COUNT))
 
-        def has_left():
+        def is_evicted():
             return anonymous_bytes(self.server) < before + COUNT * EACH_MAX
 
-        wait_for("they lie on the disk", has_left)
+        wait_for("they lie on the disk", is_evicted)
         self.read_all()
         self.server.kill()
         self.server.start(wait=True)
-        wait_for("they lie there again", has_left)
+        wait_for("they lie there again", is_evicted)
         self.read_all()
 
 

@@ -33,14 +33,14 @@ class Names(SecurityTest):
         return self.call("", "POST", "/tutti/v1/join", body, server=server)
 
     def refused(self, role, name):
-        answer = self.join(role, name)
-        self.assertEqual(answer.code, 409, answer.text)
-        self.assertIn(f"tuttictl pki token {role} --name {name}", answer.text)
+        response = self.join(role, name)
+        self.assertEqual(response.code, 409, response.text)
+        self.assertIn(f"tuttictl pki token {role} --name {name}", response.text)
 
-    def test_the_clusters_keys_go_to_whom_an_administrator_names_and_to_nobody_else(self):
+    def test_cluster_keys_go_only_to_servers_named_by_an_administrator(self):
         for body in ({"role": "agent", "name": "k1"}, {"role": "server"}):
-            answer = self.call("admin", "POST", "/tutti/v1/tokens", {**body, "withKeys": True})
-            self.assertEqual(answer.code, 400, answer.text)
+            response = self.call("admin", "POST", "/tutti/v1/tokens", {**body, "withKeys": True})
+            self.assertEqual(response.code, 400, response.text)
         plain = self.join("server", "k2", self.token("server", name="k2"))
         self.assertEqual(plain.code, 201, plain.text)
         self.assertFalse({"caKey", "sealKey"} & set(plain.json))
@@ -63,32 +63,32 @@ class Names(SecurityTest):
         self.assertEqual(renewed.code, 201, renewed.text)
         self.assertFalse({"caKey", "sealKey"} & set(renewed.json))
 
-    def test_a_node_has_its_name(self):
+    def test_a_node_name_is_reserved(self):
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "made"}}
         self.must("admin", "POST", NODES, node)
         for role, name in (("agent", "made"), ("agent", "MADE"), ("server", "made")):
             self.refused(role, name)
 
-    def test_a_member_has_its_name(self):
+    def test_a_member_name_is_reserved(self):
         for server in self.cluster.servers:
             self.refused("server", server)
             self.refused("agent", server.upper())
 
-    def test_who_was_seen_has_its_name_though_its_certificate_was_made_offline(self):
+    def test_used_offline_certificate_reserves_its_name(self):
         self.cluster.issue("agent", "Quiet")
         self.assertEqual(self.code("Quiet", "GET", "/version", server="s2"), 200)
         self.cluster.wait_equal()
         wait_for("it is on record", lambda: self.join("agent", "Quiet").code == 409, 10)
         self.refused("agent", "quiet")
 
-    def test_a_name_stays_with_a_node_that_was_deleted(self):
+    def test_a_deleted_node_name_stays_reserved(self):
         self.cluster.issue("agent", "gone")
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "gone"}}
         self.must("gone", "POST", NODES, node)
         self.must("admin", "DELETE", f"{NODES}/gone")
         wait_for("it is on record", lambda: self.join("agent", "gone").code == 409, 10)
 
-    def test_a_revoked_name_comes_back_only_by_name(self):
+    def test_a_revoked_name_needs_a_named_token(self):
         revoked = "/tutti/v1/certificates/revoked"
         self.must("admin", "POST", revoked, {"identity": "agent/Mallory"})
         for name in ("Mallory", "mallory"):
@@ -96,23 +96,23 @@ class Names(SecurityTest):
         token = self.token("agent", name="Mallory")
         self.assertEqual(self.join("agent", "Mallory", token).code, 201)
 
-    def test_a_name_that_another_token_is_for_is_kept_for_it(self):
+    def test_a_named_token_reserves_its_name(self):
         kept = self.token("agent", name="awaited")
         self.refused("agent", "awaited")
         self.assertEqual(self.join("agent", "awaited", kept).code, 201)
         again = self.token("agent", name="awaited")  # a token for a specific name may reuse it
         self.assertEqual(self.join("agent", "awaited", again).code, 201)
 
-    def test_of_many_who_ask_for_one_name_at_a_time_one_gets_it(self):
+    def test_one_of_many_concurrent_joins_gets_the_name(self):
         tokens = [self.token("server" if i % 2 else "agent") for i in range(8)]
         csr = self.request("race")
 
-        def ask(i):
+        def try_join(i):
             body = {"token": tokens[i], "csr": csr, "name": "race" if i % 3 else "Race"}
             return self.code("", "POST", "/tutti/v1/join", body, server=f"s{i % 3 + 1}")
 
         with concurrent.futures.ThreadPoolExecutor(len(tokens)) as pool:
-            codes = sorted(pool.map(ask, range(len(tokens))))
+            codes = sorted(pool.map(try_join, range(len(tokens))))
         self.assertEqual(codes, [201] + [409] * (len(tokens) - 1))
         # A rejection does not consume the token, which still admits a new name.
         free = [self.join("agent", f"free{i}", tokens[i]).code for i in range(0, len(tokens), 2)]
@@ -122,7 +122,7 @@ class Names(SecurityTest):
 class Clocks(SecurityTest):
     """Revoking an identity invalidates all earlier certificates, whatever the issuer's clock."""
 
-    def is_in(self, user, server="s1"):
+    def is_accepted(self, user, server="s1"):
         self.cluster.contexts.pop(user, None)  # the certificate may have been replaced
         try:
             return self.code(user, "GET", "/version", server=server) == 200
@@ -138,22 +138,22 @@ class Clocks(SecurityTest):
         admin = Ctl(self.cluster, self.cluster.first)
         for name in ("early", "control"):
             self.issue_with_a_fast_clock(name)
-        told = admin.ok("pki", "revoke", "user/early")
-        wait_for("the certificates count", lambda: self.is_in("control"), 30)
+        output = admin.ok("pki", "revoke", "user/early")
+        wait_for("the certificates count", lambda: self.is_accepted("control"), 30)
         for server in self.cluster.servers:
-            self.assertFalse(self.is_in("early", server), server)
+            self.assertFalse(self.is_accepted("early", server), server)
         issue = ("pki", "issue", "--dir", self.cluster.pki, "user", "early",
                  "--groups", "tutti:readers")  # fmt: skip
-        nobody = ("--kubeconfig", f"{self.cluster.dir}/none")
-        self.cluster.ctl(*issue, *nobody)  # a certificate issued offline is not valid either
-        self.assertFalse(self.is_in("early"))
-        self.cluster.ctl(*issue, "--as-of", told.split("--as-of ")[1].split()[0])
-        self.assertTrue(self.is_in("early"))
+        offline = ("--kubeconfig", f"{self.cluster.dir}/none")
+        self.cluster.ctl(*issue, *offline)  # a certificate issued offline is not valid either
+        self.assertFalse(self.is_accepted("early"))
+        self.cluster.ctl(*issue, "--as-of", output.split("--as-of ")[1].split()[0])
+        self.assertTrue(self.is_accepted("early"))
         admin.ok("pki", "revoke", "user/early")
-        wait_for("it is out again", lambda: not self.is_in("early"), REVOKE_S)
+        wait_for("it is out again", lambda: not self.is_accepted("early"), REVOKE_S)
         admin.ok(*issue)
         for server in self.cluster.servers:
-            self.assertTrue(self.is_in("early", server), server)
+            self.assertTrue(self.is_accepted("early", server), server)
 
 
 class Agent:
@@ -202,7 +202,7 @@ class Agents(SecurityTest):
         except (OSError, http.client.HTTPException):
             return True
 
-    def test_an_agents_port_knows_who_is_revoked_also_without_servers(self):
+    def test_agent_enforces_revocations_without_servers(self):
         agent = Agent(self.cluster, "n5", free_ports(1)[0])
         self.cluster.issue("agent", "n5")
         self.cluster.issue("server", "gone")
@@ -229,7 +229,7 @@ class Agents(SecurityTest):
             for server in self.cluster.servers.values():
                 server.resume()
 
-    def test_an_agent_whose_certificate_ended_says_how_to_join_again(self):
+    def test_agent_with_an_expired_certificate_logs_how_to_rejoin(self):
         agent = Agent(self.cluster, "n6", free_ports(1)[0])
         self.cluster.issue("agent", "n6")
         usage = "clientAuth,serverAuth"

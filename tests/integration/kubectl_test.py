@@ -135,21 +135,21 @@ class Objects(KubectlTest):
         self.assertRegex(run("describe", "deploy", "web"), r"Replicas:\s+0 desired")
         self.assertIn("deleted", run("delete", "deploy", "web"))
 
-    def test_server_side_apply_keeps_to_what_each_manager_owns(self):
-        wanted = DEPLOYMENT.replace("name: web, l", "name: owned, l")
+    def test_server_side_apply_respects_field_ownership(self):
+        manifest = DEPLOYMENT.replace("name: web, l", "name: owned, l")
         applied = ("apply", "--server-side", "-f", "-")
-        self.assertIn("serverside-applied", run(*applied, stdin=wanted % (0, "busybox:1")))
+        self.assertIn("serverside-applied", run(*applied, stdin=manifest % (0, "busybox:1")))
         run("set", "image", "deploy/owned", "web=busybox:2")
         self.fails(r"(?s)conflict with \"kubectl-set\" using apps/v1: "
                    r"\.spec\.template\.spec\.containers\[name=\"web\"\]\.image.*Please review",
-                   *applied, stdin=wanted % (0, "busybox:3"))  # fmt: skip
+                   *applied, stdin=manifest % (0, "busybox:3"))  # fmt: skip
         diff = kubectl("diff", "--server-side", "--force-conflicts", "-f", "-",
-                       stdin=wanted % (0, "busybox:3"))  # fmt: skip
+                       stdin=manifest % (0, "busybox:3"))  # fmt: skip
         self.assertEqual(diff.returncode, 1, diff.stderr)
         self.assertIn("+      - image: busybox:3", diff.stdout)
-        run(*applied, "--force-conflicts", stdin=wanted % (0, "busybox:3"))
+        run(*applied, "--force-conflicts", stdin=manifest % (0, "busybox:3"))
         run("label", "deploy/owned", "team=a")
-        plain = wanted.replace(", labels: {tier: front}", "")
+        plain = manifest.replace(", labels: {tier: front}", "")
         run(*applied, stdin=plain % (0, "busybox:3"))
         labels = run("get", "deploy", "owned", "-o", "jsonpath={.metadata.labels}")
         self.assertEqual(json.loads(labels), {"team": "a"})
@@ -204,7 +204,7 @@ class Objects(KubectlTest):
         self.assertEqual(data, {"a": "1", "b": "2", "c": "3", "d": "4"})
         self.assertEqual(run("get", "cm", "-l", "tier=a", "-o", "name"), "configmap/c2\n")
 
-    def test_replace_needs_the_present_revision(self):
+    def test_replace_needs_the_current_revision(self):
         run("create", "configmap", "c3", "--from-literal=a=1")
         old = run("get", "cm", "c3", "-o", "json")
         run("patch", "cm", "c3", "--type=merge", "-p", '{"data":{"a":"2"}}')
@@ -277,7 +277,7 @@ class Objects(KubectlTest):
             watching.communicate()
 
 
-class Refusals(KubectlTest):
+class Rejections(KubectlTest):
     def test_not_found_and_exists(self):
         self.fails(r'\(NotFound\): configmaps "nope" not found', "get", "cm", "nope")
         run("create", "configmap", "dup")
@@ -302,7 +302,7 @@ class Refusals(KubectlTest):
         self.assertIn("configmap/listed created", self.apply(json.dumps(maps)))
         run("delete", "configmap", "listed")
 
-    def test_a_kind_that_is_not_served_is_told_as_such(self):
+    def test_unknown_kind_is_reported(self):
         body = {"apiVersion": "apps/v1", "kind": "Nonsense", "metadata": {"name": "x"}}
         self.fails('no matches for kind "Nonsense"', "apply", "-f", "-", stdin=json.dumps(body))
 
@@ -310,10 +310,10 @@ class Refusals(KubectlTest):
         words = 'namespaces "nowhere" not found'
         self.fails(words, "create", "configmap", "x", namespace="nowhere")
 
-    def test_default_namespace_stays(self):
+    def test_default_namespace_cannot_be_deleted(self):
         self.fails("may not be deleted", "delete", "namespace", "default")
 
-    def test_what_cannot_be_done_is_named(self):
+    def test_exec_and_attach_fail_for_an_unscheduled_pod(self):
         body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "quiet"},
                 "spec": {"containers": [{"name": "c", "image": "x"}]}}  # fmt: skip
         run("create", "-f", "-", stdin=json.dumps(body))
@@ -348,7 +348,7 @@ class Discovery(KubectlTest):
 
 
 class Namespaces(KubectlTest):
-    def test_a_deleted_namespace_takes_nothing_new(self):
+    def test_terminating_namespace_rejects_new_objects(self):
         name = NAMESPACE + "-gone"
         run("create", "namespace", name)
         run("create", "configmap", "inside", namespace=name)

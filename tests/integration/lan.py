@@ -29,7 +29,7 @@ table ip probe {
 RULES
 """
 LIBC = ctypes.CDLL(None, use_errno=True)
-GATE, SHOP = "192.168.7.1", "192.168.7.2"  # in each private network
+GATEWAY, SHOP = "192.168.7.1", "192.168.7.2"  # in each private network
 MASQUERADE = """
 table ip nat {
     chain out { type nat hook postrouting priority 100; oifname "eth0" masquerade; }
@@ -50,8 +50,8 @@ class Place(collections.namedtuple("Place", "name address enter")):
     def inside(self):
         """Runs the calling thread in this namespace. Sockets opened meanwhile stay in it."""
         with (open("/proc/thread-self/ns/net", encoding="ascii") as own,
-              open(self.enter[1].partition("=")[2], encoding="ascii") as there):  # fmt: skip
-            move(there)
+              open(self.enter[1].partition("=")[2], encoding="ascii") as target):  # fmt: skip
+            move(target)
             try:
                 yield
             finally:
@@ -78,7 +78,7 @@ def sh(script, enter=()):
     return done.stdout
 
 
-def why_not():
+def skip_reason():
     """Returns the reason why this kernel cannot run the tests, or ""."""
     done = subprocess.run(["unshare", "--net", "sh", "-ec", PROBE], capture_output=True, text=True,
                           check=False, timeout=20)  # fmt: skip
@@ -141,7 +141,7 @@ class Lan:
         place, pid = self.begin(f"behind-{router.name}", SHOP)
         sh(f"""ip link add inside type veth peer name eth0 netns {pid}
                ip link set inside up
-               ip address add {GATE}/24 dev inside
+               ip address add {GATEWAY}/24 dev inside
                echo 1 >/proc/sys/net/ipv4/ip_forward
                nft -f - <<'RULES'\n{MASQUERADE}RULES""", router.enter)
-        return self.connect(place, GATE)
+        return self.connect(place, GATEWAY)

@@ -31,7 +31,7 @@ GUEST = """cd "$1" && TT_ROOT=$1 && source tools/lib.sh && source tools/packages
 source tools/guest.sh && guest_make "$2" """
 CLONE_NEWNS = 0x20000
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ somebody"
-OWN = ("/run", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt", "/var/cache/libvirt")
+PRIVATE_DIRS = ("/run", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt", "/var/cache/libvirt")
 QEMU = """user = "root"
 group = "root"
 security_driver = "none"
@@ -55,7 +55,7 @@ CONFIG = {"uri": "qemu:///system", "pool": "disks", "network": "guests", "type":
           "sizes": {"small": {"cpus": 1, "memoryMiB": 192, "diskGiB": 1}}}  # fmt: skip
 
 
-def why_not():
+def skip_reason():
     """Returns the reason why this host cannot run guests, or ""."""
     if os.geteuid() != 0:
         return "a libvirt of the test's own needs root"
@@ -71,7 +71,7 @@ def enter():
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
         raise OSError(ctypes.get_errno(), "unshare")
     lan.sh("mount --make-rprivate /")
-    for path in OWN:
+    for path in PRIVATE_DIRS:
         lan.sh(f"mkdir -p {path} && mount -t tmpfs tmpfs {path}")
     for path, lines in USERS.items():
         lan.sh(f"cp {path} /run/copy; printf '{lines}' >>/run/copy; mount --bind /run/copy {path}")
@@ -132,11 +132,11 @@ class Definitions(unittest.TestCase):
         spec = importlib.util.spec_from_loader("provider", loader)
         self.provider = importlib.util.module_from_spec(spec)
         loader.exec_module(self.provider)
-        self.wish = {"uid": "0b0c6d1e-7d55-4c35-9d0f-6f1f5c9f7c11", "namespace": "shop",
+        self.desired = {"uid": "0b0c6d1e-7d55-4c35-9d0f-6f1f5c9f7c11", "namespace": "shop",
                      "name": "web-1", "settings": {"image": "debian-12", "size": "small"},
                      "authorizedKeys": [KEY]}  # fmt: skip
 
-    def is_golden(self, name, text):
+    def assert_golden(self, name, text):
         path = f"{GOLDEN}/{name}"
         if os.environ.get("TUTTI_GOLDEN") == "write":
             Hypervisor.write(path, text)
@@ -145,55 +145,55 @@ class Definitions(unittest.TestCase):
 
     def define(self, config):
         volumes = ("tutti-1.qcow2", "tutti-1.iso")
-        return self.provider.domain_xml(self.wish, config, "web-1-1f", volumes, "ssh-ed25519 A")
+        return self.provider.domain_xml(self.desired, config, "web-1-1f", volumes, "ssh-ed25519 A")
 
-    def test_of_a_machine(self):
-        self.is_golden("machine.xml", self.define(CONFIG))
+    def test_domain_definition(self):
+        self.assert_golden("machine.xml", self.define(CONFIG))
 
-    def test_of_one_that_is_given_its_kernel(self):
+    def test_domain_definition_with_direct_kernel_boot(self):
         image = {"disk": "/srv/disk.qcow2", "kernel": "/srv/kernel", "initrd": "/srv/initrd",
                  "cmdline": "console=ttyS0 <&>"}  # fmt: skip
-        self.is_golden("kernel.xml", self.define({**CONFIG, "images": {"debian-12": image}}))
+        self.assert_golden("kernel.xml", self.define({**CONFIG, "images": {"debian-12": image}}))
 
-    def test_of_its_disk_and_seed(self):
+    def test_volume_and_seed_definitions(self):
         image, size = CONFIG["images"]["debian-12"], CONFIG["sizes"]["small"]
-        self.is_golden("disk.xml", self.provider.volume_xml("tutti-1.qcow2", image, size))
-        files = self.provider.seed_files(self.wish, "tutti-1", "PRIVATE", "ssh-ed25519 A")
-        self.is_golden("seed.txt", "".join(f"--- {n}\n{text}" for n, text in files.items()))
+        self.assert_golden("disk.xml", self.provider.volume_xml("tutti-1.qcow2", image, size))
+        files = self.provider.seed_files(self.desired, "tutti-1", "PRIVATE", "ssh-ed25519 A")
+        self.assert_golden("seed.txt", "".join(f"--- {n}\n{text}" for n, text in files.items()))
 
-    def test_of_who_may_reach_it(self):
-        self.wish["firewall"] = [
+    def test_network_filter_definition(self):
+        self.desired["firewall"] = [
             {"rule": "web/1", "protocol": "TCP", "ports": [80, 443],
              "from": ["10.0.0.0/8", "2001:db8::/32"]},
             {"rule": "time/2", "protocol": "UDP", "ports": [123]}]  # fmt: skip
-        self.is_golden("filter.xml", self.provider.filter_xml(self.wish))
-        del self.wish["firewall"]
-        self.assertNotIn("rule", self.provider.filter_xml(self.wish))
+        self.assert_golden("filter.xml", self.provider.filter_xml(self.desired))
+        del self.desired["firewall"]
+        self.assertNotIn("rule", self.provider.filter_xml(self.desired))
         self.assertIn('<filterref filter="tutti-0b0c6d1e',
                       self.define({**CONFIG, "firewall": True}))  # fmt: skip
 
-    def test_of_what_others_have_changed_in_a_filter(self):
+    def test_network_filter_drift_is_detected(self):
         web = {"rule": "web/1", "protocol": "TCP", "ports": [80, 443], "from": ["10.0.0.0/8"]}
         time = {"rule": "time/2", "protocol": "UDP", "ports": [123]}
-        self.wish["firewall"] = [web, time]
-        text = self.provider.filter_xml(self.wish)
+        self.desired["firewall"] = [web, time]
+        text = self.provider.filter_xml(self.desired)
         found = self.provider.found_rules
-        self.assertEqual(found(self.wish, text), [web, time])
-        self.assertEqual(found(self.wish, text.replace('"443"', '"444"')), [
+        self.assertEqual(found(self.desired, text), [web, time])
+        self.assertEqual(found(self.desired, text.replace('"443"', '"444"')), [
             {**web, "ports": [80]}, time,
             {"rule": "", "text": "accept in 300 tcp dstportstart=444 srcipaddr=10.0.0.0 "
                                        "srcipmask=8"}])  # fmt: skip
-        self.assertIsNone(found(self.wish, text.replace('"drop"', '"accept"')))
-        del self.wish["firewall"]
-        self.assertIsNone(found(self.wish, self.provider.filter_xml(self.wish)))
+        self.assertIsNone(found(self.desired, text.replace('"drop"', '"accept"')))
+        del self.desired["firewall"]
+        self.assertIsNone(found(self.desired, self.provider.filter_xml(self.desired)))
 
-    def test_only_what_the_operator_allows_can_be_named(self):
-        self.wish["settings"]["size"] = "huge"
+    def test_only_configured_sizes_are_allowed(self):
+        self.desired["settings"]["size"] = "huge"
         with self.assertRaisesRegex(SystemExit, "settings.size is 'huge', and can be: small"):
             self.define(CONFIG)
 
 
-@unittest.skipIf(why_not(), why_not())
+@unittest.skipIf(skip_reason(), skip_reason())
 class Guests(unittest.TestCase):
     """Tests with a cluster and a libvirt daemon."""
 
@@ -201,10 +201,10 @@ class Guests(unittest.TestCase):
     def setUpClass(cls):
         cls.dir = tempfile.mkdtemp(prefix="tutti-guests-")
         cls.addClassCleanup(shutil.rmtree, cls.dir, True)
-        made = subprocess.run(["bash", "-c", GUEST, "bash", ROOT, cls.dir], capture_output=True,
+        built = subprocess.run(["bash", "-c", GUEST, "bash", ROOT, cls.dir], capture_output=True,
                               text=True, check=False)  # fmt: skip
-        if made.returncode != 0:
-            raise unittest.SkipTest(f"no guest can be made: {made.stderr.strip()}")
+        if built.returncode != 0:
+            raise unittest.SkipTest(f"no guest can be made: {built.stderr.strip()}")
         enter()
         cls.hypervisor = cls.enterClassContext(Hypervisor(cls.dir))
         os.mkdir(f"{cls.dir}/providers")
@@ -238,12 +238,12 @@ class Guests(unittest.TestCase):
         return int(starts), seed
 
     @staticmethod
-    def can_visit(address):
+    def is_reachable(address):
         """Reports whether another host on the guest's network can reach it."""
         visit = f"ip netns exec visitor curl -sf -o /dev/null --max-time 2 http://{address}:22/"
         return subprocess.run(visit.split(), check=False).returncode == 0
 
-    def test_a_guest_is_made_once_started_again_and_ended(self):
+    def test_guest_is_created_once_restarted_and_deleted(self):
         machine = {"apiVersion": "infra.tutti.dev/v1", "kind": "Server",
                    "spec": {"provider": "libvirt", "authorizedKeys": [KEY],
                             "settings": {"image": "tiny", "size": "small"}}}  # fmt: skip
@@ -260,7 +260,7 @@ class Guests(unittest.TestCase):
         starts, seed = self.page(address)
         self.assertEqual(starts, 1)
         self.assertIn(KEY, seed)
-        self.assertTrue(self.can_visit(address))
+        self.assertTrue(self.is_reachable(address))
         self.hypervisor.virsh("destroy", uid)
         # A new rule triggers a refresh now, instead of within half a minute.
         rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",
@@ -268,10 +268,10 @@ class Guests(unittest.TestCase):
                 "spec": {"servers": {}, "ports": [22], "from": ["10.201.0.1"]}}  # fmt: skip
         self.call("POST", "firewallrules", rule)
         wait_for("it is started again, with its disk", lambda: self.page(address)[0] == 2, 120)
-        self.assertFalse(self.can_visit(address))
+        self.assertFalse(self.is_reachable(address))
         self.call("POST", "firewallrules", {**rule, "metadata": {"name": "more"}, "spec": {
             "servers": {}, "ports": [22], "from": ["10.201.0.128/25"]}})  # fmt: skip
-        wait_for("the neighbour is let in", lambda: self.can_visit(address), 60)
+        wait_for("the neighbour is let in", lambda: self.is_reachable(address), 60)
         self.call("DELETE", "stacks/shop")
         wait_for("it is gone", lambda: not self.hypervisor.machines(), 60)
         wait_for("its disks, too", lambda: not self.hypervisor.virsh("vol-list", "disks").strip())

@@ -73,7 +73,7 @@ def _split(ops, still_open):
     return known, still_open - known
 
 
-def _alike(op):
+def _equivalence_key(op):
     """Returns a key that interchangeable unknown operations share, or None."""
     if op.end != math.inf or op.kind == "cas":
         return None
@@ -86,11 +86,11 @@ def _steps(ops, configuration):
     tried = set()
     for index in sorted(still_open):
         op = ops[index]
-        alike = _alike(op)
-        if alike is not None:
-            if alike in tried:
+        equivalent = _equivalence_key(op)
+        if equivalent is not None:
+            if equivalent in tried:
                 continue  # the oldest one represents the rest
-            tried.add(alike)
+            tried.add(equivalent)
         possible, after = op.apply(state)
         if possible:
             left = frozenset(i for i in still_open if i != index and not _is_dead(ops[i], after))
@@ -152,10 +152,10 @@ def check_key(ops, initial=None):
     events = [(op.start, 0, i) for i, op in enumerate(ops)]
     events += [(op.end, 1, i) for i, op in enumerate(ops) if op.end != math.inf]
     configurations = {(initial, frozenset())}
-    for _, is_answer, index in sorted(events):
+    for _, is_response, index in sorted(events):
         following = set()
         for state, still_open in configurations:
-            if not is_answer:
+            if not is_response:
                 dead = _is_dead(ops[index], state)
                 following.add((state, still_open if dead else still_open | {index}))
             elif index in still_open:
@@ -164,7 +164,7 @@ def check_key(ops, initial=None):
                 following.add((state, still_open))
         if not following:
             raise Violation(_explain(ops, index, configurations))
-        configurations = _without_subsets(ops, following) if is_answer else following
+        configurations = _without_subsets(ops, following) if is_response else following
         if len(configurations) > CONFIGURATIONS_MAX:
             raise Undecided(f"{ops[index].key}: too many possible orders")
 
@@ -204,8 +204,8 @@ def check_revisions(ops):
             points.append((op.start, 0, op))
             points.append((op.end, 1, op))
     newest = None
-    for _, is_answer, op in sorted(points, key=lambda point: point[:2]):
-        if is_answer:
+    for _, is_response, op in sorted(points, key=lambda point: point[:2]):
+        if is_response:
             newest = op if newest is None or op.revision > newest.revision else newest
         elif newest is not None and op.revision <= newest.revision:
             raise Violation(f"{op} began after {newest} was acknowledged")

@@ -18,29 +18,29 @@ def lost(kind, start, value=None, expected=None):
 
 
 class Register(unittest.TestCase):
-    def right(self, *ops):
+    def assert_valid(self, *ops):
         check_key(list(ops))
 
-    def wrong(self, *ops):
+    def assert_invalid(self, *ops):
         with self.assertRaises(Violation):
             check_key(list(ops))
 
     def test_sequence(self):
-        self.right(op("create", 0, 1, "a"), op("read", 2, 3, "a"), op("delete", 4, 5),
+        self.assert_valid(op("create", 0, 1, "a"), op("read", 2, 3, "a"), op("delete", 4, 5),
                    op("read", 6, 7))
 
     def test_stale_read(self):
-        self.wrong(op("create", 0, 1, "a"), op("cas", 2, 3, "b", expected="a"),
+        self.assert_invalid(op("create", 0, 1, "a"), op("cas", 2, 3, "b", expected="a"),
                    op("read", 4, 5, "a"))
 
     def test_lost_write(self):
-        self.wrong(op("create", 0, 1, "a"), op("read", 2, 3, None))
+        self.assert_invalid(op("create", 0, 1, "a"), op("read", 2, 3, None))
 
-    def test_value_from_nowhere(self):
-        self.wrong(op("create", 0, 1, "a"), op("read", 2, 3, "z"))
+    def test_read_of_a_value_never_written(self):
+        self.assert_invalid(op("create", 0, 1, "a"), op("read", 2, 3, "z"))
 
     def test_two_winners_of_one_compare(self):
-        self.wrong(
+        self.assert_invalid(
             op("create", 0, 1, "a"),
             op("cas", 2, 5, "b", expected="a"),
             op("cas", 3, 6, "c", expected="a"),
@@ -48,16 +48,16 @@ class Register(unittest.TestCase):
 
     def test_reads_during_a_write_may_see_either(self):
         write = op("cas", 2, 6, "b", expected="a")
-        self.right(op("create", 0, 1, "a"), write, op("read", 3, 4, "a"), op("read", 4.5, 5, "b"))
-        self.wrong(op("create", 0, 1, "a"), write, op("read", 3, 4, "b"), op("read", 4.5, 5, "a"))
+        self.assert_valid(op("create", 0, 1, "a"), write, op("read", 3, 4, "a"), op("read", 4.5, 5, "b"))
+        self.assert_invalid(op("create", 0, 1, "a"), write, op("read", 3, 4, "b"), op("read", 4.5, 5, "a"))
 
     def test_unknown_write_may_happen_late_or_never(self):
         first = op("create", 0, 1, "a")
-        self.right(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"), op("read", 5, 6, "b"))
-        self.right(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"))
+        self.assert_valid(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"), op("read", 5, 6, "b"))
+        self.assert_valid(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"))
 
     def test_unknown_write_happens_once(self):
-        self.wrong(
+        self.assert_invalid(
             op("create", 0, 1, "a"),
             lost("delete", 2),
             op("read", 3, 4, None),
@@ -65,19 +65,19 @@ class Register(unittest.TestCase):
             op("read", 7, 8, None),
         )
 
-    def test_unknown_compare_cannot_happen_after_its_value_is_gone(self):
-        self.wrong(
+    def test_unknown_compare_cannot_succeed_after_an_overwrite(self):
+        self.assert_invalid(
             op("create", 0, 1, "a"),
             op("cas", 2, 3, "b", expected="a"),
             lost("cas", 4, "c", "a"),
             op("read", 5, 6, "c"),
         )
 
-    def test_refusals_are_facts(self):
-        self.wrong(op("create", 0, 1, "a", "exists"))
-        self.wrong(op("create", 0, 1, "a"), op("delete", 2, 3, outcome="missing"))
-        self.wrong(op("create", 0, 1, "a"), op("cas", 2, 3, "b", "conflict", "a"))
-        self.right(op("create", 0, 1, "a"), lost("delete", 2), op("create", 3, 4, "b"))
+    def test_failed_operations_constrain_the_state(self):
+        self.assert_invalid(op("create", 0, 1, "a", "exists"))
+        self.assert_invalid(op("create", 0, 1, "a"), op("delete", 2, 3, outcome="missing"))
+        self.assert_invalid(op("create", 0, 1, "a"), op("cas", 2, 3, "b", "conflict", "a"))
+        self.assert_valid(op("create", 0, 1, "a"), lost("delete", 2), op("create", 3, 4, "b"))
 
     def test_many_unknown_operations_stay_decidable(self):
         ops = [op("create", 0, 1, "v0")]
@@ -85,11 +85,11 @@ class Register(unittest.TestCase):
             ops.append(lost("delete", 2 + i))
             ops.append(lost("create", 2 + i, f"lost{i}"))
             ops.append(op("read", 2.2 + i, 2.4 + i, "v0"))
-        self.right(*ops)
-        self.wrong(*ops, op("read", 100, 101, "lost70"))
+        self.assert_valid(*ops)
+        self.assert_invalid(*ops, op("read", 100, 101, "lost70"))
 
 
-def simulated(seed, stale_chance):
+def simulated(seed, stale_rate):
     """Returns a random register history whose reads are stale with probability `stale_rate`."""
     rng = random.Random(seed)
     state, known_at, older, ops, revision = None, 0.0, [], [], 0
@@ -98,7 +98,7 @@ def simulated(seed, stale_chance):
         kind = rng.choice(["read", "read", "create", "cas", "delete"])
         spread = dict(start=at - rng.random() * 2, end=at + rng.random() * 2)
         if kind == "read":
-            seen = rng.choice(older[:-4]) if older[4:] and rng.random() < stale_chance else state
+            seen = rng.choice(older[:-4]) if older[4:] and rng.random() < stale_rate else state
             ops.append(op("read", value=seen, **spread))
             continue
         written = Op(kind, "k", spread["start"], spread["end"], f"v{i}", state, "ok")
@@ -168,7 +168,7 @@ class Watches(unittest.TestCase):
         watchcheck.check_stream(self.history[:2], self.history, 0)
         watchcheck.check_stream(self.history[1:], self.history, 1)
 
-    def test_gap_repeat_disorder_and_invention(self):
+    def test_missing_repeated_reordered_and_spurious_events(self):
         one, two, three, four = self.history
         for stream in (
             [one, three], [one, two, two], [two, one],
@@ -186,7 +186,7 @@ class Watches(unittest.TestCase):
         with self.assertRaises(Violation):
             watchcheck.check_stream([one, Event(4, "BOOKMARK")], self.history, 0)
 
-    def test_history_must_make_sense(self):
+    def test_inconsistent_history_is_rejected(self):
         for events in (
             [Event(1, "MODIFIED", "a", "1")],
             [Event(1, "ADDED", "a", "1"), Event(2, "ADDED", "a", "2")],

@@ -14,14 +14,14 @@ def url(cluster):
 class Link:
     """A site agent process and its credentials."""
 
-    def __init__(self, name, home, here, home_url=None, user="admin"):
+    def __init__(self, name, home, here, hub_url=None, user="admin"):
         """`hub_url` is how the site reaches the hub if they are on different machines. `user` is
         the local user that the agent acts as.
         """
         self.name = name
         self.home = home
         self.here = here
-        self.home_url = home_url
+        self.hub_url = hub_url
         self.user = user
         self.pki = f"{here.dir}/{name}"
         self.log_path = f"{here.dir}/{name}.log"
@@ -31,20 +31,20 @@ class Link:
         token = self.home.ctl("site", "invite", self.name)
         with open(f"{self.here.dir}/token", "w", encoding="ascii") as file:
             file.write(token)
-        self.here.ctl("site", "join", "--server", self.home_url or url(self.home), "--name",
+        self.here.ctl("site", "join", "--server", self.hub_url or url(self.home), "--name",
                       self.name, "--token-file", file.name, "--out", self.pki)  # fmt: skip
 
     def start(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *self.here.enter, f"{self.here.build}/tuttid",
-                 "site", "--name", self.name, "--hub", self.home_url or url(self.home),
+                 "site", "--name", self.name, "--hub", self.hub_url or url(self.home),
                  "--hub-pki", self.pki, "--server", url(self.here), "--user", self.user, "--pki",
                  self.here.pki],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             )  # fmt: skip
 
-    def let_in(self):
+    def grant_hub_users(self):
         """Applies docs/examples/sites/visitors.yaml, which grants permissions to hub users and the
         agent's user.
         """
@@ -82,7 +82,7 @@ class FakeLink:
     def __init__(self, name, home, here):
         self.link = Link(name, home, here)
         self.path = f"/apis/site.tutti.dev/v1/sites/{name}/link"
-        self.connection = self.lines = self.taker = None
+        self.connection = self.lines = self.body_client = None
 
     def __enter__(self):
         self.link.join()
@@ -106,34 +106,34 @@ class FakeLink:
             self.lines.close()
             self.connection.close()
             self.connection = None
-            if self.taker:
-                self.taker.close()
-                self.taker = None
-            wait_for("the line is gone", lambda: self.look() == 503)
+            if self.body_client:
+                self.body_client.close()
+                self.body_client = None
+            wait_for("the line is gone", lambda: self.probe_hub() == 503)
 
-    def look(self):
+    def probe_hub(self):
         path = self.path.replace("/link", "/proxy/version")
         with self.link.home.client() as client:
             return client.call("GET", path).code
 
-    def question(self):
+    def next_request(self):
         while True:
             line = self.lines.readline().strip()
             if line:
                 return json.loads(line)
 
-    def take(self, question):
+    def fetch_body(self, message):
         """Fetches the body of a write request. Only the hub thread that owns the stream has it, so
         this reconnects until it reaches that thread and then keeps the connection.
         """
 
-        def ask():
-            client = self.taker or self.link.client()
-            answer = client.call("POST", f"{self.path}?id={question['id']}&ask")
-            if answer.code == 200:
-                self.taker = client
-                return answer
+        def try_fetch():
+            client = self.body_client or self.link.client()
+            response = client.call("POST", f"{self.path}?id={message['id']}&ask")
+            if response.code == 200:
+                self.body_client = client
+                return response
             client.close()
             return None
 
-        return wait_for("home gives the change", ask, step_s=0).text
+        return wait_for("home gives the change", try_fetch, step_s=0).text

@@ -44,16 +44,16 @@ class MembershipTest(unittest.TestCase):
         """Makes a membership change that must succeed, retrying if the response asks for that."""
         for _ in range(3):
             with cluster.client(via or cluster.leader().name, timeout_s=CHANGE_S) as client:
-                answer = client.call("POST", f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s", body)
-            if answer.code != 503 or "ask again" not in answer.text:
+                response = client.call("POST", f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s", body)
+            if response.code != 503 or "ask again" not in response.text:
                 break
-        self.assertEqual(answer.code, 200, f"{what} {body}: {answer.text}")
+        self.assertEqual(response.code, 200, f"{what} {body}: {response.text}")
 
     def members(self, cluster):
         """Returns the members' roles as the leader reports them, retrying if it is slow."""
-        told = wait_for("the leader's members",
+        listed = wait_for("the leader's members",
                         lambda: cluster.leader().status().get("members"))  # fmt: skip
-        return {m["name"]: m["role"] for m in told}
+        return {m["name"]: m["role"] for m in listed}
 
     def join(self, cluster, name):
         """Adds a server by the documented procedure: add, start with --join, promote."""
@@ -123,8 +123,8 @@ class Growing(MembershipTest):
             load.verify()
 
 
-class LostMemory(MembershipTest):
-    def test_a_wiped_server_is_refused_until_it_joins_anew(self):
+class WipedServer(MembershipTest):
+    def test_wiped_server_is_rejected_until_it_rejoins(self):
         """A wiped server could vote twice, so its peers detect the changed data directory."""
         with Cluster() as cluster:
             load = self.load(cluster)
@@ -134,14 +134,14 @@ class LostMemory(MembershipTest):
             victim = self.rng.choice([s for s in cluster.running() if s is not leader])
             load.allowed = [n for n in cluster.servers if n != victim.name]
             victim.kill()
-            self.assertIn(True, (self.is_refused(cluster, load, victim) for _ in range(TRIES)),
+            self.assertIn(True, (self.is_rejected(cluster, load, victim) for _ in range(TRIES)),
                           "the leader changes each time")  # fmt: skip
             # The peers remember this across a restart.
             for server in cluster.running():
                 server.kill()
                 server.start()
             victim.start()
-            self.assertNotEqual(victim.wait_end(), 0)
+            self.assertNotEqual(victim.wait_exit(), 0)
             self.progress(load)
             # The documented recovery: remove the member, empty its directory, add it again.
             self.change(cluster, "remove", {"name": victim.name})
@@ -152,20 +152,20 @@ class LostMemory(MembershipTest):
             load.stop()
             load.verify()
 
-    def is_refused(self, cluster, load, victim):
+    def is_rejected(self, cluster, load, victim):
         """Asserts that a wiped server is rejected. Returns whether the leader stayed the same; only
         a busy host should cause a change.
         """
         leader = cluster.leader()
         shutil.rmtree(victim.data_dir)
         victim.start()
-        self.assertNotEqual(victim.wait_end(), 0)
+        self.assertNotEqual(victim.wait_exit(), 0)
         self.assertIn("docs/ops/recovery.md", victim.tail())
         self.assertIn("another data directory", victim.tail())
         self.progress(load)
         return cluster.leader() is leader
 
-    def test_the_first_start_is_no_lost_memory(self):
+    def test_first_start_is_not_mistaken_for_a_wipe(self):
         """Starts the servers one by one, with restarts while the cluster forms."""
         cluster = Cluster()
         cluster.start = lambda: None
@@ -189,19 +189,19 @@ class LostMemory(MembershipTest):
 
 
 class Removed(MembershipTest):
-    def is_told(self, server):
+    def reports_removal(self, server):
         """Reports whether the server's /readyz gives its removal as the reason."""
         try:
             with server.client(user="") as client:
-                answer = client.call("GET", "/readyz")
+                response = client.call("GET", "/readyz")
         except OSError:  # still starting
             return False
-        return answer.code == 503 and "removed from the cluster" in answer.text
+        return response.code == 503 and "removed from the cluster" in response.text
 
     def refusals(self, cluster):
         return sum(s.log().count("which was removed") for s in cluster.running())
 
-    def test_a_removed_server_knows_it_and_leaves_the_others_alone(self):
+    def test_removed_server_reports_it_and_stops_contacting_peers(self):
         with Cluster() as cluster:
             load = self.load(cluster)
             load.start()
@@ -210,14 +210,14 @@ class Removed(MembershipTest):
             early = next(s for s in cluster.running() if s not in (leader, late))
             load.allowed = [n for n in cluster.servers if n not in ("s4", early.name)]
             self.remove(cluster, early.name)
-            wait_for("it knows", lambda: self.is_told(early))
+            wait_for("it knows", lambda: self.reports_removal(early))
             self.assertEqual(early.status()["state"], "removed")
             self.assertGreater(early.status()["removedIndex"], 1)
             self.assertEqual(early.log().count("this server was removed from the cluster"), 1)
             with early.client() as client:
-                answer = client.call("GET", "/api/v1/namespaces/default")
-            self.assertEqual(answer.code, 503)
-            self.assertIn("removed from the cluster", answer.text)
+                response = client.call("GET", "/api/v1/namespaces/default")
+            self.assertEqual(response.code, 503)
+            self.assertIn("removed from the cluster", response.text)
             shown = Ctl(cluster, [early]).ok("cluster", "status")
             self.assertIn(f"{early.name} was removed from this cluster", shown)
             # Remove the other server while it is down, then restart the remaining members, so that
@@ -228,7 +228,7 @@ class Removed(MembershipTest):
                 server.kill()
                 server.start(wait=True)
             late.start()
-            wait_for("it knows, too", lambda: self.is_told(late))
+            wait_for("it knows, too", lambda: self.reports_removal(late))
             refusals = self.refusals(cluster)
             self.assertGreater(refusals, 0)
             self.progress(load, 400)
@@ -259,38 +259,38 @@ class Transfer(MembershipTest):
                 while not ended:
                     number += 1
                     try:
-                        answer = client.try_call("PUT", f"{PATH}/transfer",
+                        response = client.try_call("PUT", f"{PATH}/transfer",
                                                  configmap("transfer", str(number)))
                     except Exception:
                         continue
-                    if answer.code == 200:
+                    if response.code == 200:
                         done.append(time.monotonic())
 
             writer = threading.Thread(target=write)
             writer.start()
             try:
                 wait_for("writes", lambda: len(done) > 20)
-                quiet = statistics.median(b - a for a, b in zip(done, done[1:]))
-                if not self.hand_over(leader, target):
-                    return math.inf, quiet
+                baseline = statistics.median(b - a for a, b in zip(done, done[1:]))
+                if not self.try_transfer(leader, target):
+                    return math.inf, baseline
                 at = len(done)
                 wait_for("writes", lambda: len(done) > at + 20)
             finally:
                 ended = True
                 writer.join()
         wait_for("the new leader", lambda: target.log().count(LEADS) > led)
-        return max(b - a for a, b in zip(done, done[1:])), quiet
+        return max(b - a for a, b in zip(done, done[1:])), baseline
 
     def are_short(self, cluster):
         """Runs five transfers and reports whether the median pause is within the limit."""
-        pauses, quiets = [], []
+        pauses, baselines = [], []
         for _ in range(5):
             leader = cluster.leader()
             target = self.rng.choice([s for s in cluster.running() if s is not leader])
-            pause, quiet = self.pause_of(cluster, target)
+            pause, baseline = self.pause_of(cluster, target)
             pauses.append(pause)
-            quiets.append(quiet)
-        limit = max(TRANSFER_S, TRANSFER_WRITES * statistics.median(quiets))
+            baselines.append(baseline)
+        limit = max(TRANSFER_S, TRANSFER_WRITES * statistics.median(baselines))
         print("  pauses of transfers:", ", ".join(f"{p * 1000:.0f} ms" for p in sorted(pauses)),
               f"(at most {limit * 1000:.0f} ms)", flush=True)  # fmt: skip
         return statistics.median(pauses) <= limit
@@ -299,23 +299,23 @@ class Transfer(MembershipTest):
         with Cluster() as cluster:
             self.assertIn(True, (self.are_short(cluster) for _ in range(TRIES)))
 
-    def hand_over(self, leader, target):
+    def try_transfer(self, leader, target):
         """Transfers leadership. Returns False if the target did not take over in time or another
         server led meanwhile, which a very slow disk may cause but load alone must not.
         """
         with leader.client(timeout_s=CHANGE_S) as client:
-            answer = client.call("POST", "/tutti/v1/cluster/transfer", {"name": target.name})
-        if answer.code != 200:
-            self.assertEqual(answer.code, 503, answer.text)
-            print(f"  {leader.name} to {target.name}: {answer.json['message']}", flush=True)
-        return answer.code == 200
+            response = client.call("POST", "/tutti/v1/cluster/transfer", {"name": target.name})
+        if response.code != 200:
+            self.assertEqual(response.code, 503, response.text)
+            print(f"  {leader.name} to {target.name}: {response.json['message']}", flush=True)
+        return response.code == 200
 
     def transfer(self, cluster):
         """Transfers leadership to another server, tolerating one failure caused by a slow disk."""
         for _ in range(2):
             leader = cluster.leader()
             target = self.rng.choice([s for s in cluster.running() if s is not leader])
-            if self.hand_over(leader, target):
+            if self.try_transfer(leader, target):
                 return
         self.fail("no server took over")
 
@@ -335,8 +335,8 @@ class Snapshots(MembershipTest):
         filler = "x" * 2000
         with cluster.client(cluster.leader().name) as client:
             for i in range(count):
-                answer = client.call("POST", PATH, configmap(f"{prefix}-{i}", filler))
-                self.assertEqual(answer.code, 201, answer.text)
+                response = client.call("POST", PATH, configmap(f"{prefix}-{i}", filler))
+                self.assertEqual(response.code, 201, response.text)
 
     def fill_log(self, cluster, index):
         """Makes small writes outside the workload's keys until the log reaches `index`."""
@@ -349,8 +349,8 @@ class Snapshots(MembershipTest):
                     for _ in range(25):
                         account = {"kind": "ServiceAccount", "apiVersion": "v1",
                                    "metadata": {"name": f"log-{next(rounds)}"}}  # fmt: skip
-                        answer = client.call("POST", path, account)
-                        self.assertEqual(answer.code, 201, answer.text)
+                        response = client.call("POST", path, account)
+                        self.assertEqual(response.code, 201, response.text)
 
         # Concurrent writers share syncs, so that a slow disk does not delay every write.
         with concurrent.futures.ThreadPoolExecutor(FILLERS) as pool:

@@ -30,7 +30,7 @@ class Nemesis:
         leader = self.cluster.find_leader() if self.rng.random() < 0.6 else None
         return leader or (self.rng.choice(running) if running else None)
 
-    def say(self, what, server=None):
+    def record(self, what, server=None):
         self.done.append(f"{what} {server.name if server else ''}".strip())
 
     def step(self):
@@ -40,13 +40,13 @@ class Nemesis:
 
     def kill(self):
         server = self.victim()
-        self.say("kill", server)
+        self.record("kill", server)
         server.kill()
         time.sleep(self.rng.random() * 1.5)
         server.start()
 
     def kill_all(self):
-        self.say("kill all")
+        self.record("kill all")
         for server in self.cluster.servers.values():
             server.kill()
         for server in self.cluster.servers.values():
@@ -55,7 +55,7 @@ class Nemesis:
     def pause(self):
         server = self.victim()
         duration_s = self.rng.choice([0.3, 1.0, 3.0])
-        self.say(f"pause {duration_s}", server)
+        self.record(f"pause {duration_s}", server)
         server.pause()
         time.sleep(duration_s)
         server.resume()
@@ -63,28 +63,28 @@ class Nemesis:
     def isolate(self):
         server = self.victim()
         closes = self.rng.random() < 0.5
-        self.say("isolate and close" if closes else "isolate", server)
+        self.record("isolate and close" if closes else "isolate", server)
         self.cluster.relay.isolate(server.name, closes)
-        self.during()
+        self.hold_partition()
 
     def cut_one_way(self):
         names = list(self.cluster.servers)
         server = self.victim()
         outward = self.rng.random() < 0.5
-        self.say("deaf" if not outward else "mute", server)
+        self.record("deaf" if not outward else "mute", server)
         others = [n for n in names if n != server.name]
         pairs = [(server.name, n) if outward else (n, server.name) for n in others]
         self.cluster.relay.cut(pairs)
-        self.during()
+        self.hold_partition()
 
     def bridge(self):
         """Partitions two servers from each other; both still reach the third."""
         names = self.rng.sample(list(self.cluster.servers), 2)
-        self.say(f"no link {names}")
+        self.record(f"no link {names}")
         self.cluster.relay.cut([tuple(names), tuple(reversed(names))])
-        self.during()
+        self.hold_partition()
 
-    def during(self):
+    def hold_partition(self):
         """Keeps a partition for a while, sometimes killing a server meanwhile, then heals it."""
         if self.rng.random() < 0.3:
             time.sleep(self.rng.random())
@@ -121,7 +121,7 @@ class NemesisTest(unittest.TestCase):
                 while time.monotonic() < deadline and not load.errors:
                     time.sleep(rng.random())
                     nemesis.step()
-                    self.crashed(cluster)
+                    self.assert_all_alive(cluster)
                 nemesis.end()
                 base = load.acknowledged()
                 wait_for("writes go on", lambda: load.errors or load.acknowledged() > base + 50)
@@ -131,7 +131,7 @@ class NemesisTest(unittest.TestCase):
                 print("  faults:", ", ".join(nemesis.done), flush=True)
                 print("  unknown:", load.unknown.most_common(12), flush=True)
 
-    def crashed(self, cluster):
+    def assert_all_alive(self, cluster):
         for server in cluster.servers.values():
             self.assertTrue(server.alive(), f"{server.name} ended by itself: {server.tail()}")
 

@@ -21,12 +21,12 @@ sys.path.insert(0, HERE)
 import lan  # noqa: E402
 from cluster import SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
-from nodes import Nodes, why_not  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
 PODS = "/api/v1/namespaces/default/pods"
 SMALL_RANGE = "10.250.0.0/29"  # addresses for five pods
-SMALL_ROOM = 5
+SMALL_CAPACITY = 5
 SERVE = "mkdir -p /www; hostname > /www/index.html; exec httpd -f -p 80 -h /www"
 
 
@@ -42,7 +42,7 @@ def pod(name, node, script=SERVE, ports=(), **more):
     }  # fmt: skip
 
 
-class WhoAsks(BaseHTTPRequestHandler):
+class EchoAddress(BaseHTTPRequestHandler):
     """Responds with the client's source address."""
 
     def do_GET(self):
@@ -135,13 +135,13 @@ class NetworkTest(unittest.TestCase):
         for name in cls.nodes:
             cls.ctl.ok("wait", f"node/{name}", "--for=create", "--timeout=30s")
             cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", "--timeout=30s")
-        outside = ThreadingHTTPServer((lan.OUTSIDE, 80), WhoAsks)
+        outside = ThreadingHTTPServer((lan.OUTSIDE, 80), EchoAddress)
         threading.Thread(target=outside.serve_forever, daemon=True).start()
         cls.addClassCleanup(outside.server_close)
         cls.addClassCleanup(outside.shutdown)
         healthy = {"httpGet": {"path": "/", "port": 80}, "periodSeconds": 1}
-        door = {"containerPort": 80, "hostPort": 8080}
-        cls.apply(pod("web", "n1", ports=[door], readinessProbe=healthy),
+        host_port = {"containerPort": 80, "hostPort": 8080}
+        cls.apply(pod("web", "n1", ports=[host_port], readinessProbe=healthy),
                   pod("client", "n1", "exec sleep 1000"))  # fmt: skip
 
     def setUp(self):
@@ -189,7 +189,7 @@ class NetworkTest(unittest.TestCase):
 
     # ---- one node ----
 
-    def test_01_a_pod_has_an_address_of_its_nodes_range(self):
+    def test_01_pod_gets_an_address_from_its_nodes_range(self):
         status = self.wait_ready("web")["status"]  # the probe reached it from the node
         node = self.get("/api/v1/nodes/n1")["spec"]
         self.assertEqual(node["podCIDRs"], [node["podCIDR"]])
@@ -203,7 +203,7 @@ class NetworkTest(unittest.TestCase):
         self.assertEqual(self.fetch("client", web), "web")
         self.assertEqual(self.fetch("client", lan.OUTSIDE), self.nodes["n1"].address)
 
-    def test_03_a_port_of_the_node_leads_to_the_pod(self):
+    def test_03_host_port_routes_to_the_pod(self):
         url = f"http://{self.nodes['n1'].address}:8080/"
         with urllib.request.urlopen(url, timeout=10) as answer:
             self.assertEqual(answer.read(), b"web\n")
@@ -211,14 +211,14 @@ class NetworkTest(unittest.TestCase):
         self.assertEqual(own, "web\n", "programs of the node reach it by loopback, too")
         self.assertEqual(self.fetch("web", f"{self.nodes['n1'].address}:8080"), "web")
 
-    def test_04_nobody_sends_under_a_strange_address(self):
+    def test_04_spoofed_source_addresses_are_dropped(self):
         web = self.get(f"{PODS}/web")["status"]["podIP"]
         self.inside("client", "true")
         links = lan.sh("nft list ruleset", self.nodes["n1"].enter)
         self.assertIn("fib saddr . iif oif missing drop", links)
         self.assertIn(web, links)
 
-    def test_05_pods_keep_their_network_when_the_agent_starts_again(self):
+    def test_05_pods_keep_their_network_across_an_agent_restart(self):
         node = self.nodes["n1"]
         before = self.get(f"{PODS}/web")["status"]["podIP"]
         node.agent.kill()
@@ -233,16 +233,16 @@ class NetworkTest(unittest.TestCase):
         wait_for("the route to the pod is gone",
                  lambda: f"{late} " not in lan.sh("ip route", node.enter))
 
-    def test_06_a_full_range_is_told_and_a_free_address_is_used(self):
-        names = [f"small-{i}" for i in range(SMALL_ROOM + 1)]
+    def test_06_exhausted_range_is_reported_and_freed_addresses_are_reused(self):
+        names = [f"small-{i}" for i in range(SMALL_CAPACITY + 1)]
         self.apply(*(pod(name, "n2", "exec sleep 1000") for name in names))
 
         def addresses():
             found = [self.get(f"{PODS}/{name}")["status"].get("podIP") for name in names]
-            return found if sum(map(bool, found)) == SMALL_ROOM else None
+            return found if sum(map(bool, found)) == SMALL_CAPACITY else None
 
         found = wait_for("all addresses are taken", addresses, 40, 0.1)
-        self.assertEqual(len(set(found)), SMALL_ROOM + 1)
+        self.assertEqual(len(set(found)), SMALL_CAPACITY + 1)
         left = names[found.index(None)]
         wait_for("an Event reports it", lambda: "all addresses of the node's range" in self.ctl.ok(
             "events", f"pod/{left}"), 20, 0.2)  # fmt: skip
@@ -256,7 +256,7 @@ class NetworkTest(unittest.TestCase):
         script = f"for i in $(seq {count}); do wget -q -O - http://{address}/; done"
         return set(self.inside(name, "sh", "-c", script).split())
 
-    def test_10_a_service_leads_to_its_ready_pods_on_all_nodes(self):
+    def test_10_service_routes_to_ready_pods_on_all_nodes(self):
         self.delete(*(p["metadata"]["name"] for p in self.get(
             f"{PODS}?fieldSelector=spec.nodeName%3Dn2")["items"]))  # fmt: skip
         healthy = {"exec": {"command": ["test", "!", "-e", "/tmp/sick"]}, "periodSeconds": 1,
@@ -300,7 +300,7 @@ class NetworkTest(unittest.TestCase):
         script = f"timeout 5 wget -O /dev/null http://{address}/ 2>&1 | grep -c refused || true"
         return self.inside(name, "sh", "-c", script).strip() == "1"
 
-    def test_12_addresses_and_ports_are_given_once(self):
+    def test_12_addresses_and_ports_are_allocated_once(self):
         taken = self.get("/api/v1/namespaces/default/services/front")["spec"]
         port = {"port": 80, "nodePort": taken["ports"][0]["nodePort"]}
         for wrong, reason in (({"clusterIP": taken["clusterIP"], "ports": [{"port": 80}]},
@@ -340,9 +340,9 @@ class NetworkTest(unittest.TestCase):
             "client", "sh", "-c", "ping -c 1 -W 1 alias || true"))  # through the search path
         self.assertIn("NXDOMAIN", self.lookup("nobody.default.svc.cluster.local"))
         self.assertEqual(self.fetch("client", service), "web")
-        ways = self.inside("client", "cat", "/etc/resolv.conf")
-        self.assertIn("nameserver 10.96.0.10\n", ways)
-        self.assertRegex(ways, "search default.svc.cluster.local svc.cluster.local cluster.local")
+        resolv_conf = self.inside("client", "cat", "/etc/resolv.conf")
+        self.assertIn("nameserver 10.96.0.10\n", resolv_conf)
+        self.assertRegex(resolv_conf, "search default.svc.cluster.local svc.cluster.local cluster.local")
 
     def lookup(self, name):
         """Returns the output of nslookup in the client pod, even if the name does not exist."""
@@ -353,7 +353,7 @@ class NetworkTest(unittest.TestCase):
         script = "echo | nc -w 5 10.96.0.1 443 >/dev/null && echo connected"
         self.assertEqual(self.inside("client", "sh", "-c", script), "connected\n")
 
-    def test_15_other_names_are_those_of_the_node(self):
+    def test_15_external_names_use_the_nodes_resolver(self):
         with open("/etc/resolv.conf", encoding="utf-8") as handle:
             servers = [line.split()[1] for line in handle if line.startswith("nameserver")]
         address = next((s for s in servers if s.count(".") == 3), "127.")
@@ -364,9 +364,9 @@ class NetworkTest(unittest.TestCase):
             self.assertIn(NameServer.ANSWER, self.lookup("elsewhere.example"))
             script = f"import sys; sys.path.insert(0, '{HERE}'); import network_test as t;" \
                      "print(t.ask_over_tcp('10.96.0.10', 'elsewhere.example'))"  # fmt: skip
-            told = subprocess.check_output(
+            output = subprocess.check_output(
                 [*self.nodes["n1"].enter, sys.executable, "-c", script], text=True, timeout=20)
-            self.assertIn(NameServer.ANSWER, told)
+            self.assertIn(NameServer.ANSWER, output)
 
     # ---- policies ----
 
@@ -379,12 +379,12 @@ class NetworkTest(unittest.TestCase):
         fetch = f"timeout 1 wget -q -O /dev/null http://{address}/ && echo yes || true"
         return self.inside(name, "sh", "-c", fetch) == "yes\n"
 
-    def test_16_a_policy_closes_pods_to_all_but_friends_and_their_node(self):
+    def test_16_policy_admits_only_selected_peers_and_the_node(self):
         web = self.wait_ready("web")["status"]["podIP"]
         self.wait_ready("client")
         self.assertTrue(self.reaches("client", web))
-        ask = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
-        self.inside("client", "sh", "-c", f"({ask}) | nc {web} 80 >/tmp/answer 2>&1 &")
+        script_part = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
+        self.inside("client", "sh", "-c", f"({script_part}) | nc {web} 80 >/tmp/answer 2>&1 &")
         wait_for("a connection is open", lambda: f"{web}:80" in self.inside(
             "client", "netstat", "-tn"), 10, 0.1)  # fmt: skip
         friends = {"from": [{"podSelector": {"matchLabels": {"app": "friend"}}}],
@@ -418,7 +418,7 @@ class NetworkTest(unittest.TestCase):
         wait_for("rule changes are seen", lambda: lan.sh(probe, node.enter) or read(), 10, 0.05)
         return read
 
-    def test_17_a_pod_is_closed_from_its_first_moment(self):
+    def test_17_pod_is_isolated_from_the_start(self):
         friend = self.get(f"{PODS}/friend")["status"]["podIP"]
         block = {"cidr": "0.0.0.0/0", "except": [f"{lan.OUTSIDE}/32"]}
         self.apply(self.policy("jail", {
@@ -441,10 +441,10 @@ class NetworkTest(unittest.TestCase):
         self.assertTrue(self.reaches("jail", lan.OUTSIDE))
         self.delete("jail", "friend")
 
-    def test_18_containers_are_told_of_services(self):
-        silent = pod("silent", "n1", "exec sleep 1000")
-        silent["spec"]["enableServiceLinks"] = False
-        self.apply(pod("told", "n1", "exec sleep 1000"), silent)
+    def test_18_containers_get_service_environment_variables(self):
+        unlinked = pod("silent", "n1", "exec sleep 1000")
+        unlinked["spec"]["enableServiceLinks"] = False
+        self.apply(pod("told", "n1", "exec sleep 1000"), unlinked)
         self.wait_ready("told")
         address = self.get("/api/v1/namespaces/default/services/www")["spec"]["clusterIP"]
         lines = self.inside("told", "env").splitlines()
@@ -457,13 +457,13 @@ class NetworkTest(unittest.TestCase):
         self.assertNotIn("WWW_", text)
         self.delete("told", "silent")
 
-    def test_19_a_pod_ends_when_nobody_is_led_to_it(self):
+    def test_19_pod_is_terminated_only_after_routing_to_it_stops(self):
         out = f"{self.cluster.dir}/out"
         os.mkdir(out)
-        ask = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1; mv /out/new /out/answer;"
+        script_part = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1; mv /out/new /out/answer;"
                "exit 0")  # fmt: skip
         serve = ("mkdir -p /www; hostname > /www/index.html; httpd -p 80 -h /www;"
-                 f"trap '{ask}' TERM; while true; do sleep 0.1; done")  # fmt: skip
+                 f"trap '{script_part}' TERM; while true; do sleep 0.1; done")  # fmt: skip
         last = pod("last", "n1", serve, volumeMounts=[{"name": "out", "mountPath": "/out"}],
                    readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1})  # fmt: skip
         last["spec"] |= {"terminationGracePeriodSeconds": 30,
@@ -497,13 +497,13 @@ class NetworkTest(unittest.TestCase):
         self.assertIn(self.nodes["n2"].address, rules)
         self.assertIn(SMALL_RANGE, rules)
 
-    def test_20_names_are_told_to_pods_only(self):
+    def test_20_cluster_dns_serves_only_pods(self):
         lan.sh(f"ip route add 10.96.0.10/32 via {self.nodes['n1'].address}")
         with self.assertRaises(OSError):
             socket.create_connection(("10.96.0.10", 53), 5).close()
         self.assertIn("10.96.0.1\n", self.lookup("kubernetes.default.svc.cluster.local"))
 
-    def test_09_a_node_that_claims_anothers_pods_gets_none_of_their_packets(self):
+    def test_09_node_with_a_duplicate_pod_cidr_gets_no_traffic(self):
         stolen = self.get("/api/v1/nodes/n1")["spec"]["podCIDR"]
         self.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "liar"},
                     "spec": {"podCIDR": stolen}})  # fmt: skip
@@ -519,7 +519,7 @@ class NetworkTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         print(f"skipped: {reason}")
         sys.exit(SKIP)

@@ -21,8 +21,8 @@ from lan import LIBC, sh
 
 PROGRAMS = ("containerd", "ctr", "runc", "umoci", "gcc", "busybox", "setpriv", "unshare")
 CLONE_NEWNS = 0x20000
-SECOND_GROUPS = "/sys/fs/cgroup/unified"
-JANITOR = """
+CGROUP2_MOUNT = "/sys/fs/cgroup/unified"
+CLEANER = """
 cd "$1" && source tools/lib.sh && source tools/containerd.sh
 read -r word
 for dir in "$2"/*/containerd; do
@@ -46,7 +46,7 @@ cd "$1" && source tools/lib.sh && source tools/image.sh && image_build build/ima
 """
 
 
-def why_not():
+def skip_reason():
     """Returns the reason why this host cannot run containers, or ""."""
     if os.geteuid() != 0:
         return "containers need root"
@@ -69,14 +69,14 @@ def why_not():
     return "" if os.path.exists("/sys/fs/cgroup") else "the kernel has no control groups"
 
 
-def hide_second_groups():
+def hide_cgroup2():
     """Hides cgroup v2 from this process and its future children on a hybrid host, which crun does
     not support. The process gets a private mount namespace.
     """
-    if os.path.ismount(SECOND_GROUPS):
+    if os.path.ismount(CGROUP2_MOUNT):
         if LIBC.unshare(CLONE_NEWNS) != 0:
             raise OSError(ctypes.get_errno(), "unshare")
-        sh(f"mount --make-rprivate / && umount {SECOND_GROUPS}")
+        sh(f"mount --make-rprivate / && umount {CGROUP2_MOUNT}")
 
 
 def processes_below(directory):
@@ -223,7 +223,7 @@ class Nodes(dict):
         self.cluster = cluster
         self.count = count
         self.lan = lan
-        self.janitor = None
+        self.cleaner = None
 
     def __enter__(self):
         try:
@@ -246,9 +246,9 @@ class Nodes(dict):
         assert kind is not None or not left, f"left behind: {left}"
 
     def start(self):
-        hide_second_groups()
-        self.janitor = subprocess.Popen(
-            ["setsid", "--fork", "bash", "-c", JANITOR, "-", ROOT, self.cluster.dir],
+        hide_cgroup2()
+        self.cleaner = subprocess.Popen(
+            ["setsid", "--fork", "bash", "-c", CLEANER, "-", ROOT, self.cluster.dir],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
         )  # fmt: skip
         if not os.path.exists(f"{ROOT}/build/images/sys.tar"):
@@ -268,10 +268,10 @@ class Nodes(dict):
             if node.agent.alive():
                 node.agent.kill()
         word = b"keep\n" if os.environ.get("TUTTI_KEEP") else b"clean\n"
-        self.janitor.stdin.write(word)
-        self.janitor.stdin.close()
+        self.cleaner.stdin.write(word)
+        self.cleaner.stdin.close()
         began = time.monotonic()
-        self.janitor.stdout.read()  # waits for it to exit
+        self.cleaner.stdout.read()  # waits for it to exit
         print(f"cleaned up in {time.monotonic() - began:.1f} s", flush=True)
-        self.janitor.stdout.close()
-        self.janitor.wait()
+        self.cleaner.stdout.close()
+        self.cleaner.wait()

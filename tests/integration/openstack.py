@@ -19,7 +19,7 @@ IMAGE = "9a1e7254-0000-4000-8000-000000000001"
 class OpenStack:
     def __init__(self):
         self.servers = {}
-        self.made = 0
+        self.created_count = 0
         self.lock = threading.Lock()
         self.http = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler_of(self))
         self.base = f"http://127.0.0.1:{self.http.server_port}"
@@ -50,16 +50,16 @@ class OpenStack:
                                "project": {"id": "p", "name": "tests"}}}  # fmt: skip
 
     def make(self, body):
-        wish = body["server"]
-        self.made += 1
+        spec = body["server"]
+        self.created_count += 1
         identity = str(uuid.uuid4())
         now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
-        address = {"addr": f"10.0.0.{self.made}", "version": 4, "OS-EXT-IPS:type": "fixed",
-                   "OS-EXT-IPS-MAC:mac_addr": f"fa:16:3e:00:00:{self.made:02x}"}  # fmt: skip
+        address = {"addr": f"10.0.0.{self.created_count}", "version": 4, "OS-EXT-IPS:type": "fixed",
+                   "OS-EXT-IPS-MAC:mac_addr": f"fa:16:3e:00:00:{self.created_count:02x}"}  # fmt: skip
         self.servers[identity] = {
-            "id": identity, "name": wish["name"], "status": "ACTIVE", "created": now,
-            "updated": now, "flavor": {"id": wish["flavorRef"]}, "image": {"id": wish["imageRef"]},
-            "metadata": wish.get("metadata", {}), "key_name": wish.get("key_name"), "links": [],
+            "id": identity, "name": spec["name"], "status": "ACTIVE", "created": now,
+            "updated": now, "flavor": {"id": spec["flavorRef"]}, "image": {"id": spec["imageRef"]},
+            "metadata": spec.get("metadata", {}), "key_name": spec.get("key_name"), "links": [],
             "tenant_id": "p", "user_id": "u", "addresses": {"internal": [address]},
             "security_groups": [{"name": "default"}], "OS-EXT-AZ:availability_zone": "nova",
         }  # fmt: skip

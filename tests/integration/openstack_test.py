@@ -30,7 +30,7 @@ class OpenStackProvider(ProvidersTest):
                         "domain_name": "Default", "region": "here"})  # fmt: skip
         cls.wait_kinds("openstackcomputeinstancev2s", "dataopenstackimagesimagev2s")
 
-    def test_a_machine_is_made_repaired_changed_and_deleted(self):
+    def test_an_instance_is_created_repaired_changed_and_deleted(self):
         path = self.make(KIND, "web", WEB, provider="openstack")
         self.wait_ready(path)
         (first,) = self.cloud.servers
@@ -42,19 +42,19 @@ class OpenStackProvider(ProvidersTest):
         del self.cloud.servers[first]
         wait_for("another one is made and known", lambda: self.status(path).get(
             "attributes", {}).get("id") in self.cloud.servers)  # fmt: skip
-        self.assertEqual(self.cloud.made, 2)
+        self.assertEqual(self.cloud.created_count, 2)
         self.assertEqual(self.plan(KIND, "web", {**WEB, "key_pair": "mine"}, provider="openstack",
                                    replace="WhenNeeded"),
                          ("replace", "spec.arguments.key_pair"))  # fmt: skip
         self.remove(path)
         self.assertEqual(self.cloud.servers, {})
 
-    def test_a_wrong_configuration_is_told(self):
+    def test_invalid_configuration_is_reported(self):
         self.provide("openstack", [], "nowhere", configuration={"user_name": "tutti"})
         wait_for("the missing field is reported", lambda: "auth_url" in str(self.cluster.call(
             "GET", "/apis/infra.tutti.dev/v1/providers/nowhere").get("status")))  # fmt: skip
 
-    def test_what_the_provider_does_not_accept_is_told_in_the_plan(self):
+    def test_plan_reports_arguments_that_the_provider_rejects(self):
         wrong = {**WEB, "network_mode": "perhaps"}
         action, why = self.plan(KIND, "wrong", wrong, provider="openstack")
         self.assertEqual(action, "refuse")

@@ -5,20 +5,20 @@ the declined order is not paid.
 import shutil
 import unittest
 
-from example import play
+from example import run_example
 
 
 class OrderExample(unittest.TestCase):
     def test_each_order_is_paid_once(self):
-        said = play("order")
-        self.assertRegex(said, r"payments made: 3\b")
+        output = run_example("order")
+        self.assertRegex(output, r"payments made: 3\b")
         for name, phase in (
             ("first", "Succeeded"), ("second", "Failed"), ("third", "Succeeded"),
             ("fourth", "Succeeded"),
         ):  # fmt: skip
-            self.assertRegex(said, rf"(?m)^{name} +order +{phase}\b")
+            self.assertRegex(output, rf"(?m)^{name} +order +{phase}\b")
         if shutil.which("aws"):
-            self.assertRegex(said, r'"nextState": "Approve"')
+            self.assertRegex(output, r'"nextState": "Approve"')
 
 
 if __name__ == "__main__":

@@ -35,9 +35,9 @@ class Workers:
             if server.alive():
                 try:
                     with server.client(timeout_s=2) as client:
-                        answer = client.call(method, f"{API}/{path}", body, headers)
-                        if answer.code < 500:
-                            return answer
+                        response = client.call(method, f"{API}/{path}", body, headers)
+                        if response.code < 500:
+                            return response
                 except (OSError, http.client.HTTPException):
                     continue
         return None
@@ -49,11 +49,11 @@ class Workers:
                 if task.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
                     self.do(task["metadata"]["name"], task["spec"])
             answer = self.call("GET", "approvals")
-            for question in answer.json["items"] if answer else []:
-                if "decision" not in question.get("status", {}):
-                    name = question["metadata"]["name"]
+            for approval in answer.json["items"] if answer else []:
+                if "decision" not in approval.get("status", {}):
+                    name = approval["metadata"]["name"]
                     decided = {"decision": "Approved"}
-                    self.answer(f"approvals/{name}", question["spec"], "approval", decided)
+                    self.answer(f"approvals/{name}", approval["spec"], "approval", decided)
 
     def do(self, name, spec):
         what = spec["resource"]
@@ -99,8 +99,8 @@ def start(workers, number):
     execution = {"metadata": {"name": f"order-{number}"}, "spec": spec}
 
     def created():
-        answer = workers.call("POST", "executions", execution)
-        return answer and answer.code in (201, 409)
+        response = workers.call("POST", "executions", execution)
+        return response and response.code in (201, 409)
 
     wait_for("the order is taken", created)
 
@@ -125,13 +125,13 @@ def check(workers, executions):
         order = execution["spec"]["input"]
         customer, is_good = order["customer"], order["customer"] != "Bob"
         assert phase == ("Succeeded" if is_good else "Failed"), execution["status"]
-        wanted = {
+        expected = {
             "hold": 1, "approval": int(order["total"] > LIMIT), "busy": int(customer == "Pat"),
             "payment": int(is_good), "shipping": int(is_good), "email": int(is_good),
             "declined": int(not is_good), "release": int(not is_good),
         }  # fmt: skip
-        found = {what: workers.count(name, what) for what in wanted}
-        assert found == wanted, f"{name}: {found}, not {wanted}"
+        found = {what: workers.count(name, what) for what in expected}
+        assert found == expected, f"{name}: {found}, not {expected}"
 
 
 def main():
@@ -146,8 +146,8 @@ def main():
                 start(workers, number)
 
             def ended():
-                answer = workers.call("GET", "executions")
-                found = answer.json["items"] if answer else []
+                response = workers.call("GET", "executions")
+                found = response.json["items"] if response else []
                 ends = [one for one in found if one.get("status", {}).get("completionTime")]
                 return ends if len(ends) == len(ORDERS) else None
 

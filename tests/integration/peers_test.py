@@ -26,8 +26,8 @@ VERSION = 5  # protocol version in the hello
 HELLO, ACCEPT, REMOVED, MESSAGE = 0, 1, 2, 8  # frame types
 REQUEST_VOTE, APPEND_ENTRIES, TIMEOUT_NOW = 2, 4, 6  # message types
 READ_INDEX, FORWARD, CHANGE = 9, 11, 13
-STRANGER = 1 << 40  # above every ID ever assigned
-FAR = 1 << 30  # a term that no real server reaches
+UNKNOWN_ID = 1 << 40  # above every ID ever assigned
+FAR_TERM = 1 << 30  # a term that no real server reaches
 FLOOD_S = 300  # longer than any test
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -57,7 +57,7 @@ def field(number, value):
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-HEARD_MORE = field(23, FAR)  # claims more entries for the receiver than it has, which would stop it
+FALSE_WATERMARK = field(23, FAR_TERM)  # claims more entries for the receiver than it has, which would stop it
 
 
 class Peer:
@@ -72,14 +72,14 @@ class Peer:
         context.set_alpn_protocols(["tutti-raft/1"])
         hello = struct.pack("<IQQQQBB", VERSION, member_id, status["selfId"], 4711, 0, 0,
                             len(self.cluster_id)) + self.cluster_id  # fmt: skip
-        self.answer = None
+        self.hello_reply = None
         plain = socket.create_connection(("127.0.0.1", server.peer_port), timeout=10)
         self.socket = context.wrap_socket(plain, do_handshake_on_connect=False)
         try:
             self.socket.do_handshake()
             self.send_frame(HELLO, hello)
             head = self.socket.recv(12)
-            self.answer = head[4] if len(head) == 12 else None
+            self.hello_reply = head[4] if len(head) == 12 else None
         except OSError:
             pass  # equivalent to a rejection
 
@@ -93,7 +93,7 @@ class Peer:
         head = struct.pack("<IB3x", len(payload), kind)
         self.socket.sendall(head + struct.pack("<I", checksum(head + payload)) + payload)
 
-    def say(self, kind, *fields, beside=b"", attachment=b""):
+    def send_message(self, kind, *fields, beside=b"", attachment=b""):
         """Sends a message, ignoring a closed connection."""
         mark = 0xCBF29CE484222325
         for byte in self.cluster_id:
@@ -113,16 +113,16 @@ class Peer:
         put = field(1, 1) + field(2, f"o/core/configmaps/default/{name}".encode()) + field(3, value)
         transaction = field(2, put) + field(3, b"spiffe://tutti-test/user/admin")
         command = b"\x09" + struct.pack("<Q", int(time.time() * 1000)) + field(3, transaction)
-        self.say(FORWARD, (1, term), (2, 1), (3, varint(5000)), (4, varint(len(command))),
+        self.send_message(FORWARD, (1, term), (2, 1), (3, varint(5000)), (4, varint(len(command))),
                  attachment=command)  # fmt: skip
 
     def abuse(self, victim):
         """Sends messages that, if accepted, would depose the leader and remove a member."""
-        self.say(APPEND_ENTRIES, (1, FAR))
-        self.say(REQUEST_VOTE, (1, FAR), (2, FAR), (3, FAR), (4, 1))
-        self.say(TIMEOUT_NOW, (1, FAR), (2, FAR), (3, FAR))
-        self.say(READ_INDEX, (1, 1), beside=HEARD_MORE)
-        self.say(CHANGE, (1, 1), (2, 5000), (3, 2), (4, victim))
+        self.send_message(APPEND_ENTRIES, (1, FAR_TERM))
+        self.send_message(REQUEST_VOTE, (1, FAR_TERM), (2, FAR_TERM), (3, FAR_TERM), (4, 1))
+        self.send_message(TIMEOUT_NOW, (1, FAR_TERM), (2, FAR_TERM), (3, FAR_TERM))
+        self.send_message(READ_INDEX, (1, 1), beside=FALSE_WATERMARK)
+        self.send_message(CHANGE, (1, 1), (2, 5000), (3, 2), (4, victim))
 
 
 class PeersTest(unittest.TestCase):
@@ -134,12 +134,12 @@ class PeersTest(unittest.TestCase):
 
     def change(self, what, name, **more):
         with self.cluster.leader().client(timeout_s=40) as client:
-            answer = client.call("POST", f"/tutti/v1/cluster/{what}", {"name": name, **more})
-        return answer
+            response = client.call("POST", f"/tutti/v1/cluster/{what}", {"name": name, **more})
+        return response
 
     def must(self, what, name, **more):
-        answer = self.change(what, name, **more)
-        self.assertEqual(answer.code, 200, answer.text)
+        response = self.change(what, name, **more)
+        self.assertEqual(response.code, 200, response.text)
 
     def certificate(self, role, name):
         self.cluster.issue(role, name)
@@ -153,59 +153,59 @@ class PeersTest(unittest.TestCase):
         with self.cluster.leader().client() as client:
             return client.call("GET", f"{PATH}/{name}").code == 200
 
-    def assert_unheard(self, certificate, member_id, answers=(None,)):
+    def assert_ignored(self, certificate, member_id, replies=(None,)):
         """Asserts that every server rejects the peer and that its messages have no effect."""
         leader = self.cluster.leader()
         term = leader.status()["term"]
         victim = next(s for s in self.cluster.running() if s is not leader)
         for server in self.cluster.running():
             with Peer(self.cluster, certificate, member_id, server) as peer:
-                said = f"{certificate} as {member_id} at {server.name}"
-                self.assertIn(peer.answer, answers, said)
+                description = f"{certificate} as {member_id} at {server.name}"
+                self.assertIn(peer.hello_reply, replies, description)
                 peer.abuse(self.id_of(victim.name))
                 peer.forward(term, "forged")
         with leader.client() as client:  # queued behind those messages on the leader
             item = configmap(f"after-{self.rng.randrange(1 << 32)}", "1")
-            answer = client.call("POST", PATH, item)
-        self.assertEqual(answer.code, 201, answer.text)
+            hello_reply = client.call("POST", PATH, item)
+        self.assertEqual(hello_reply.code, 201, hello_reply.text)
         self.assertFalse(self.exists("forged"))
-        self.assertLess(leader.status()["term"], FAR)
+        self.assertLess(leader.status()["term"], FAR_TERM)
         self.assertNotEqual(self.id_of(victim.name), 0)
 
 
-class Strangers(PeersTest):
-    def test_a_certificate_makes_no_member(self):
-        stranger = self.certificate("server", "stranger")
+class NonMembers(PeersTest):
+    def test_certificate_alone_does_not_grant_membership(self):
+        outsider = self.certificate("server", "stranger")
         member_id = self.id_of("s2")
         for certificate, claimed in (
-            (stranger, STRANGER), (stranger, member_id), (f"{self.cluster.pki}/s1", member_id),
-            (f"{self.cluster.pki}/s2", STRANGER), (f"{self.cluster.pki}/admin", member_id),
+            (outsider, UNKNOWN_ID), (outsider, member_id), (f"{self.cluster.pki}/s1", member_id),
+            (f"{self.cluster.pki}/s2", UNKNOWN_ID), (f"{self.cluster.pki}/admin", member_id),
             (self.certificate("agent", "n1"), member_id),
         ):  # fmt: skip
-            self.assert_unheard(certificate, claimed)
+            self.assert_ignored(certificate, claimed)
 
-    def test_a_spare_hands_in_writes_and_does_not_lead(self):
-        spare = self.certificate("server", "s4")
+    def test_non_voter_forwards_writes_but_cannot_lead(self):
+        non_voter = self.certificate("server", "s4")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
         leader = self.cluster.leader()
         term = leader.status()["term"]
-        with Peer(self.cluster, spare, self.id_of("s4"), leader) as peer:
-            self.assertEqual(peer.answer, ACCEPT)
+        with Peer(self.cluster, non_voter, self.id_of("s4"), leader) as peer:
+            self.assertEqual(peer.hello_reply, ACCEPT)
             peer.forward(term, "forwarded")
             wait_for("its transaction", lambda: self.exists("forwarded"))
-            peer.say(APPEND_ENTRIES, (1, FAR))
-            peer.say(REQUEST_VOTE, (1, FAR), (2, FAR), (3, FAR), (4, 1))
-            peer.say(READ_INDEX, (1, 1), beside=HEARD_MORE)
+            peer.send_message(APPEND_ENTRIES, (1, FAR_TERM))
+            peer.send_message(REQUEST_VOTE, (1, FAR_TERM), (2, FAR_TERM), (3, FAR_TERM), (4, 1))
+            peer.send_message(READ_INDEX, (1, 1), beside=FALSE_WATERMARK)
             peer.forward(term, "last")
             wait_for("its last transaction", lambda: self.exists("last"))
         self.assertEqual(leader.status()["term"], term)
 
-    def test_a_removed_member_has_no_say_and_no_certificate(self):
-        spare = self.certificate("server", "s4")
+    def test_removed_member_is_ignored_and_revoked(self):
+        non_voter = self.certificate("server", "s4")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
         member_id = self.id_of("s4")
         self.must("remove", "s4")
-        self.assert_unheard(spare, member_id, (None, REMOVED))
+        self.assert_ignored(non_voter, member_id, (None, REMOVED))
         with self.cluster.leader().client() as client:
             revoked = client.call("GET", "/tutti/v1/certificates/revoked").json["identities"]
         self.assertIn("server/s4", [r["identity"] for r in revoked])
@@ -215,16 +215,16 @@ class Strangers(PeersTest):
             server.start()
         for server in self.cluster.first:
             server.wait_ready()
-        self.assert_unheard(spare, member_id, (None, REMOVED))
+        self.assert_ignored(non_voter, member_id, (None, REMOVED))
         # Add the name again: the old certificate stays revoked, and a new one is valid.
         kept = f"{self.cluster.dir}/old"
         for end in ("crt", "key"):
-            shutil.copy(f"{spare}.{end}", f"{kept}.{end}")
+            shutil.copy(f"{non_voter}.{end}", f"{kept}.{end}")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
-        self.assert_unheard(kept, self.id_of("s4"))
+        self.assert_ignored(kept, self.id_of("s4"))
         reissue(self.cluster, "s4")
-        with Peer(self.cluster, spare, self.id_of("s4"), self.cluster.leader()) as peer:
-            self.assertEqual(peer.answer, ACCEPT)
+        with Peer(self.cluster, non_voter, self.id_of("s4"), self.cluster.leader()) as peer:
+            self.assertEqual(peer.hello_reply, ACCEPT)
 
     def flood(self, server):
         """Floods the server's peer port until the test ends."""
@@ -235,7 +235,7 @@ class Strangers(PeersTest):
         self.addCleanup(attacker.kill)
         self.assertEqual(attacker.stdout.readline(), "the first blow\n")
 
-    def test_a_restarted_member_is_let_in_during_a_flood(self):
+    def test_restarted_member_connects_during_a_flood(self):
         other, restarted = [s for s in self.cluster.first if s is not self.cluster.leader()]
         restarted.kill()
         for server in self.cluster.running():
@@ -247,17 +247,17 @@ class Strangers(PeersTest):
             wait_for("a write", lambda: client.call("POST", PATH, configmap(
                 f"x-{self.rng.randrange(1 << 32)}", "1")).code == 201)  # fmt: skip
 
-    def test_addresses_that_nobody_can_reach_are_refused(self):
+    def test_unreachable_peer_addresses_are_rejected(self):
         for address in ("nonsense", "10.0.0.4", "10.0.0.4:0", "0.0.0.0:7443", "https://s4:7443"):
             for server in self.cluster.running():
                 with server.client(timeout_s=40) as client:
-                    answer = client.call("POST", "/tutti/v1/cluster/members",
+                    response = client.call("POST", "/tutti/v1/cluster/members",
                                          {"name": "s4", "peerAddress": address})  # fmt: skip
-                self.assertEqual(answer.code, 400, answer.text)
-                self.assertIn("give HOST:PORT", answer.text)
+                self.assertEqual(response.code, 400, response.text)
+                self.assertIn("give HOST:PORT", response.text)
 
 
-class Away(PeersTest):
+class Offline(PeersTest):
     def join(self, name):
         server = self.cluster.add_server(name)
         leader = self.cluster.leader()
@@ -272,14 +272,14 @@ class Away(PeersTest):
         server.wait_ready()
         return server
 
-    def test_a_server_that_knew_only_those_who_went_finds_the_others(self):
+    def test_server_whose_peers_were_all_replaced_finds_the_new_ones(self):
         away, *replaced = self.cluster.first
         away.kill()
         newer = []
         for number, server in enumerate(replaced):
             newer.append(self.join(f"s{4 + number}"))
-            answer = self.change("remove", server.name)
-            if answer.code == 503 and "ask again" in answer.text:  # it was the leader
+            response = self.change("remove", server.name)
+            if response.code == 503 and "ask again" in response.text:  # it was the leader
                 self.must("remove", server.name)
             server.kill()
         away.membership = ["--join", f"https://127.0.0.1:{newer[0].api_port}"]
@@ -287,7 +287,7 @@ class Away(PeersTest):
         newer[0].kill()  # the returned server is now needed for a quorum
         self.assert_writes(away)
 
-    def test_who_was_away_finds_a_newer_member_without_a_leader(self):
+    def test_returning_server_finds_a_newer_member_without_a_leader(self):
         """Two of three voters must elect a leader, but one does not know of the other."""
         stays = self.cluster.leader()
         away, replaced = [s for s in self.cluster.first if s is not stays]

@@ -36,10 +36,10 @@ import unittest
 
 from balancer_test import Balancer
 from bind import PATH as RECORDS
-from bind import ZONE, Bind, Way
+from bind import ZONE, Bind, DnsProxy
 from cluster import ROOT, SKIP, Cluster, run_tests, wait_for
 from servers_test import PATH as SERVERS
-from servers_test import POOLS, SOFTWARE, can_make_namespaces
+from servers_test import POOLS, SOFTWARE, can_create_namespaces
 
 GROUP = "/apis/infra.tutti.dev/v1"
 BACKENDS = f"{GROUP}/namespaces/default/loadbalancerbackends"
@@ -89,7 +89,7 @@ STEP_S = 20  # less than the 30 s refresh period of servers and records
 ANSIBLE_S = 45  # per run, on a busy host
 HOLD = "example.test/hold"  # a finalizer
 # The states of the failed server and its replacement, in order.
-WAY = [
+STATES = [
     "Failing",
     "Failed, then Creating",
     "Failed, then Installing",
@@ -100,14 +100,14 @@ WAY = [
 ]
 
 
-class Visitor(threading.Thread):
+class LoadClient(threading.Thread):
     """Sends requests continuously and records those that fail."""
 
     def __init__(self, balancer):
         super().__init__()
         self.balancer = balancer
         self.is_over = threading.Event()
-        self.answered = 0
+        self.succeeded = 0
         self.failed = []
 
     def run(self):
@@ -116,12 +116,12 @@ class Visitor(threading.Thread):
                 status, _ = self.balancer.get("/", "HEAD")
             except (OSError, http.client.HTTPException) as error:
                 status = repr(error)
-            self.answered += status == 200
+            self.succeeded += status == 200
             if status != 200:
                 self.failed.append(status)
 
 
-class Onlooker(threading.Thread):
+class ProcessMonitor(threading.Thread):
     """Records the command lines of all processes, which any local user can read."""
 
     def __init__(self):
@@ -143,7 +143,7 @@ def reach(what, condition, timeout_s=STEP_S):
     print(f"{time.monotonic() - begun:5.1f} s  {what}", flush=True)
 
 
-def run_beside(thread, add_cleanup):
+def run_in_background(thread, add_cleanup):
     thread.start()
     add_cleanup(thread.join)
     add_cleanup(thread.is_over.set)
@@ -180,17 +180,17 @@ class Pools(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.shared, True)
         cls.write_providers()
         cls.bind = cls.enterClassContext(Bind())
-        cls.way = cls.enterClassContext(Way(cls.bind.port))
+        cls.proxy = cls.enterClassContext(DnsProxy(cls.bind.port))
         cls.balancer = cls.enterClassContext(Balancer())
         cls.cluster = cls.enterClassContext(Cluster(options=["--providers", cls.dir]))
         key = {"keyname": "tutti", "secret": cls.bind.tool("bind_secret", cls.bind.dir)}
         cls.zone_key = key["secret"]
-        cls.onlooker = run_beside(Onlooker(), cls.addClassCleanup)
+        cls.monitor = run_in_background(ProcessMonitor(), cls.addClassCleanup)
         cls.first_revision = cls.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
         cls.make("namespaces/default/secrets", "Secret", "zone-key", stringData=key)
         cls.make("loadbalancers", "LoadBalancer", "web", spec={
             "server": f"127.0.0.1:{cls.balancer.api}", "backend": "web", "namespaces": ["*"]})
-        cls.make_pool(cls.make_login())
+        cls.create_pool(cls.create_login())
 
     @classmethod
     def write_providers(cls):
@@ -212,11 +212,11 @@ class Pools(unittest.TestCase):
     @classmethod
     def make(cls, path, kind, name, **rest):
         api, group = ("v1", "/api/v1") if kind == "Secret" else ("infra.tutti.dev/v1", GROUP)
-        wish = {"apiVersion": api, "kind": kind, "metadata": {"name": name}, **rest}
-        cls.cluster.call("POST", f"{group}/{path}", wish, codes=(201,))
+        manifest = {"apiVersion": api, "kind": kind, "metadata": {"name": name}, **rest}
+        cls.cluster.call("POST", f"{group}/{path}", manifest, codes=(201,))
 
     @classmethod
-    def make_login(cls):
+    def create_login(cls):
         """Creates Ansible's SSH key and its Secret, and returns the public key."""
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{cls.dir}/key"],
                        check=True)  # fmt: skip
@@ -228,7 +228,7 @@ class Pools(unittest.TestCase):
             return public.read().strip()
 
     @classmethod
-    def make_pool(cls, key):
+    def create_pool(cls, key):
         """Creates a pool and waits until its two servers are serving."""
         cls.addClassCleanup(cls.remove_pool)
         cls.make("namespaces/default/serverpools", "ServerPool", "web", spec={
@@ -236,10 +236,10 @@ class Pools(unittest.TestCase):
             "server": {"provider": "netns", "authorizedKeys": [key]},
             "software": {"playbook": "web", "sshKeySecretRef": {"name": "login"}},
             "loadBalancer": {"name": "web", "port": PORT},
-            "records": {"server": cls.way.server, "zone": ZONE, "name": "web",
+            "records": {"server": cls.proxy.server, "zone": ZONE, "name": "web",
                         "ttl": 1,  # a working server waits this long before it leaves
                         "tsigSecretRef": {"name": "zone-key"}}})  # fmt: skip
-        reach("two serve", cls.is_whole, ANSIBLE_S)
+        reach("two serve", cls.is_serving, ANSIBLE_S)
 
     @classmethod
     def remove_pool(cls):
@@ -250,19 +250,19 @@ class Pools(unittest.TestCase):
         left = [cls.cluster.call("GET", f"{GROUP}/namespaces/default/{kind}")["items"]
                 for kind in ("servers", "software", "loadbalancerbackends")]  # fmt: skip
         assert left == [[], [], []], left
-        assert cls.bind.ask(f"web.{ZONE}") == []
+        assert cls.bind.query(f"web.{ZONE}") == []
 
     @classmethod
     def members(cls):
         return members_of(cls.cluster.call("GET", f"{POOLS}/web"))
 
     @classmethod
-    def is_whole(cls):
+    def is_serving(cls):
         return [one["step"] for one in cls.members().values()] == ["Serving"] * 2
 
     def setUp(self):
         """Starts a client that sends requests throughout the test."""
-        self.visitor = run_beside(Visitor(self.balancer), self.addCleanup)
+        self.load_client = run_in_background(LoadClient(self.balancer), self.addCleanup)
         self.revision = self.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
 
     def patch(self, path, **change):
@@ -278,12 +278,12 @@ class Pools(unittest.TestCase):
 
     def keep(self, path):
         """Adds a finalizer to an object and returns a function that removes it."""
-        def let_go():
-            there = self.cluster.call("GET", path, codes=(200, 404))["metadata"]
-            if HOLD not in there.get("finalizers", []):
+        def remove_finalizer():
+            current = self.cluster.call("GET", path, codes=(200, 404))["metadata"]
+            if HOLD not in current.get("finalizers", []):
                 return True
-            change = {"resourceVersion": there["resourceVersion"],
-                      "finalizers": [one for one in there["finalizers"] if one != HOLD]}
+            change = {"resourceVersion": current["resourceVersion"],
+                      "finalizers": [one for one in current["finalizers"] if one != HOLD]}
             return self.cluster.call(
                 "PATCH", path, {"metadata": change},
                 {"Content-Type": "application/merge-patch+json"}, (200, 409))["kind"] != "Status"
@@ -291,30 +291,30 @@ class Pools(unittest.TestCase):
         self.cluster.call("PATCH", path,
                           [{"op": "add", "path": "/metadata/finalizers/-", "value": HOLD}],
                           {"Content-Type": "application/json-patch+json"})  # fmt: skip
-        self.addCleanup(wait_for, "it is let go", let_go)
-        return lambda: wait_for("it is let go", let_go)
+        self.addCleanup(wait_for, "it is let go", remove_finalizer)
+        return lambda: wait_for("it is let go", remove_finalizer)
 
     def lines(self, name):
         """Returns the words of a file that the machines write."""
         path = self.shared / name
         return path.read_text(encoding="ascii").split() if path.exists() else []
 
-    def nobody_noticed(self):
-        self.visitor.is_over.set()
-        self.visitor.join()
-        self.assertEqual(self.visitor.failed, [])
-        self.assertGreater(self.visitor.answered, 100)
+    def assert_no_failed_requests(self):
+        self.load_client.is_over.set()
+        self.load_client.join()
+        self.assertEqual(self.load_client.failed, [])
+        self.assertGreater(self.load_client.succeeded, 100)
 
     def history(self, path, revision=None):
         """Returns (event type, object) for each change since `revision` or the start of the test.
         """
         with self.cluster.client() as client:
-            told = client.call("GET", f"{path}?watch=1&timeoutSeconds=1&resourceVersion="
+            output = client.call("GET", f"{path}?watch=1&timeoutSeconds=1&resourceVersion="
                                       f"{revision or self.revision}").text  # fmt: skip
-        return [(event["type"], event["object"]) for event in map(json.loads, told.splitlines())]
+        return [(event["type"], event["object"]) for event in map(json.loads, output.splitlines())]
 
     @staticmethod
-    def end_machine(uid):
+    def kill_machine(uid):
         """Kills all processes of a machine."""
         with open(f"{MACHINES}/{uid}/number", encoding="ascii") as file:
             namespace = f"tutti-{file.read()}"
@@ -335,11 +335,11 @@ class Pools(unittest.TestCase):
         """Checks that machines, HAProxy and DNS match the pool. `servers` is the Server history."""
         members = self.members()
         addresses = sorted(one["address"] for one in members.values())
-        self.assertEqual(self.bind.ask(f"web.{ZONE}"), addresses)
+        self.assertEqual(self.bind.query(f"web.{ZONE}"), addresses)
         self.assertEqual(self.balanced(), {f"{one}:{PORT}": "UP" for one in addresses})
         uids = {one["metadata"]["name"]: one["metadata"]["uid"] for _, one in servers}
-        there = {name for name, uid in uids.items() if os.path.exists(f"{MACHINES}/{uid}")}
-        self.assertEqual(there, uids.keys() & members.keys())
+        current = {name for name, uid in uids.items() if os.path.exists(f"{MACHINES}/{uid}")}
+        self.assertEqual(current, uids.keys() & members.keys())
 
     def check_order(self, replacement):
         """Checks that each step happened once and that DNS pointed to the new server before the old
@@ -348,7 +348,7 @@ class Pools(unittest.TestCase):
         pools = [(replacement.place(pool), pool) for _, pool in self.history(POOLS)]
         places = [place for place, _ in itertools.groupby(pools, lambda one: one[0])
                   if place != "Serving"]  # fmt: skip
-        self.assertEqual(places, [*WAY, "Gone, then Serving"])
+        self.assertEqual(places, [*STATES, "Gone, then Serving"])
         addresses = {one["address"] for one in self.members().values()}
         named = next(record for _, record in self.history(RECORDS)
                      if set(record["status"].get("values", [])) == addresses)  # fmt: skip
@@ -357,18 +357,18 @@ class Pools(unittest.TestCase):
 
     def plans(self):
         """Returns all plan output for changing and for copying both credentials."""
-        wishes = []
+        manifests = []
         for name, entry in (("login", "ssh-privatekey"), ("zone-key", "secret")):
-            there = self.cluster.call("GET", f"{SECRETS}/{name}")
-            changed = {**there["data"], entry: base64.b64encode(b"another").decode()}
-            wishes += [{**there, "metadata": {"name": f"{name}-copy"}},
-                       {**there, "metadata": {"name": name}, "data": changed}]  # fmt: skip
+            current = self.cluster.call("GET", f"{SECRETS}/{name}")
+            changed = {**current["data"], entry: base64.b64encode(b"another").decode()}
+            manifests += [{**current, "metadata": {"name": f"{name}-copy"}},
+                       {**current, "metadata": {"name": name}, "data": changed}]  # fmt: skip
         path = f"{self.cluster.dir}/secrets.json"
-        self.write(path, json.dumps({"apiVersion": "v1", "kind": "List", "items": wishes}))
+        self.write(path, json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests}))
         saved = pathlib.Path(f"{path}.plan")
-        told = [self.cluster.ctl("plan", "-f", path, *how, code=2)
+        output = [self.cluster.ctl("plan", "-f", path, *how, code=2)
                 for how in (("--out", str(saved)), ("-o", "json"))]  # fmt: skip
-        return "".join([*told, saved.read_text(encoding="utf-8")])
+        return "".join([*output, saved.read_text(encoding="utf-8")])
 
     def check_credentials(self):
         """Checks that neither credential has leaked, plain or base64, since the pool's creation."""
@@ -376,19 +376,19 @@ class Pools(unittest.TestCase):
                   for key in (self.login_key, self.zone_key)]  # fmt: skip
         self.assertTrue(all(key in str(self.cluster.call("GET", SECRETS)) for key in stored))
         own_lines = self.login_key.splitlines()[2:-2]  # the other lines are the same in all keys
-        pieces = [*stored, self.zone_key, *own_lines]
+        fragments = [*stored, self.zone_key, *own_lines]
         kinds = {POOLS: "sshKeySecretRef", SERVERS: "hostKeys", SOFTWARE: "PLAY RECAP",
                  BACKENDS: "drainSeconds", RECORDS: "tsigSecretRef", EVENTS: "Installing"}
         with concurrent.futures.ThreadPoolExecutor(len(kinds)) as threads:
-            told = threads.map(lambda path: str(self.history(path, self.first_revision)), kinds)
+            output = threads.map(lambda path: str(self.history(path, self.first_revision)), kinds)
         # Each source comes with a marker that proves that the right text is searched.
-        places = [*zip(kinds, kinds.values(), told),
+        places = [*zip(kinds, kinds.values(), output),
                   ("plans", "ssh-privatekey", self.plans()),
-                  ("command lines", "--private-key", "\n".join(self.onlooker.seen.copy())),
+                  ("command lines", "--private-key", "\n".join(self.monitor.seen.copy())),
                   *((one.log_path, '"level"', one.log()) for one in self.cluster.servers.values())]
         for place, sign, text in places:
             self.assertTrue(sign in text, f"{place}: no {sign}")
-            self.assertFalse(any(piece in text for piece in pieces), f"{place}: a credential")
+            self.assertFalse(any(fragment in text for fragment in fragments), f"{place}: a credential")
 
     def kill_leader_at(self, replacement, step, timeout_s=STEP_S):
         """Kills the leader during a blocked step and checks that the next one sees the same state.
@@ -403,15 +403,15 @@ class Pools(unittest.TestCase):
         self.cluster.leader()
         self.assertEqual(place(), step)
 
-    def test_a_failed_server_is_replaced_whoever_leads(self):
+    def test_a_failed_server_is_replaced_across_leader_changes(self):
         before = self.members()
         replacement = Replacement(before.keys(), min(before))
         old = self.cluster.call("GET", f"{SERVERS}/{replacement.old}")
         create, install, delete = map(self.hold, ("netns-apply", "ansible-apply", "netns-delete"))
         detach = self.keep(f"{BACKENDS}/{replacement.old}")
         self.patch(f"{POOLS}/web", spec={"failureSeconds": 3600})
-        self.end_machine(old["metadata"]["uid"])
-        steps = iter(WAY)
+        self.kill_machine(old["metadata"]["uid"])
+        steps = iter(STATES)
         self.kill_leader_at(replacement, next(steps))
         self.patch(f"{POOLS}/web", spec={"failureSeconds": 1})
         self.kill_leader_at(replacement, next(steps))
@@ -421,38 +421,38 @@ class Pools(unittest.TestCase):
         self.kill_leader_at(replacement, next(steps))
         install()
         self.kill_leader_at(replacement, next(steps), ANSIBLE_S)
-        reach("the old one is not named", lambda: len(self.bind.ask(f"web.{ZONE}")) == 1)
-        update = self.way.stop("arrived", "update")
-        self.addCleanup(update.go_on)
+        reach("the old one is not named", lambda: len(self.bind.query(f"web.{ZONE}")) == 1)
+        update = self.proxy.stop("arrived", "update")
+        self.addCleanup(update.release)
         join()
-        reach("the DNS update arrives", update.is_there.is_set)
-        again = self.way.stop("arrived", "update")  # the next leader's update
-        self.addCleanup(again.go_on)
+        reach("the DNS update arrives", update.reached.is_set)
+        again = self.proxy.stop("arrived", "update")  # the next leader's update
+        self.addCleanup(again.release)
         self.kill_leader_at(replacement, next(steps))
         update.lose()
-        again.go_on()
+        again.release()
         self.kill_leader_at(replacement, next(steps))
         detach()
         self.kill_leader_at(replacement, next(steps))
         delete()
-        reach("the old one is gone", self.is_whole)
-        self.nobody_noticed()
+        reach("the old one is gone", self.is_serving)
+        self.assert_no_failed_requests()
         self.check_order(replacement)
         servers = self.history(SERVERS)
         self.check_end(servers)
-        made = {one["metadata"]["name"] for what, one in servers if what == "ADDED"}
-        self.assertEqual(made, {new})
+        added = {one["metadata"]["name"] for what, one in servers if what == "ADDED"}
+        self.assertEqual(added, {new})
         self.check_credentials()
 
-    def test_another_version_replaces_one_server_after_the_other(self):
+    def test_new_version_replaces_servers_one_at_a_time(self):
         before = self.members().keys()
         self.patch(f"{POOLS}/web", spec={"software": {"variables": {"version": "2"}}})
-        reach("both are new", lambda: self.is_whole() and not self.members().keys() & before,
+        reach("both are new", lambda: self.is_serving() and not self.members().keys() & before,
               2 * ANSIBLE_S)  # fmt: skip
-        self.nobody_noticed()
+        self.assert_no_failed_requests()
         self.check_end(self.history(SERVERS))
 
-    def look_after(self, name, timeout_s):
+    def refresh_software(self, name, timeout_s):
         """Refreshes every Software by changing its timeout, and returns the status of `name`."""
         def are_renewed():
             return all(one["spec"]["timeoutSeconds"] == timeout_s
@@ -469,39 +469,39 @@ class Pools(unittest.TestCase):
         first = self.cluster.call("GET", f"{SOFTWARE}/{name}")["status"]
         self.assertRegex(first["hash"], "^[0-9a-f]{64}$")
         self.assertIn("TASK [service : start it, first]", first["output"])
-        same = self.look_after(name, 601)
+        same = self.refresh_software(name, 601)
         self.assertEqual(self.lines(f"runs-{name}"), runs)
         self.assertEqual((same["hash"], same["output"]), (first["hash"], first["output"]))
         self.write(f"{self.dir}/playbooks/web/roles/service/defaults/main.yml", "motto: other")
-        changed = self.look_after(name, 602)
+        changed = self.refresh_software(name, 602)
         self.assertEqual(self.lines(f"runs-{name}"), [*runs, "other"])
         self.assertNotEqual(changed["hash"], first["hash"])
         self.assertIn("TASK [service : start it, other]", changed["output"])
 
     # Must sort last by name, because it leaves the pool with one server.
-    def test_with_fewer_replicas_one_leaves_once_it_has_answered(self):
+    def test_with_fewer_replicas_a_server_drains_before_leaving(self):
         before = self.members()
         threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
-        answer, asked = self.hold("slow"), []
+        unblock, pending = self.hold("slow"), []
         while set(self.lines("slow")) != before.keys():  # until every server has a request
-            asked.append(threads.submit(self.balancer.get, "/slow"))
-            wait_for("it has arrived", lambda: len(self.lines("slow")) == len(asked))
+            pending.append(threads.submit(self.balancer.get, "/slow"))
+            wait_for("it has arrived", lambda: len(self.lines("slow")) == len(pending))
         self.patch(f"{POOLS}/web", spec={"replicas": 1})
         reach("one gets no new requests", lambda: "MAINT" in self.balanced().values())
-        answered = self.visitor.answered
-        reach("the other answers them", lambda: self.visitor.answered > answered + 100)
+        succeeded = self.load_client.succeeded
+        reach("the other answers them", lambda: self.load_client.succeeded > succeeded + 100)
         leaving = [one["message"] for one in self.members().values() if one["step"] == "Leaving"]
         self.assertEqual(leaving, ["its connections end"])
-        answer()
-        self.assertEqual([one.result() for one in asked],
+        unblock()
+        self.assertEqual([one.result() for one in pending],
                          [(200, name) for name in self.lines("slow")])  # fmt: skip
         reach("it is gone", lambda: len(self.members()) == 1)
-        self.nobody_noticed()
+        self.assert_no_failed_requests()
         self.check_end(self.history(SERVERS))
 
 
 if __name__ == "__main__":
-    if not can_make_namespaces() or not shutil.which("ansible-playbook"):
+    if not can_create_namespaces() or not shutil.which("ansible-playbook"):
         print("servers need root, ip, ssh and sshd, and their software ansible")
         sys.exit(SKIP)
     run_tests(__doc__.split("\n", maxsplit=1)[0])

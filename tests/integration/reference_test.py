@@ -36,7 +36,7 @@ class ReferenceTest(unittest.TestCase):
         command = [f"{ROOT}/tools/reference.py", programs(), cls.dir.name, "1.2.3", "2026-01-02"]
         subprocess.run([sys.executable, *command], check=True)
 
-    def offers(self, *shell):
+    def check_completions(self, *shell):
         if not shutil.which(shell[0]):
             self.skipTest(f"{shell[0]} is not installed")
         for line, word in LINES.items():
@@ -59,13 +59,13 @@ class ReferenceTest(unittest.TestCase):
                 self.assertNotRegex(handle.read(), r"\| (\*\*Required.\*\* )? \|", page)
 
     def test_bash_completes(self):
-        self.offers("bash", "-c", BASH, "-")
+        self.check_completions("bash", "-c", BASH, "-")
 
     def test_zsh_completes(self):
-        self.offers("zsh", "-c", ZSH, "-")
+        self.check_completions("zsh", "-c", ZSH, "-")
 
     def test_fish_completes(self):
-        self.offers("fish", "--no-config", "-c", FISH)
+        self.check_completions("fish", "--no-config", "-c", FISH)
 
     def test_man_pages_can_be_read(self):
         if not shutil.which("man"):

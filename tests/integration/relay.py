@@ -23,7 +23,7 @@ import socket
 import subprocess
 import sys
 
-PIECE = 1 << 16
+CHUNK_SIZE = 1 << 16
 HELD_MAX = 1 << 20
 
 
@@ -134,27 +134,27 @@ class Switch:
     def watch(self, pipe):
         """Updates the selector's events for a pipe; a pipe that is cut has none."""
         for end in pipe.ends:
-            wanted = 0
+            mask = 0
             if pipe.pair not in self.cut:
                 if len(pipe.held[end]) < HELD_MAX:
-                    wanted |= selectors.EVENT_READ
+                    mask |= selectors.EVENT_READ
                 if pipe.held[pipe.other(end)]:
-                    wanted |= selectors.EVENT_WRITE
+                    mask |= selectors.EVENT_WRITE
             known = end in self.selector.get_map()
-            if wanted and known:
-                self.selector.modify(end, wanted, pipe)
-            elif wanted:
-                self.selector.register(end, wanted, pipe)
+            if mask and known:
+                self.selector.modify(end, mask, pipe)
+            elif mask:
+                self.selector.register(end, mask, pipe)
             elif known:
                 self.selector.unregister(end)
 
     def move(self, pipe, end, events):
         try:
             if events & selectors.EVENT_READ:
-                piece = end.recv(PIECE)
-                if not piece:
+                chunk = end.recv(CHUNK_SIZE)
+                if not chunk:
                     raise OSError("end")
-                pipe.held[end] += piece
+                pipe.held[end] += chunk
             for reader in pipe.ends:
                 writer = pipe.other(reader)
                 if pipe.held[reader]:

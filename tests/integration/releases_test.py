@@ -54,8 +54,8 @@ OBJECTS = [
 
 def put(client, path, name, body):
     metadata = dict(body.get("metadata", {}), name=name)
-    answer = client.call("POST", path, {**body, "metadata": metadata})
-    assert answer.code == 201, answer.text
+    response = client.call("POST", path, {**body, "metadata": metadata})
+    assert response.code == 201, response.text
     return f"{path}/{name}"
 
 
@@ -68,10 +68,10 @@ def make(version):
             paths = [put(client, *each) for each in OBJECTS[:half]]
             assert client.call("POST", "/tutti/v1/cluster/snapshot", {}).code == 200
             paths += [put(client, *each) for each in OBJECTS[half:]]
-            said = {path: client.call("GET", path).json for path in paths}
+            objects = {path: client.call("GET", path).json for path in paths}
         server.kill()
         with open(f"{cluster.dir}/objects.json", "w", encoding="utf-8") as handle:
-            json.dump(said, handle, indent=1)
+            json.dump(objects, handle, indent=1)
         with tarfile.open(f"{RELEASES}/{version}.tar.xz", "w:xz") as archive:
             archive.add(server.data_dir, "data")
             archive.add(f"{cluster.pki}/seal.key", "seal.key")
@@ -89,13 +89,13 @@ def missing(old, new, path=""):
     return None if old == new else f"{path} is {new!r}, was {old!r}"
 
 
-def settled(said):
+def settled(item):
     """Returns the object without the fields that controllers keep changing."""
-    metadata = {k: v for k, v in said["metadata"].items() if k not in ("resourceVersion",)}
-    return {**{k: v for k, v in said.items() if k != "status"}, "metadata": metadata}
+    metadata = {k: v for k, v in item["metadata"].items() if k not in ("resourceVersion",)}
+    return {**{k: v for k, v in item.items() if k != "status"}, "metadata": metadata}
 
 
-def gets_new_rules(client):
+def check_new_rules(client):
     """Checks that the built-in roles of an old version gain the rules added since."""
     role = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:aggregate-to-view"
     wait_for("rules that are new", lambda: any(
@@ -110,14 +110,14 @@ def read(archive_path):
     shutil.move(f"{cluster.dir}/old/data", server.data_dir)
     shutil.copy(f"{cluster.dir}/old/seal.key", f"{cluster.pki}/seal.key")
     with open(f"{cluster.dir}/old/objects.json", encoding="utf-8") as handle:
-        said = json.load(handle)
+        objects = json.load(handle)
     with cluster, server.client() as client:
-        for path, old in said.items():
-            answer = client.call("GET", path)
-            assert answer.code == 200, f"{path}: {answer.text}"
-            lack = missing(settled(old), settled(answer.json))
-            assert not lack, f"{path}{lack}"
-        gets_new_rules(client)
+        for path, old in objects.items():
+            response = client.call("GET", path)
+            assert response.code == 200, f"{path}: {response.text}"
+            difference = missing(settled(old), settled(response.json))
+            assert not difference, f"{path}{difference}"
+        check_new_rules(client)
         put(client, f"{CORE}/configmaps", "later", {"data": {}})
         disks = "/apis/example.org/v1/namespaces/default/disks"
         kind = {"apiVersion": "example.org/v1", "kind": "Disk"}

@@ -78,9 +78,9 @@ class Actor:
         except Exception as error:  # noqa: BLE001
             self.errors.append(f"{type(self).__name__} of {self.server.name}: {error!r}")
 
-    def expect(self, answer, *codes):
-        if answer.code not in codes:
-            raise AssertionError(f"{answer.code}: {answer.text}")
+    def expect(self, reply, *codes):
+        if reply.code not in codes:
+            raise AssertionError(f"{reply.code}: {reply.text}")
 
     def stop(self):
         self.stopping = True
@@ -162,10 +162,10 @@ class User(Actor):
                 client.context = context
                 while time.time() < ends - LIFE_S / 3:
                     self.expect(client.call("GET", f"{PATH}?limit=1"), 200)
-                answer = client.call("POST", "/tutti/v1/certificates/renew", {"csr": csr})
-                self.expect(answer, 201)
+                reply = client.call("POST", "/tutti/v1/certificates/renew", {"csr": csr})
+                self.expect(reply, 201)
             with open(f"{path}.new", "w", encoding="ascii") as handle:
-                handle.write(answer.json["certificate"])
+                handle.write(reply.json["certificate"])
             os.rename(f"{path}.new", path)
             self.count += 1
 
@@ -205,8 +205,8 @@ class Rotation(unittest.TestCase):
 
     def lease(self, cluster):
         with cluster.client() as client:
-            answer = client.call("GET", f"{LEASES}/n1")
-        return answer.json["spec"]["renewTime"] if answer.code == 200 else None
+            reply = client.call("GET", f"{LEASES}/n1")
+        return reply.json["spec"]["renewTime"] if reply.code == 200 else None
 
     def test_renewals_under_load_break_nothing(self):
         with Cluster() as cluster:

@@ -18,7 +18,7 @@ import threading
 import time
 import unittest
 
-from cluster import Answer, Client, Cluster, Settings, run_tests, wait_for
+from cluster import Response, Client, Cluster, Settings, run_tests, wait_for
 from workload import PATH, configmap
 
 SECRETS = "/api/v1/namespaces/default/secrets"
@@ -105,9 +105,9 @@ class SecurityTest(unittest.TestCase):
         return self.call(*args, **kwargs).code
 
     def must(self, *args, **kwargs):
-        answer = self.call(*args, **kwargs)
-        self.assertIn(answer.code, (200, 201), answer.text)
-        return answer
+        reply = self.call(*args, **kwargs)
+        self.assertIn(reply.code, (200, 201), reply.text)
+        return reply
 
 
 class Identities(SecurityTest):
@@ -127,7 +127,7 @@ class Identities(SecurityTest):
             self.assertEqual(self.code("", "GET", path), 401, path)
         self.assertEqual(self.code("", "POST", PATH, configmap("x", "1")), 401)
 
-    def test_certificate_of_another_authority(self):
+    def test_certificate_of_another_ca(self):
         other = f"{self.cluster.dir}/other"
         self.cluster.ctl("pki", "init", "--dir", other, "--cluster", "tutti-test")
         self.cluster.issue("user", "admin", "--groups", "tutti:admins", pki=other)
@@ -179,8 +179,8 @@ class Agents(SecurityTest):
             self.must("admin", "POST", SECRETS, secret(f"of-{node}", a=node))
             self.must("admin", "POST", PODS, pod(f"on-{node}", node, f"of-{node}"))
         for server in self.cluster.servers:
-            answer = self.call("n1", "GET", f"{SECRETS}/of-n1", server=server)
-            self.assertEqual(answer.code, 200, f"{server}: {answer.text}")
+            reply = self.call("n1", "GET", f"{SECRETS}/of-n1", server=server)
+            self.assertEqual(reply.code, 200, f"{server}: {reply.text}")
             self.assertEqual(self.code("n1", "GET", f"{PODS}/on-n1", server=server), 200)
             self.assertEqual(self.code("n1", "GET", f"{SECRETS}/of-n2", server=server), 403)
             self.assertEqual(self.code("n1", "GET", f"{PODS}/on-n2", server=server), 403)
@@ -207,7 +207,7 @@ class Agents(SecurityTest):
             wait_for(f"the watch of {watch.server} ends", lambda w=watch: w.ended, REVOKE_S)
             watch.close()
 
-    def test_what_is_judged_of_a_selector_is_what_is_used(self):
+    def test_selector_cannot_bypass_authorization(self):
         """An agent selects its own node and another node's pod in other parts of the request."""
         for node in ("n6", "n7"):
             self.cluster.issue("agent", node)
@@ -232,22 +232,22 @@ class Agents(SecurityTest):
             f"{SECRETS}?fieldSelector=metadata.name%3Dof-n7&{name}",
         ):  # fmt: skip
             for watch in ("", "&watch=1&timeoutSeconds=1"):
-                answer = self.call("n6", "GET", path + watch)
-                if answer.code == 200:  # an error may repeat the requested name
-                    self.assertNotIn("of-n7", answer.text, path + watch)
+                reply = self.call("n6", "GET", path + watch)
+                if reply.code == 200:  # an error may repeat the requested name
+                    self.assertNotIn("of-n7", reply.text, path + watch)
         for path in (
             f"{PODS}?{own}", f"/api/v1/pods?{own}", f"{PODS}/on-n6?{own}",
             f"{PODS}?f%69eld%53elector=spec.nodeName%3D%3Dn6", f"{SECRETS}?{name}",
         ):  # fmt: skip
             for watch in ("", "&watch=1&timeoutSeconds=1"):
-                answer = self.call("n6", "GET", path + watch)
-                self.assertEqual(answer.code, 200, path + watch)
-                self.assertIn("of-n6", answer.text)
-                self.assertNotIn("of-n7", answer.text)
+                reply = self.call("n6", "GET", path + watch)
+                self.assertEqual(reply.code, 200, path + watch)
+                self.assertIn("of-n6", reply.text)
+                self.assertNotIn("of-n7", reply.text)
         for path in (f"{PODS}?{own}", f"{PODS}/on-n7?{own}", f"{SECRETS}?{name}"):
             self.assertEqual(self.code("n6", "DELETE", path), 403, path)
 
-    def test_an_agent_fills_no_server_with_what_it_reports(self):
+    def test_an_agent_cannot_exceed_its_reporting_limits(self):
         """The limit holds for concurrent requests to different servers."""
         self.cluster.issue("agent", "n8")
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n8"}}
@@ -270,7 +270,7 @@ class Agents(SecurityTest):
         node["status"] = {"nodeInfo": {"bootID": "x" * 200000}}
         self.assertEqual(self.code("n8", "PUT", "/api/v1/nodes/n8/status", node), 413)
 
-    def test_a_right_that_ended_counts_on_no_server(self):
+    def test_a_revoked_permission_is_denied_on_every_server(self):
         """Includes lagging servers, because authorization reads up-to-date state."""
         self.cluster.issue("agent", "n5")
         item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n5"}}
@@ -280,50 +280,50 @@ class Agents(SecurityTest):
             admin = stack.enter_context(self.cluster.leader().client())
             agents = [stack.enter_context(s.client("n5")) for s in self.cluster.first]
             for number in range(20):
-                answer = admin.call("POST", PODS, pod(f"brief-{number}", "n5", "of-n5"))
-                self.assertEqual(answer.code, 201, answer.text)
+                reply = admin.call("POST", PODS, pod(f"brief-{number}", "n5", "of-n5"))
+                self.assertEqual(reply.code, 201, reply.text)
                 codes = [agent.call("GET", f"{SECRETS}/of-n5").code for agent in agents]
                 self.assertEqual(codes, [200] * len(agents))
                 admin.call("DELETE", f"{PODS}/brief-{number}?gracePeriodSeconds=0")
                 codes = [agent.call("GET", f"{SECRETS}/of-n5").code for agent in agents]
                 self.assertEqual(codes, [403] * len(agents))
 
-    def test_a_new_token_may_begin_with_a_large_request(self):
+    def test_a_new_token_works_for_a_large_first_request(self):
         """A lagging server catches up before it rejects an unknown token."""
         leader = self.cluster.leader()
         slow = next(server for server in self.cluster.first if server is not leader)
         accounts = "/api/v1/namespaces/default/serviceaccounts"
         maps = "/api/v1/namespaces/default/configmaps"
         large = json.dumps({"metadata": {"name": "large"}, "data": {"a": "x" * 20_000}})
-        with leader.client() as admin, slow.client(user="") as stranger:
+        with leader.client() as admin, slow.client(user="") as anonymous:
 
             def token_of(name):
                 account = admin.call("POST", accounts, {"metadata": {"name": name}})
                 self.assertEqual(account.code, 201, account.text)
-                answer = admin.call("POST", f"{accounts}/{name}/token", {"spec": {}})
-                self.assertEqual(answer.code, 201, answer.text)
-                return {"Authorization": f"Bearer {answer.json['status']['token']}"}
+                reply = admin.call("POST", f"{accounts}/{name}/token", {"spec": {}})
+                self.assertEqual(reply.code, 201, reply.text)
+                return {"Authorization": f"Bearer {reply.json['status']['token']}"}
 
             first = token_of("first")  # creates the signing keys
-            self.assertEqual(stranger.call("GET", maps, headers=first).code, 403)
-            stranger.close()
-            self.assertEqual(stranger.call("GET", "/healthz").code, 200)
+            self.assertEqual(anonymous.call("GET", maps, headers=first).code, 403)
+            anonymous.close()
+            self.assertEqual(anonymous.call("GET", "/healthz").code, 200)
             slow.pause()
             try:
-                stranger.connection.request("POST", maps, large, token_of("newcomer"))
+                anonymous.connection.request("POST", maps, large, token_of("newcomer"))
             finally:
                 slow.resume()
-            answer = Answer(stranger.connection.getresponse())
-            self.assertEqual(answer.code, 403, answer.text)  # authenticated, but not authorized
+            reply = Response(anonymous.connection.getresponse())
+            self.assertEqual(reply.code, 403, reply.text)  # authenticated, but not authorized
 
     def test_an_agent_does_not_steer_pods_to_its_node(self):
         nodes = "/api/v1/nodes"
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n3", "labels": {
             "kubernetes.io/hostname": "n3", "node-restriction.kubernetes.io/pci": "yes"}}}
         self.cluster.issue("agent", "n3")
-        answer = self.call("n3", "POST", nodes, node)
-        self.assertEqual(answer.code, 403, answer.text)
-        self.assertIn("not allowed to set the following labels", answer.json["message"])
+        reply = self.call("n3", "POST", nodes, node)
+        self.assertEqual(reply.code, 403, reply.text)
+        self.assertIn("not allowed to set the following labels", reply.json["message"])
         del node["metadata"]["labels"]["node-restriction.kubernetes.io/pci"]
         self.must("n3", "POST", nodes, node)
         merge = {"Content-Type": "application/merge-patch+json"}
@@ -335,23 +335,23 @@ class Agents(SecurityTest):
             ({"metadata": {"finalizers": ["example.com/x"]}}, "finalizers"),
         ):
             with self.cluster.client("s1", "n3") as client:
-                answer = client.call("PATCH", f"{nodes}/n3", change, merge)
-            self.assertEqual(answer.code, 403, change)
-            self.assertIn('node "n3" is not allowed to modify', answer.json["message"])
-            self.assertIn(word, answer.json["message"])
+                reply = client.call("PATCH", f"{nodes}/n3", change, merge)
+            self.assertEqual(reply.code, 403, change)
+            self.assertIn('node "n3" is not allowed to modify', reply.json["message"])
+            self.assertIn(word, reply.json["message"])
         for path, change in (
             (f"{nodes}/n3", {"metadata": {"annotations": {"a": "b"}}}),
             (f"{nodes}/n3/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]},
                                     "metadata": {"labels": {"rack": "1"}}}),
         ):  # fmt: skip
             with self.cluster.client("s1", "n3") as client:
-                answer = client.call("PATCH", path, change, merge)
-            self.assertEqual(answer.code, 200, answer.text)
+                reply = client.call("PATCH", path, change, merge)
+            self.assertEqual(reply.code, 200, reply.text)
         labels = self.must("admin", "GET", f"{nodes}/n3").json["metadata"]["labels"]
         self.assertEqual(labels, {"kubernetes.io/hostname": "n3"})
 
 
-class SealedMetadata(SecurityTest):
+class EncryptedMetadata(SecurityTest):
     def gone(self, path):
         wait_for(f"{path} is gone", lambda: self.code("admin", "GET", path) == 404)
 
@@ -383,8 +383,8 @@ class SealedMetadata(SecurityTest):
         merge = {"Content-Type": "application/merge-patch+json"}
         with self.cluster.client("s1") as client:
             nothing = {"metadata": {"finalizers": None}}
-            answer = client.call("PATCH", f"{inside}/held", nothing, merge)
-        self.assertEqual(answer.code, 200, answer.text)
+            reply = client.call("PATCH", f"{inside}/held", nothing, merge)
+        self.assertEqual(reply.code, 200, reply.text)
         self.gone(f"{inside}/held")
         self.gone("/api/v1/namespaces/leaving")
 
@@ -421,15 +421,15 @@ class Revocation(SecurityTest):
         print(f"  cut after {(ended[0] - began) * 1000:.0f} ms", flush=True)
         self.assertLess(ended[0] - began, REVOKE_S)
         for server in self.cluster.servers:
-            wait_for("no new connection", lambda s=server: self.is_refused(s), REVOKE_S)
+            wait_for("no new connection", lambda s=server: self.is_rejected(s), REVOKE_S)
 
-    def is_refused(self, server):
+    def is_rejected(self, server):
         try:
             return self.code("leaver", "GET", PATH, server=server) == 401
         except (OSError, http.client.HTTPException):
             return True
 
-    def test_a_restarted_server_lets_no_revoked_certificate_in(self):
+    def test_a_restarted_server_rejects_revoked_certificates(self):
         """The server must not respond before it has replayed the revocation from its log."""
         self.cluster.issue("user", "sleeper", "--groups", "tutti:admins")
         self.assertEqual(self.code("sleeper", "GET", "/version", server="s3"), 200)
@@ -470,12 +470,12 @@ class Holder:
         body = {"role": "agent", "name": self.name}
         return self.test.must("admin", "POST", "/tutti/v1/tokens", body).json["token"]
 
-    def keep(self, answer):
-        self.test.assertEqual(answer.code, 201, answer.text)
+    def keep(self, reply):
+        self.test.assertEqual(reply.code, 201, reply.text)
         self.count += 1
         path = f"{self.cluster.dir}/{self.name}-{self.count}.crt"
         with open(path, "w", encoding="ascii") as handle:
-            handle.write(answer.json["certificate"])
+            handle.write(reply.json["certificate"])
         context = ssl.create_default_context(cafile=f"{self.cluster.pki}/ca.crt")
         context.load_cert_chain(path, self.key)
         return context
@@ -484,7 +484,7 @@ class Holder:
         body = {"token": token, "csr": self.csr, "name": self.name}
         return self.test.call("", "POST", "/tutti/v1/join", body)
 
-    def ask(self, context, method, path, body=None, server="s1"):
+    def send(self, context, method, path, body=None, server="s1"):
         """Returns the response, or None if the connection fails."""
         with Client(self.cluster.servers[server].api_port, context) as client:
             try:
@@ -492,9 +492,9 @@ class Holder:
             except (OSError, http.client.HTTPException):
                 return None
 
-    def is_out(self, context, server):
-        answer = self.ask(context, "GET", "/version", server=server)
-        return answer is None or answer.code == 401
+    def is_revoked(self, context, server):
+        reply = self.send(context, "GET", "/version", server=server)
+        return reply is None or reply.code == 401
 
 
 class RevokedIdentity(SecurityTest):
@@ -503,44 +503,44 @@ class RevokedIdentity(SecurityTest):
         first = holder.keep(holder.join(holder.token()))
         early = holder.token()
         renew = ("POST", "/tutti/v1/certificates/renew", {"csr": holder.csr})
-        second = holder.keep(holder.ask(first, *renew, server="s2"))
+        second = holder.keep(holder.send(first, *renew, server="s2"))
         for context in (first, second):
-            self.assertEqual(holder.ask(context, "GET", "/version").code, 200)
+            self.assertEqual(holder.send(context, "GET", "/version").code, 200)
         self.cluster.issue("agent", "n4", "--out", f"{self.cluster.dir}/offline")
         offline = ssl.create_default_context(cafile=f"{self.cluster.pki}/ca.crt")
         offline.load_cert_chain(*(f"{self.cluster.dir}/offline/n4.{e}" for e in ("crt", "key")))
-        self.assertEqual(holder.ask(offline, "GET", "/version").code, 200)
+        self.assertEqual(holder.send(offline, "GET", "/version").code, 200)
         body = {"identity": "spiffe://tutti-test/agent/n4"}
         self.must("admin", "POST", "/tutti/v1/certificates/revoked", body, server="s3")
         for server in self.cluster.servers:
             for name, context in (("first", first), ("second", second), ("offline", offline)):
                 wait_for(f"{name} is out of {server}",
-                         lambda c=context, s=server: holder.is_out(c, s), REVOKE_S)
-            answer = holder.ask(second, *renew, server=server)
-            self.assertTrue(answer is None or answer.code in (401, 403), answer and answer.text)
+                         lambda c=context, s=server: holder.is_revoked(c, s), REVOKE_S)
+            reply = holder.send(second, *renew, server=server)
+            self.assertTrue(reply is None or reply.code in (401, 403), reply and reply.text)
         # A token from before the revocation is rejected too. A newer one readmits the agent.
         self.assertEqual(holder.join(early).code, 401)
         third = holder.keep(holder.join(holder.token()))
-        fourth = holder.keep(holder.ask(third, *renew))
+        fourth = holder.keep(holder.send(third, *renew))
         for server in self.cluster.servers:
             for context in (third, fourth):
-                self.assertEqual(holder.ask(context, "GET", "/version", server=server).code, 200)
-            self.assertTrue(holder.is_out(second, server))
+                self.assertEqual(holder.send(context, "GET", "/version", server=server).code, 200)
+            self.assertTrue(holder.is_revoked(second, server))
         listed = self.must("admin", "GET", "/tutti/v1/certificates/revoked").json["identities"]
         self.assertIn("agent/n4", [entry["identity"] for entry in listed])
 
-    def test_by_serial_one_certificate_only(self):
+    def test_revoking_a_serial_affects_only_that_certificate(self):
         holder = Holder(self, "n3")
         first = holder.keep(holder.join(holder.token()))
         second = holder.keep(
-            holder.ask(first, "POST", "/tutti/v1/certificates/renew", {"csr": holder.csr}))
+            holder.send(first, "POST", "/tutti/v1/certificates/renew", {"csr": holder.csr}))
         text = openssl("x509", "-noout", "-serial", "-in", f"{self.cluster.dir}/n3-1.crt")
         body = {"serial": text.strip().partition("=")[2].lower()}
         self.must("admin", "POST", "/tutti/v1/certificates/revoked", body)
-        wait_for("the first is out", lambda: holder.is_out(first, "s2"), REVOKE_S)
-        self.assertEqual(holder.ask(second, "GET", "/version", server="s2").code, 200)
+        wait_for("the first is out", lambda: holder.is_revoked(first, "s2"), REVOKE_S)
+        self.assertEqual(holder.send(second, "GET", "/version", server="s2").code, 200)
 
-    def test_what_is_no_identity_is_refused(self):
+    def test_invalid_revocation_requests_are_rejected(self):
         for body in ({"identity": "mallory"}, {"identity": "spiffe://other/user/mallory"},
                      {"identity": "user/a", "serial": "00"}, {"serial": "XY"}, {}):  # fmt: skip
             code = self.code("admin", "POST", "/tutti/v1/certificates/revoked", body)
@@ -556,7 +556,7 @@ class Tokens(SecurityTest):
     def token(self, **options):
         return self.must("admin", "POST", "/tutti/v1/tokens", options).json["token"]
 
-    def test_a_token_works_once_even_on_all_servers_at_a_time(self):
+    def test_a_token_works_once_across_concurrent_joins(self):
         token = self.token(role="agent", name="n9")
         body = {"token": token, "csr": self.request("n9"), "name": "n9"}
         with concurrent.futures.ThreadPoolExecutor(9) as pool:
@@ -582,7 +582,7 @@ class Tokens(SecurityTest):
 
 
 class Canaries(SecurityTest):
-    def holds(self, text):
+    def files_containing(self, text):
         """Returns the servers' data and log files that contain `text`."""
         while True:
             try:
@@ -596,7 +596,7 @@ class Canaries(SecurityTest):
             except FileNotFoundError:
                 pass  # a file was renamed; start over
 
-    def test_secrets_are_nowhere_in_the_clear(self):
+    def test_secrets_are_never_stored_in_plaintext(self):
         hidden = secrets.token_hex(24)
         plain = secrets.token_hex(24)
         encoded = base64.b64encode(hidden.encode()).decode()
@@ -613,20 +613,20 @@ class Canaries(SecurityTest):
         self.cluster.wait_equal()
         for server in self.cluster.servers:
             self.must("admin", "POST", "/tutti/v1/cluster/snapshot", server=server)
-        self.assertGreaterEqual(len(self.holds(plain)), 3, "the search misses what is there")
+        self.assertGreaterEqual(len(self.files_containing(plain)), 3, "the search misses what is there")
         with open(f"{self.cluster.pki}/ca.key", encoding="ascii") as handle:
             key = handle.read().splitlines()[1]
         with open(f"{self.cluster.pki}/seal.key", "rb") as handle:
             seal = handle.read().hex()
         parts = (token, token.rpartition(".")[2])
         for text in (hidden, encoded, encoded.rstrip("=")[:-1], *parts, key, seal):
-            self.assertEqual(self.holds(text), [], "found in the clear")
+            self.assertEqual(self.files_containing(text), [], "found in the clear")
         for server in self.cluster.running():
             for name in ("cmdline", "environ"):
                 with open(f"/proc/{server.pid}/{name}", "rb") as handle:
                     self.assertNotIn(hidden.encode(), handle.read())
-        answer = self.must("admin", "GET", f"{SECRETS}/canary").json
-        self.assertEqual(answer["data"]["value"], encoded)
+        reply = self.must("admin", "GET", f"{SECRETS}/canary").json
+        self.assertEqual(reply["data"]["value"], encoded)
         self.assertNotIn(hidden, json.dumps(self.must("admin", "GET", "/tutti/v1/cluster").json))
 
 

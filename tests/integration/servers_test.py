@@ -106,27 +106,27 @@ def processes_of(program):
     return done.stdout.split()
 
 
-def can_make_namespaces():
+def can_create_namespaces():
     """Reports whether this host has root, the tools, and support for network namespaces."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return False
-    made = subprocess.run(["ip", "netns", "add", "tutti-probe"], capture_output=True, check=False)
+    probe_run = subprocess.run(["ip", "netns", "add", "tutti-probe"], capture_output=True, check=False)
     subprocess.run(["ip", "netns", "del", "tutti-probe"], capture_output=True, check=False)
-    return made.returncode == 0
+    return probe_run.returncode == 0
 
 
-def cards(*which):
+def mac_addresses(*which):
     """Returns the MAC addresses of the selected links."""
-    said = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True, text=True,
+    printed = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True, text=True,
                           check=True).stdout  # fmt: skip
-    return [line.split()[2] for line in said.splitlines()]
+    return [line.split()[2] for line in printed.splitlines()]
 
 
 def link_local(address):
     """Returns a neighbour's IPv6 link-local address, derived from its MAC address."""
-    said = subprocess.run(["ip", "neigh", "show", address], capture_output=True, text=True,
+    printed = subprocess.run(["ip", "neigh", "show", address], capture_output=True, text=True,
                           check=True).stdout.split()  # fmt: skip
-    mac = [int(part, 16) for part in said[said.index("lladdr") + 1].split(":")]
+    mac = [int(part, 16) for part in printed[printed.index("lladdr") + 1].split(":")]
     own = [mac[0] ^ 2, mac[1], mac[2], 0xFF, 0xFE, *mac[3:]]
     return "fe80::" + ":".join(f"{own[i]:02x}{own[i + 1]:02x}" for i in range(0, 8, 2))
 
@@ -158,21 +158,21 @@ class ServerTest(unittest.TestCase):
     def call(self, method, path, body=None, codes=(200,)):
         return self.cluster.call(method, path, body, codes=codes)
 
-    def make(self, wish):
-        made = self.call("POST", PATH, wish, (201, 409))  # 409: an earlier response was lost
-        return made["metadata"].get("uid") or self.get(wish)["metadata"]["uid"]
+    def make(self, manifest):
+        created = self.call("POST", PATH, manifest, (201, 409))  # 409: an earlier response was lost
+        return created["metadata"].get("uid") or self.get(manifest)["metadata"]["uid"]
 
-    def get(self, wish):
-        return self.call("GET", f"{PATH}/{wish['metadata']['name']}")
+    def get(self, manifest):
+        return self.call("GET", f"{PATH}/{manifest['metadata']['name']}")
 
-    def ready(self, wish):
+    def ready(self, manifest):
         """Returns the status, reason and message of the Server's first condition."""
-        for condition in self.get(wish)["status"].get("conditions", []):
+        for condition in self.get(manifest)["status"].get("conditions", []):
             return condition["status"], condition["reason"], condition.get("message", "")
         return None, None, ""
 
-    def remove(self, wish):
-        path = f"{PATH}/{wish['metadata']['name']}"
+    def remove(self, manifest):
+        path = f"{PATH}/{manifest['metadata']['name']}"
         self.call("DELETE", path, codes=(200, 404))
         def is_gone():
             return self.call("GET", path, codes=(200, 404))["kind"] == "Status"
@@ -189,21 +189,21 @@ class ServerTest(unittest.TestCase):
 
 
 class Leaders(ServerTest):
-    def test_there_is_one_machine_whenever_the_leader_dies_and_none_afterwards(self):
+    def test_one_machine_despite_failover_and_none_after_deletion(self):
         lost = server("lost")
         lost_uid = self.make(lost)
         left = server("left", driftPolicy="Report")
         left_uid = self.make(left)
-        for wish, uid in ((lost, lost_uid), (left, left_uid)):
-            wait_for("it is ready", lambda wish=wish: self.ready(wish)[0] == "True")
+        for manifest, uid in ((lost, lost_uid), (left, left_uid)):
+            wait_for("it is ready", lambda manifest=manifest: self.ready(manifest)[0] == "True")
             os.unlink(self.machine(uid))
         for i in range(KILLS * Settings.rounds):
-            wish = server(f"fate-{i}")
+            manifest = server(f"fate-{i}")
             leader = self.cluster.leader()
             timer = threading.Timer(self.rng.random() * 0.5, leader.kill)
             timer.start()
-            uid = self.make(wish)
-            wait_for("it is ready", lambda: self.ready(wish)[0] == "True", 90)
+            uid = self.make(manifest)
+            wait_for("it is ready", lambda: self.ready(manifest)[0] == "True", 90)
             timer.join()
             leader.start(wait=True)
             with open(self.machine(uid), encoding="utf-8") as machine:
@@ -211,32 +211,32 @@ class Leaders(ServerTest):
             leader = self.cluster.leader()
             timer = threading.Timer(self.rng.random() * 0.3, leader.kill)
             timer.start()
-            self.remove(wish)
+            self.remove(manifest)
             timer.join()
             leader.start(wait=True)
             self.assertFalse(self.machine(uid))
         wait_for("the lost one is recreated", lambda: self.machine(lost_uid), 60)
         wait_for("drift is reported", lambda: self.ready(left)[:2] == ("False", "Drifted"), 60)
-        gone = {"Server/left": {"machine": ("its file is gone", "runs")}}
-        wait_for("nothing else differs", lambda: self.cluster.drift() == gone)
+        expected = {"Server/left": {"machine": ("its file is gone", "runs")}}
+        wait_for("nothing else differs", lambda: self.cluster.drift() == expected)
         self.assertFalse(self.machine(left_uid))
         self.remove(lost)
         self.remove(left)
 
 
 class Providers(ServerTest):
-    def test_a_failure_is_told_in_the_programs_words_and_tried_again(self):
-        wish = server("ill", settings={"broken": "yes"})
-        uid = self.make(wish)
+    def test_failure_is_reported_with_the_providers_message_and_retried(self):
+        manifest = server("ill", settings={"broken": "yes"})
+        uid = self.make(manifest)
         wait_for("the error",
-                 lambda: self.ready(wish) == ("False", "CreateFailed", "no such image"))
+                 lambda: self.ready(manifest) == ("False", "CreateFailed", "no such image"))
         with open(f"{self.dir}/machines/{uid}.mended", "w", encoding="utf-8"):
             pass
-        wait_for("it is ready", lambda: self.ready(wish)[0] == "True")
-        self.assertEqual(self.get(wish)["status"]["address"], "192.0.2.7")
-        self.remove(wish)
+        wait_for("it is ready", lambda: self.ready(manifest)[0] == "True")
+        self.assertEqual(self.get(manifest)["status"]["address"], "192.0.2.7")
+        self.remove(manifest)
 
-    def test_the_provider_that_the_guide_teaches_hands_out_each_machine_once(self):
+    def test_provider_from_the_guide_assigns_each_machine_once(self):
         with open(f"{ROOT}/docs/guides/infrastructure/stacks.md", encoding="utf-8") as guide:
             self.install("rack", guide.read().split("```python\n")[1].split("```")[0])
         os.mkdir(f"{self.dir}/rack.d")
@@ -251,7 +251,7 @@ class Providers(ServerTest):
         self.assertEqual(self.get(second)["status"]["address"], "192.0.2.9")
         self.remove(second)
 
-    def test_a_provider_that_hangs_is_ended_and_its_machine_is_found_again(self):
+    def test_hung_provider_is_killed_and_its_machine_is_found(self):
         """The provider creates the machine but never reports it."""
         hung = server("hung", settings={"hangs": "yes"}, timeoutSeconds=2)
         uid = self.make(hung)
@@ -260,10 +260,10 @@ class Providers(ServerTest):
         self.make(other)
         wait_for("others are made meanwhile", lambda: self.ready(other)[0] == "True", 10)
         wait_for("the timeout is reported", lambda: self.ready(hung)[1] == "CreateFailed", 20)
-        told = self.ready(hung)[2]
-        self.assertIn("gave no answer in time", told)
-        self.assertIn("spec.timeoutSeconds", told)
-        self.assertIn("waiting for the hypervisor", told)
+        message = self.ready(hung)[2]
+        self.assertIn("gave no answer in time", message)
+        self.assertIn("spec.timeoutSeconds", message)
+        self.assertIn("waiting for the hypervisor", message)
         self.assertEqual(processes_of("^sleep 360[12]$"), [], "what it had started goes with it")
         wait_for("it is found", lambda: self.ready(hung)[0] == "True", 40)
         with open(self.machine(uid), encoding="utf-8") as machine:
@@ -271,12 +271,12 @@ class Providers(ServerTest):
         self.remove(hung)
         self.remove(other)
 
-    def test_only_what_the_operator_installed_runs_and_nobody_waits_for_the_rest(self):
+    def test_missing_or_insecure_providers_are_rejected(self):
         for provider, why in (("none", "there is no provider none"), ("open", "can be changed by")):
-            wish = server(f"of-{provider}", provider)
-            self.make(wish)
-            wait_for("it is refused", lambda: why in self.ready(wish)[2])
-            self.remove(wish)
+            manifest = server(f"of-{provider}", provider)
+            self.make(manifest)
+            wait_for("it is refused", lambda: why in self.ready(manifest)[2])
+            self.remove(manifest)
         self.call("POST", PATH, server("outside", "../files"), (422,))
 
 
@@ -307,13 +307,13 @@ class HealthChecks(ServerTest):
         wait_for("another is no better", lambda: ("Joining", why) in self.members().values())
         return why
 
-    def recovers_and_goes(self):
+    def check_recovery_and_deletion(self):
         wait_for("one is enough", lambda: list(self.members().values()) == [("Serving", "")])
         self.call("DELETE", f"{POOLS}/asked")
         wait_for("all are gone", lambda: not self.call("GET", PATH)["items"])
         wait_for("the pool, too", lambda: not self.call("GET", POOLS)["items"])
 
-    def test_a_pool_asks_its_servers_and_replaces_only_by_one_that_answers(self):
+    def test_pool_replaces_an_unhealthy_server_only_with_a_healthy_one(self):
         page = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
         self.addCleanup(page.server_close)
         self.addCleanup(page.shutdown)
@@ -323,18 +323,18 @@ class HealthChecks(ServerTest):
         Page.status = 500
         self.assertEqual(self.fails(first), "it answers with status 500")
         Page.status = 200
-        self.recovers_and_goes()
+        self.check_recovery_and_deletion()
 
-    def test_without_a_path_it_is_enough_that_a_server_accepts_connections(self):
+    def test_without_a_path_the_check_only_connects(self):
         (port,) = free_ports(1)
-        with socket.create_server(("127.0.0.1", port)) as silent:
+        with socket.create_server(("127.0.0.1", port)) as listener:
             first = self.serves(self.pool(port=port))
-            silent.settimeout(10)
-            with silent.accept()[0] as asked:
-                self.assertEqual(asked.recv(1), b"", "it hangs up without a word")
+            listener.settimeout(10)
+            with listener.accept()[0] as probe:
+                self.assertEqual(probe.recv(1), b"", "it hangs up without a word")
         self.assertIn("refused", self.fails(first))
         with socket.create_server(("127.0.0.1", port)):
-            self.recovers_and_goes()
+            self.check_recovery_and_deletion()
 
 
 class Software(ServerTest):
@@ -394,11 +394,11 @@ class Software(ServerTest):
         self.remove(host)
 
 
-@unittest.skipUnless(can_make_namespaces(), "needs root, ip, ssh and sshd")
+@unittest.skipUnless(can_create_namespaces(), "needs root, ip, ssh and sshd")
 class RealMachines(ServerTest):
-    def keeps_out(self, address):
+    def check_firewall(self, address):
         """Checks that a rule for other sources blocks the test at once, until it is deleted."""
-        def may_come(*place):
+        def can_connect(*place):
             with socket.socket(socket.AF_INET6 if place else socket.AF_INET) as caller:
                 caller.settimeout(0.3)
                 return caller.connect_ex(place or (address, 22)) == 0
@@ -409,22 +409,22 @@ class RealMachines(ServerTest):
         rules = PATH.replace("servers", "firewallrules")
         self.call("POST", rules, rule, (201,))
         wait_for("it is enforced", lambda: self.reason("login", rules) == "Enforced", 10)
-        self.assertTrue(may_come())
+        self.assertTrue(can_connect())
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["192.0.2.7"]
         self.call("PUT", f"{rules}/login", rule)
-        wait_for("we are kept out", lambda: not may_come(), 10)
+        wait_for("we are kept out", lambda: not can_connect(), 10)
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["fe80::/10"]
         self.call("PUT", f"{rules}/login", rule)
         bridge = socket.if_nametoindex("tutti-netns")
-        wait_for("we may come over IPv6", lambda: may_come(link_local(address), 22, 0, bridge), 10)
-        self.assertFalse(may_come())
+        wait_for("we may come over IPv6", lambda: can_connect(link_local(address), 22, 0, bridge), 10)
+        self.assertFalse(can_connect())
         self.call("DELETE", f"{rules}/login")
-        wait_for("we may come", may_come, 10)
-        self.loses_its_rules(rule, may_come)
+        wait_for("we may come", can_connect, 10)
+        self.check_firewall_drift(rule, can_connect)
 
-    def loses_its_rules(self, rule, may_come):
+    def check_firewall_drift(self, rule, can_connect):
         """Flushes the firewall by hand: one rule is repaired, the other only reports drift."""
         rules = PATH.replace("servers", "firewallrules")
         policies = {"login": "Repair", "web": "Report"}
@@ -436,12 +436,12 @@ class RealMachines(ServerTest):
         number = int(self.call("GET", f"{PATH}/web")["status"]["address"].split(".")[-1])
         subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
                         "tutti", "input"], check=True)  # fmt: skip
-        self.assertFalse(may_come())
-        wait_for("we may come again", may_come, 45)
+        self.assertFalse(can_connect())
+        wait_for("we may come again", can_connect, 45)
         wait_for("the drift is reported", lambda: self.reason("web", rules) == "Drifted", 10)
         wait_for("it is back", lambda: self.reason("login", rules) == "Enforced", 10)
-        gone = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
-        self.assertEqual(self.cluster.drift(), gone)
+        expected = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
+        self.assertEqual(self.cluster.drift(), expected)
         changed = self.call("GET", f"{rules}/web")
         changed["spec"]["ports"] = [81]
         self.call("PUT", f"{rules}/web", changed)
@@ -450,38 +450,38 @@ class RealMachines(ServerTest):
         for name in policies:
             self.call("DELETE", f"{rules}/{name}")
 
-    def test_a_real_one_can_be_logged_in_to_and_goes_with_its_object(self):
+    def test_real_machine_accepts_ssh_and_is_deleted_with_its_object(self):
         key = f"{self.dir}/key"
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
         with open(f"{key}.pub", encoding="ascii") as public:
-            wish = server("web", "netns", authorizedKeys=[public.read().strip()])
-        uid = self.make(wish)
-        self.addCleanup(self.remove, wish)
-        wait_for("it is ready", lambda: self.ready(wish)[0] == "True", 90)
-        address = self.get(wish)["status"]["address"]
+            manifest = server("web", "netns", authorizedKeys=[public.read().strip()])
+        uid = self.make(manifest)
+        self.addCleanup(self.remove, manifest)
+        wait_for("it is ready", lambda: self.ready(manifest)[0] == "True", 90)
+        address = self.get(manifest)["status"]["address"]
         ssh = ["ssh", "-i", key, "-o", "StrictHostKeyChecking=no", "-o", "LogLevel=ERROR",
                "-o", "UserKnownHostsFile=/dev/null", f"root@{address}", "hostname"]  # fmt: skip
-        said = subprocess.run(ssh, capture_output=True, text=True, timeout=60, check=True)
-        self.assertEqual(said.stdout, "web\n")
-        self.assertNotIn(cards("tutti-netns")[0], cards("master", "tutti-netns"),
+        printed = subprocess.run(ssh, capture_output=True, text=True, timeout=60, check=True)
+        self.assertEqual(printed.stdout, "web\n")
+        self.assertNotIn(mac_addresses("tutti-netns")[0], mac_addresses("master", "tutti-netns"),
                          "the bridge would change its address when this server goes")  # fmt: skip
-        self.keeps_out(address)
-        self.remove(wish)
+        self.check_firewall(address)
+        self.remove(manifest)
         self.assertFalse(os.path.exists(f"/run/tutti-netns/{uid}"))
 
 
-class SideBySide(unittest.TestSuite):
+class ParallelSuite(unittest.TestSuite):
     """Runs each suite in its own thread and keeps their output separate."""
 
     def run(self, result, debug=False):
         def run_one(suite):
-            told = io.StringIO()
-            return unittest.TextTestRunner(told, verbosity=2).run(suite), told.getvalue()
+            report = io.StringIO()
+            return unittest.TextTestRunner(report, verbosity=2).run(suite), report.getvalue()
 
         suites = [suite for suite in self if suite.countTestCases()]
         with concurrent.futures.ThreadPoolExecutor(max(len(suites), 1)) as threads:
-            for own, told in threads.map(run_one, suites):
-                result.stream.writeln(told)
+            for own, report in threads.map(run_one, suites):
+                result.stream.writeln(report)
                 result.testsRun += own.testsRun
                 result.failures += own.failures
                 result.errors += own.errors
@@ -491,7 +491,7 @@ class SideBySide(unittest.TestSuite):
 
 def load_tests(_loader, suites, _pattern):
     """Called by unittest unless tests are named on the command line."""
-    return SideBySide(suites)
+    return ParallelSuite(suites)
 
 
 if __name__ == "__main__":

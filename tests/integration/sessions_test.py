@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import SKIP, Cluster, free_ports, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
-from nodes import Nodes, why_not  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
 from sites_test import SITES, Link  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
@@ -104,10 +104,10 @@ class SessionsTest(unittest.TestCase):
     def fetch(self, port):
         with socket.create_connection(("127.0.0.1", port), 10) as connection:
             connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
-            answer = b""
+            response = b""
             while chunk := connection.recv(4096):
-                answer += chunk
-        return answer.partition(b"\r\n\r\n")[2]
+                response += chunk
+        return response.partition(b"\r\n\r\n")[2]
 
     def test_output_errors_and_exit_code(self):
         done = self.kubectl("exec", "shell", "-c", "main", "--", "sh", "-c",
@@ -116,33 +116,33 @@ class SessionsTest(unittest.TestCase):
         self.assertTrue(done.stderr.startswith(b"err\n"), done.stderr)
         self.assertEqual(done.returncode, 7)
 
-    def test_kubectl_gets_the_protocol_it_asks_for_first(self):
+    def test_kubectl_gets_its_preferred_protocol(self):
         done = self.kubectl("exec", "-v=8", "shell", "-c", "main", "--", "true")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn(b"v5.channel.k8s.io", done.stderr)
         self.assertNotIn(b"fallback", done.stderr.lower())
 
-    def test_input_ends_and_much_goes_through(self):
+    def test_large_input_is_streamed_and_closed(self):
         sent = os.urandom(BIG)
         done = self.kubectl("exec", "-i", "shell", "-c", "main", "--", "cat", stdin=sent)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertTrue(done.stdout == sent, f"{len(done.stdout)} bytes came back")
 
     def test_terminal(self):
-        mine, theirs = pty.openpty()
+        master, terminal = pty.openpty()
         process = subprocess.Popen(self.command("exec", "-it", "shell", "-c", "main", "--", "sh"),
-                                   stdin=theirs, stdout=theirs, stderr=theirs)  # fmt: skip
-        os.close(theirs)
-        os.write(mine, b"tty; stty size; exit 3\n")
-        said = b""
+                                   stdin=terminal, stdout=terminal, stderr=terminal)  # fmt: skip
+        os.close(terminal)
+        os.write(master, b"tty; stty size; exit 3\n")
+        output = b""
         try:
-            while chunk := os.read(mine, 4096):
-                said += chunk
+            while chunk := os.read(master, 4096):
+                output += chunk
         except OSError:
             pass  # the terminal was closed
-        os.close(mine)
-        self.assertEqual(process.wait(20), 3, said)
-        self.assertIn(b"/dev/pts/", said)
+        os.close(master)
+        self.assertEqual(process.wait(20), 3, output)
+        self.assertIn(b"/dev/pts/", output)
 
     def test_attach_reaches_the_containers_own_process(self):
         process = subprocess.Popen(self.command("attach", "-i", "shell", "-c", "reader"),
@@ -153,14 +153,14 @@ class SessionsTest(unittest.TestCase):
         process.kill()
         process.communicate()
 
-    def test_a_container_is_added_to_look_into_the_pod(self):
+    def test_a_debug_container_is_added_to_the_pod(self):
         words = ("debug", "shell", "--image", IMAGE, "--image-pull-policy=Never")
         done = self.kubectl(*words, "-c", "looker", "--target=main", "--", "sh", "-c",
                             "cat /proc/1/cmdline")  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
         logs = ("logs", "shell", "-c", "looker")
-        said = wait_for("what it sees", lambda: self.kubectl(*logs).stdout)
-        self.assertIn(b"httpd", said)
+        output = wait_for("what it sees", lambda: self.kubectl(*logs).stdout)
+        self.assertIn(b"httpd", output)
         path = "/api/v1/namespaces/default/pods/shell"
         without = json.loads(self.ctl.ok("get", "pod", "shell", "-o", "json"))
         del without["spec"]["ephemeralContainers"], without["metadata"]["resourceVersion"]
@@ -202,7 +202,7 @@ class SessionsTest(unittest.TestCase):
         process.kill()
         process.communicate()
 
-    def test_tuttictl_does_the_same(self):
+    def test_tuttictl_exec(self):
         done = self.ctl.run("exec", "-i", "shell", "-c", "main", "--", "sh", "-c",
                             "cat; echo err >&2; exit 9", stdin="word\n")  # fmt: skip
         self.assertEqual((done.stdout, done.stderr, done.returncode), ("word\n", "err\n", 9))
@@ -226,7 +226,7 @@ class SessionsTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertTrue(done.stdout.startswith("word\nhttpd"), done.stdout)
 
-    def test_who_reads_a_log_slowly_gets_all_of_it(self):
+    def test_whole_log_reaches_a_slow_reader(self):
         """The agent applies backpressure, because the log exceeds what the server buffers."""
         text = f"(head -c {LOG} /dev/zero | tr '\\0' x | fold -w 8000; echo) >/proc/1/fd/1"
         self.ctl.ok("exec", "shell", "-c", "main", "--", "sh", "-c", text)
@@ -239,16 +239,16 @@ class SessionsTest(unittest.TestCase):
                                                                     server_hostname="127.0.0.1")
         slow_fd = connection.sock.fileno()
         connection.request("GET", f"{PODS}/shell/log?container=main")
-        answer = connection.getresponse()
-        self.assertEqual(answer.status, 200)
+        response = connection.getresponse()
+        self.assertEqual(response.status, 200)
         seen = []
 
-        def nothing_moves():
+        def is_stalled():
             seen.append(fcntl.ioctl(slow_fd, termios.FIONREAD, b"1234"))
             return len(seen) > 20 and len(set(seen[-20:])) == 1
 
-        wait_for("all that is on the way is full", nothing_moves, 30, 0.05)
-        self.assertGreaterEqual(len(answer.read()), LOG)
+        wait_for("all that is on the way is full", is_stalled, 30, 0.05)
+        self.assertGreaterEqual(len(response.read()), LOG)
         connection.close()
 
     def test_tuttictl_copies(self):
@@ -286,7 +286,7 @@ class SessionsTest(unittest.TestCase):
         process.communicate(timeout=10)
         self.assertEqual(process.returncode, 0)
 
-    def test_pods_and_services_answer_by_way_of_the_api(self):
+    def test_pods_and_services_are_proxied(self):
         base = "/api/v1/namespaces/default"
         for target in (f"pods/shell:{self.port}", "services/web", "services/http:web:http"):
             done = self.kubectl("get", "--raw", f"{base}/{target}/proxy/")
@@ -294,10 +294,10 @@ class SessionsTest(unittest.TestCase):
         done = self.kubectl("get", "--raw", f"{base}/services/web/proxy/none?limit=x")
         self.assertIn(b"not find", done.stderr)  # the pod's own 404
         with self.cluster.client() as client:
-            answer = client.call("GET", f"{base}/services/web/proxy")
-            self.assertEqual(answer.code, 301)
-            answer = client.call("POST", f"{base}/services/web/proxy", {})
-            self.assertNotEqual(answer.code, 301)  # the pod's own response
+            response = client.call("GET", f"{base}/services/web/proxy")
+            self.assertEqual(response.code, 301)
+            response = client.call("POST", f"{base}/services/web/proxy", {})
+            self.assertNotEqual(response.code, 301)  # the pod's own response
             big = client.call("GET", f"{base}/services/web/proxy/big")
             self.assertEqual(len(big.text), BIG)
         done = self.kubectl("get", "--raw", f"{base}/services/web/proxy/", ctl=self.eve)
@@ -305,34 +305,34 @@ class SessionsTest(unittest.TestCase):
         done = self.kubectl("get", "--raw", f"{base}/pods/shell:1/proxy/")
         self.assertIn(b"refused", done.stderr)
 
-    def test_logs_come_by_websocket(self):
+    def test_logs_over_websocket(self):
         pki, server = self.cluster.pki, next(iter(self.cluster.servers.values()))
         context = ssl.create_default_context(cafile=f"{pki}/ca.crt")
         context.check_hostname = False
         context.load_cert_chain(f"{pki}/admin.crt", f"{pki}/admin.key")
-        ask = ("GET /api/v1/namespaces/default/pods/shell/log?container=main HTTP/1.1\r\n"
+        handshake = ("GET /api/v1/namespaces/default/pods/shell/log?container=main HTTP/1.1\r\n"
                "Host: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
                "Sec-WebSocket-Version: 13\r\n"
                "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
                "Sec-WebSocket-Protocol: binary.k8s.io\r\n\r\n")  # fmt: skip
         with socket.create_connection(("127.0.0.1", server.api_port), 10) as plain:
             with context.wrap_socket(plain) as connection:
-                connection.sendall(ask.encode())
-                answer = b""
+                connection.sendall(handshake.encode())
+                response = b""
                 while chunk := connection.recv(4096):
-                    answer += chunk
-        head, _, frames = answer.partition(b"\r\n\r\n")
+                    response += chunk
+        head, _, frames = response.partition(b"\r\n\r\n")
         self.assertIn(b"s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", head)
         self.assertEqual(frames, b"\x82\x06ready\n\x88\x02\x03\xe8")
 
-    def test_the_right_to_read_is_not_enough(self):
+    def test_read_permission_does_not_allow_exec(self):
         words = ("exec", "shell", "-c", "main", "--", "id")
         self.assertEqual(self.kubectl("get", "pod", "shell", ctl=self.eve).returncode, 0)
         done = self.kubectl(*words, ctl=self.eve)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"forbidden", done.stderr.lower())
 
-    def test_a_session_ends_with_the_right(self):
+    def test_a_session_ends_when_its_permission_is_revoked(self):
         rule = {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]}
         self.apply({**ROLE, "rules": ROLE["rules"] + [rule]})
         process = subprocess.Popen(
@@ -345,13 +345,13 @@ class SessionsTest(unittest.TestCase):
         process.communicate(timeout=20)  # the command itself runs much longer
         print(f"cut {time.monotonic() - began:.2f} s after the right ended", flush=True)
 
-    def test_the_same_through_a_site(self):
+    def test_sessions_through_a_site(self):
         """The cluster is its own site, so requests loop back through the site agent."""
         link = Link("mirror", self.cluster, self.cluster)
         link.join()
         link.start()
         self.addCleanup(link.stop)
-        link.let_in()
+        link.grant_hub_users()
         visitor = {"kind": "User", "name": "site:tutti-test/admin"}
         self.apply({**BINDING, "metadata": {"name": "visitor"}, "subjects": [visitor],
                     "roleRef": {"kind": "ClusterRole", "name": "edit"}})  # fmt: skip
@@ -373,7 +373,7 @@ class SessionsTest(unittest.TestCase):
         process.kill()
         process.communicate()
 
-    def test_what_is_not_there_is_told(self):
+    def test_missing_program_or_container_is_reported(self):
         done = self.kubectl("exec", "shell", "-c", "main", "--", "no-such-program")
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"no-such-program", done.stderr)
@@ -382,7 +382,7 @@ class SessionsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = why_not() or ("" if shutil.which("kubectl") else "kubectl is not installed")
+    reason = skip_reason() or ("" if shutil.which("kubectl") else "kubectl is not installed")
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

@@ -1,5 +1,6 @@
-"""A shop from plain Kubernetes manifests on two nodes, and what befalls it: each test ends in the
-declared state. They run in the order of their numbers."""
+"""Runs a shop from plain Kubernetes manifests on two nodes and injects failures. Each test must end
+in the desired state. The tests run in numeric order.
+"""
 import os
 import signal
 import sys
@@ -10,7 +11,7 @@ sys.path.insert(1, os.path.join(sys.path[0], "../../docs/examples/shop"))
 
 import lan  # noqa: E402
 from cluster import SKIP, run_tests, wait_for  # noqa: E402
-from nodes import why_not  # noqa: E402
+from nodes import skip_reason  # noqa: E402
 from shop import MERGE, PODS, Shop, Visitor, is_ready  # noqa: E402
 
 DATABASE = "/apis/apps/v1/namespaces/default/statefulsets/db"
@@ -18,7 +19,7 @@ NOWHERE = "127.0.0.1:9/none:1"  # a registry that refuses connections
 
 
 def state_of(pod):
-    """Of the first container, {} while there is none."""
+    """Returns the state of the first container, or {} if there is none yet."""
     return (pod["status"].get("containerStatuses") or [{}])[0].get("state", {})
 
 
@@ -27,7 +28,7 @@ def id_of(pod):
 
 
 class ShopTest(unittest.TestCase):
-    """One shop for all."""
+    """All tests share one shop."""
 
     @classmethod
     def setUpClass(cls):
@@ -37,17 +38,17 @@ class ShopTest(unittest.TestCase):
         failed = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failed:
-            self.shop.cluster.keep = True  # shows the ends of the logs
+            self.shop.cluster.keep = True  # prints the log tails
 
     def wait_declared(self, name):
-        wait_for(f"{name} is as declared", lambda: self.shop.is_declared(name), 60, 0.1)
+        wait_for(f"{name} is as declared", lambda: self.shop.is_rolled_out(name), 60, 0.1)
 
     def node_of(self, pod):
         return self.shop.nodes[pod["spec"]["nodeName"]]
 
     def test_1_each_tier_finds_the_next_by_name(self):
         wait_for("the pages", lambda: self.shop.shows("The shop"), 60, 0.1)
-        self.shop.ask("/cgi-bin/order", body=b"a pot of tea")
+        self.shop.fetch("/cgi-bin/order", body=b"a pot of tea")
         for name in self.shop.nodes:
             self.assertIn("<li>a pot of tea</li>", self.shop.page(name))
         for name in ("web", "api"):
@@ -55,7 +56,7 @@ class ShopTest(unittest.TestCase):
             nodes = {pod["spec"]["nodeName"] for pod in self.shop.pods(name).values()}
             self.assertEqual(nodes, set(self.shop.nodes))
 
-    def test_2_nobody_notices_new_pages_nor_a_new_leader(self):
+    def test_2_rollout_and_failover_drop_no_requests(self):
         old = set(self.shop.pods("web"))
         with Visitor(self.shop) as visitor:
             self.shop.replace("web")
@@ -65,10 +66,10 @@ class ShopTest(unittest.TestCase):
             wait_for("only new pods", lambda: not old & set(self.shop.pods("web")), 60, 0.1)
             self.wait_declared("web")
         self.assertEqual(visitor.failed, [])
-        self.assertGreater(visitor.answered, 20)
+        self.assertGreater(visitor.succeeded, 20)
         leader.start(wait=True)
 
-    def test_3_a_missing_image_leaves_what_works(self):
+    def test_3_missing_image_keeps_the_old_pods(self):
         old = set(self.shop.pods("web"))
         image = self.shop.pods("web")[min(old)]["spec"]["containers"][0]["image"]
 
@@ -89,7 +90,7 @@ class ShopTest(unittest.TestCase):
         self.shop.cluster.call("PATCH", "/apis/apps/v1/namespaces/default/deployments/web", patch,
                                {"Content-Type": "application/strategic-merge-patch+json"})
 
-    def test_4_who_takes_too_much_memory_is_ended_and_a_killed_shim_replaced(self):
+    def test_4_oom_kill_and_recovery_from_a_killed_shim(self):
         main = {"name": "main", "image": "busybox:1.36", "command": ["tail", "/dev/zero"],
                 "resources": {"limits": {"memory": "16Mi"}}}  # fmt: skip
         self.shop.cluster.call("POST", PODS, {
@@ -111,17 +112,17 @@ class ShopTest(unittest.TestCase):
         with open(f"/proc/{process}/stat", encoding="ascii") as handle:
             return int(handle.read().rpartition(")")[2].split()[1])
 
-    def test_5_a_database_is_never_there_twice(self):
+    def test_5_database_never_runs_twice(self):
         pod = self.shop.pods("db")["db-0"]
         place = self.node_of(pod).place
         place.cut()
         self.shop.ctl.ok("delete", "pod/db-0", "--wait=false")
         changed = self.shop.cluster.call("PATCH", DATABASE, {"spec": {"replicas": 2}}, MERGE)
-        wait_for("the set was looked at", lambda: self.shop.cluster.call("GET", DATABASE)["status"][
+        wait_for("the set is reconciled", lambda: self.shop.cluster.call("GET", DATABASE)["status"][
             "observedGeneration"] == changed["metadata"]["generation"])  # fmt: skip
-        there = self.shop.pods("db")
-        self.assertEqual(list(there), ["db-0"])  # nobody knows whether it still runs
-        self.assertEqual(there["db-0"]["metadata"]["uid"], pod["metadata"]["uid"])
+        pods_now = self.shop.pods("db")
+        self.assertEqual(list(pods_now), ["db-0"])  # the old pod may still be running
+        self.assertEqual(pods_now["db-0"]["metadata"]["uid"], pod["metadata"]["uid"])
         self.shop.cluster.call("PATCH", DATABASE, {"spec": {"replicas": 1}}, MERGE)
         place.heal()
         wait_for("a new one", lambda: (p := self.shop.pods("db").get("db-0")) and is_ready(p) and
@@ -130,7 +131,7 @@ class ShopTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""docs/examples/sites/run, as its reader plays it: each promise is kept, in this order, and the
-work of a site that is lost moves when its Placement says so.
+"""Runs docs/examples/sites/run and checks that the documented steps happen in order and that the
+workload of a lost site moves after the delay set in its Placement.
 
 Usage: sites_example_test.py
 """
@@ -10,13 +10,13 @@ import unittest
 
 import lan
 from cluster import SKIP
-from example import play
-from nodes import why_not
+from example import run_example
+from nodes import skip_reason
 
-AFTER_S = 30  # of the Placement, since the site was heard last
-BEAT_S = 12  # so long may that have been
-START_S = 30  # more than the others' new pods take
-PROMISES = (
+AFTER_S = 30  # the Placement's delay, counted from the last heartbeat
+HEARTBEAT_S = 12  # maximum age of the last heartbeat
+START_S = 30  # upper bound for starting the new pods at the other sites
+STEPS = (
     "each site runs two", "the headquarters know it", "and can look into them",
     "west is cut off",
     "west goes on by itself: it replaces a pod that ended",
@@ -31,21 +31,21 @@ PROMISES = (
 
 
 class SitesExample(unittest.TestCase):
-    def test_each_promise_is_kept(self):
-        said = play("sites")
-        print(said, file=sys.stderr)
-        times = {what: float(at) for at, what in re.findall(r"(?m)^ *(\d+\.\d) s  (.+)$", said)}
-        self.assertEqual([what for what in times if what in PROMISES], [*PROMISES], said)
+    def test_documented_steps_happen_in_order(self):
+        output = run_example("sites")
+        print(output, file=sys.stderr)
+        times = {what: float(at) for at, what in re.findall(r"(?m)^ *(\d+\.\d) s  (.+)$", output)}
+        self.assertEqual([what for what in times if what in STEPS], [*STEPS], output)
         moved_s = times["the clouds run all nine"] - times["the hall is lost"]
-        self.assertGreater(moved_s, AFTER_S - BEAT_S - 1)
+        self.assertGreater(moved_s, AFTER_S - HEARTBEAT_S - 1)
         self.assertLess(moved_s, AFTER_S + START_S)
-        self.assertRegex(said, r"(?m)^hello +3 .* True +\d+s", "how old the hall's part of it is")
+        self.assertRegex(output, r"(?m)^hello +3 .* True +\d+s", "the age of the lost site's status")
 
 
 if __name__ == "__main__":
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         print(f"skipped: {reason}")
         sys.exit(SKIP)
-    lan.enter()  # its ports, its pods' and its cut are nobody else's
+    lan.enter()  # isolates its ports, pods and partition
     unittest.main(verbosity=2)

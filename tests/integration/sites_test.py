@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Sites: one cluster reports to another, and only outbound connections connect them.
+"""Tests sites: one cluster reports to a hub, using only outbound connections.
+
+The tests share state and run in alphabetical order.
 
 Usage: sites_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -28,7 +30,7 @@ MERGE = {"Content-Type": "application/merge-patch+json"}
 
 
 def deployment(image, *maps):
-    """Of no pods at home."""
+    """Returns a Deployment with no replicas on the hub."""
     sources = [{"configMapRef": {"name": name}} for name in maps]
     pod = {"containers": [{"name": "web", "image": image, "envFrom": sources}]}
     return {
@@ -56,8 +58,8 @@ class Sites(unittest.TestCase):
     def site(self):
         return self.home.call("GET", f"{SITES}/shop-7")
 
-    def test_a_site_that_joined_is_heard(self):
-        wait_for("the site is heard", lambda: self.ready() == "True")
+    def test_a_site_that_joined_sends_heartbeats(self):
+        wait_for("a heartbeat arrives", lambda: self.ready() == "True")
         status = self.site()["status"]
         self.assertEqual(status.get("nodes", 0), 0)
         self.assertIn("lastHeartbeatTime", status)
@@ -65,12 +67,12 @@ class Sites(unittest.TestCase):
         self.assertIn("shop-7", self.home.ctl("get", "sites"))
 
     def test_a_site_comes_back_after_nearly_two_months(self):
-        """It was cut off when its certificate was to be renewed: after a third of its 90 days."""
+        """The site went offline when its certificate was due for renewal, after 30 of 90 days."""
         wait_for("the link runs", lambda: "the link runs" in self.link.log())
         self.link.stop()
         shorten(self.home, "site", "shop-7", "clientAuth", begins=-88 * DAY_S, life=2 * DAY_S,
                 pki=self.link.pki)  # fmt: skip
-        ca = f"{self.link.pki}/ca.crt"  # the same key's, but not what home has by now
+        ca = f"{self.link.pki}/ca.crt"  # same key, but not the hub's current CA certificate
         openssl("x509", "-in", f"{self.home.pki}/ca.crt", "-signkey", f"{self.home.pki}/ca.key",
                 "-days", "99", "-out", ca)  # fmt: skip
         self.link.start()
@@ -82,7 +84,7 @@ class Sites(unittest.TestCase):
                       f"{self.link.pki}/shop-7.crt")  # fmt: skip
         self.assertIn("will not expire", end)
 
-    def test_a_token_counts_once_and_for_its_name(self):
+    def test_a_token_is_valid_once_and_only_for_its_name(self):
         token = f"{self.shop.dir}/token"
         out = f"{self.shop.dir}/again"
         for name in ("shop-7", "shop-8"):
@@ -99,26 +101,26 @@ class Sites(unittest.TestCase):
                      f"{group}/deliveries", "/api/v1/secrets", "/api/v1/nodes"):  # fmt: skip
             self.assertEqual(self.link.call("GET", path).code, 403, path)
 
-    def test_home_looks_into_the_site_as_far_as_that_lets_it(self):
-        """Its people are `site:HOME/NAME` there, and have no rights of their own."""
+    def test_hub_reads_the_site_within_its_permissions(self):
+        """Hub users are `site:HUB/NAME` at the site and have no permissions by default."""
         maps = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        wait_for("the link is there", lambda: self.ask_home(maps).code != 503)
-        refused = self.ask_home(maps)
+        wait_for("the link is there", lambda: self.hub_get(maps).code != 503)
+        refused = self.hub_get(maps)
         self.assertEqual(refused.code, 403)
         self.assertIn('User "site:tutti-test/admin" cannot list', refused.json["message"])
 
-        self.link.let_in()
+        self.link.grant_hub_users()
         only = {"metadata": {"name": "of-the-shop"}}
         path = "/api/v1/namespaces/default/configmaps"
         self.shop.call("POST", path, only, codes=(201,))
-        wait_for("home may look", lambda: self.ask_home(maps).code == 200)
-        names = [item["metadata"]["name"] for item in self.ask_home(maps).json["items"]]
+        wait_for("home may look", lambda: self.hub_get(maps).code == 200)
+        names = [item["metadata"]["name"] for item in self.hub_get(maps).json["items"]]
         self.assertIn("of-the-shop", names)
-        self.assertEqual(self.ask_home(maps.replace("configmaps", "secrets")).code, 403)
+        self.assertEqual(self.hub_get(maps.replace("configmaps", "secrets")).code, 403)
         self.shop.issue("user", "site")
-        self.assertEqual(self.as_visitor("site:tutti-test/alice"), 200)
-        self.assertEqual(self.as_visitor("site:tutti-test/mallory"), 403)
-        self.assertEqual(self.as_visitor("admin"), 403)
+        self.assertEqual(self.impersonate("site:tutti-test/alice"), 200)
+        self.assertEqual(self.impersonate("site:tutti-test/mallory"), 403)
+        self.assertEqual(self.impersonate("admin"), 403)
         with self.home.client() as client:
             odd = client.call("GET", maps, headers={"Accept": "text/caf\u00e9"})
             self.assertIn("printable ASCII", odd.json["message"], "else the site is silent")
@@ -135,49 +137,49 @@ class Sites(unittest.TestCase):
         with self.assertRaisesRegex(RuntimeError, "nobody is missing: .*not found"):
             self.home.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7,nobody")
 
-        lead = f"{self.home.dir}/shop-7.kubeconfig"
-        self.home.ctl("kubeconfig", "--site", "shop-7", "-o", lead)
-        self.assertIn("of-the-shop", self.home.ctl("get", "cm", "--kubeconfig", lead))
+        kubeconfig = f"{self.home.dir}/shop-7.kubeconfig"
+        self.home.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
+        self.assertIn("of-the-shop", self.home.ctl("get", "cm", "--kubeconfig", kubeconfig))
         with self.assertRaisesRegex(RuntimeError, "cannot delete resource .*configmaps"):
-            self.home.ctl("delete", "cm/of-the-shop", "--kubeconfig", lead)
+            self.home.ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
         if shutil.which("kubectl"):
-            told = subprocess.run(["kubectl", "--kubeconfig", lead, "get", "cm", "of-the-shop"],
+            output = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "get", "cm", "of-the-shop"],
                                   capture_output=True, text=True, timeout=20)  # fmt: skip
-            self.assertRegex(told.stdout, r"(?m)^of-the-shop ", told.stderr)
+            self.assertRegex(output.stdout, r"(?m)^of-the-shop ", output.stderr)
 
         self.link.process.send_signal(signal.SIGSTOP)
-        silent = [self.ask_home(maps) for _ in range(3)]  # then it is taken for dead
-        self.assertEqual([answer.code for answer in silent], [504] * 3)
-        self.assertEqual(self.ask_home(maps).code, 503)
+        timeouts = [self.hub_get(maps) for _ in range(3)]  # then the agent is considered dead
+        self.assertEqual([response.code for response in timeouts], [504] * 3)
+        self.assertEqual(self.hub_get(maps).code, 503)
         self.link.process.send_signal(signal.SIGCONT)
-        wait_for("the link is back", lambda: self.ask_home(maps).code == 200)
+        wait_for("the link is back", lambda: self.hub_get(maps).code == 200)
 
     def kubectl(self, *words, manifest=None):
-        """With the site's kubeconfig, as home's administrator: the exit code, and what it says."""
-        lead = f"{self.home.dir}/lead.kubeconfig"
-        if not os.path.exists(lead):
-            self.home.ctl("kubeconfig", "--site", "shop-7", "-o", lead)
-        done = subprocess.run(["kubectl", "--kubeconfig", lead, "-n", "ours", *words],
+        """Runs kubectl against the site as the hub's administrator. Returns (exit code, output)."""
+        kubeconfig = f"{self.home.dir}/lead.kubeconfig"
+        if not os.path.exists(kubeconfig):
+            self.home.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
+        done = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "-n", "ours", *words],
                               input=json.dumps(manifest) if manifest else None, text=True,
                               capture_output=True, timeout=60)  # fmt: skip
         return done.returncode, done.stdout + done.stderr
 
     @unittest.skipUnless(shutil.which("kubectl"), "needs kubectl")
-    def test_kubectl_changes_the_site_as_far_as_that_lets_it(self):
-        self.link.let_in()
+    def test_kubectl_changes_the_site_within_its_permissions(self):
+        self.link.grant_hub_users()
         self.shop.call("POST", "/api/v1/namespaces", {"metadata": {"name": "ours"}}, codes=(201,))
         conf = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "conf"}}
         apply = ("apply", "-f", "-")
         wait_for("home may look", lambda: self.kubectl("get", "cm")[0] == 0)
-        code, told = self.kubectl("create", "-f", "-", manifest=conf)
-        self.assertEqual(code, 1, told)
-        self.assertIn('User "site:tutti-test/admin" cannot create resource "configmaps"', told)
-        advice = re.search("tuttictl (why --can site:.*)", told)
-        self.assertRegex(self.shop.ctl(*advice[1].split()), "kubectl create rolebinding .* -n ours")
+        code, output = self.kubectl("create", "-f", "-", manifest=conf)
+        self.assertEqual(code, 1, output)
+        self.assertIn('User "site:tutti-test/admin" cannot create resource "configmaps"', output)
+        hint = re.search("tuttictl (why --can site:.*)", output)
+        self.assertRegex(self.shop.ctl(*hint[1].split()), "kubectl create rolebinding .* -n ours")
 
         self.grant(self.shop, "edit", {"kind": "Group", "name": "site:tutti-test"}, "ours")
         web = {**deployment("web:1"), "apiVersion": "apps/v1", "kind": "Deployment"}
-        for words, manifest, answer in (
+        for words, manifest, response in (
             (apply, conf, "conf created"),
             (apply, {**conf, "data": {"a": "1"}}, "conf configured"),
             ((*apply, "--server-side", "--force-conflicts"), {**conf, "data": {"a": "2"}},
@@ -190,51 +192,53 @@ class Sites(unittest.TestCase):
             (("patch", "deploy/web", "-p", '{"spec": {"minReadySeconds": 7}}'), None, "patched"),
             (("label", "deploy/web", "by=home"), None, "web labeled"),
         ):  # fmt: skip
-            code, told = self.kubectl(*words, manifest=manifest)
-            self.assertEqual((code, answer in told), (0, True), f"{words}: {told}")
+            code, output = self.kubectl(*words, manifest=manifest)
+            self.assertEqual((code, response in output), (0, True), f"{words}: {output}")
         live = self.at_shop("/apis/apps/v1/namespaces/ours/deployments/web")
-        wanted = {"replicas": 2, "paused": True, "minReadySeconds": 7}
-        self.assertEqual(live["spec"], live["spec"] | wanted)
+        expected = {"replicas": 2, "paused": True, "minReadySeconds": 7}
+        self.assertEqual(live["spec"], live["spec"] | expected)
         self.assertEqual(live["metadata"]["labels"]["by"], "home")
         self.assertEqual(self.at_shop(f"{OURS}/conf")["data"], {"a": "3"})
         self.assertEqual(self.kubectl("delete", "deploy/web", "cm/conf")[0], 0)
         self.assertIsNone(self.at_shop(f"{OURS}/conf"))
         self.assertRegex(self.link.log(), '"user":"site:tutti-test/admin","method":"DELETE"')
         own = f"{SITES}/shop-7/proxy/tutti/v1/certificates/renew"
-        answer = self.post_home(own)
-        self.assertEqual(answer.code, 403, "it would be one of the link's user")
-        self.assertIn("impersonate nobody", answer.json["message"])
-        self.refuse_what_the_shop_has_no_room_for(conf)
-        self.leave_open_what_the_shop_leaves_open()
+        response = self.hub_post(own)
+        self.assertEqual(response.code, 403, "it would be one of the link's user")
+        self.assertIn("impersonate nobody", response.json["message"])
+        self.check_quota_rejection(conf)
+        self.check_unknown_outcome()
 
-    def leave_open_what_the_shop_leaves_open(self):
-        """Its 503 may come from behind a change: clients would repeat that."""
+    def check_unknown_outcome(self):
+        """Checks that a site's 503 becomes 504: the write may have happened, so no retry is safe.
+        """
         idle = {"metadata": {"name": "idle"}, "spec": {"ports": [{"port": 80}]}}
         services = "/api/v1/namespaces/ours/services"
         self.shop.call("POST", services, idle, codes=(201,))
-        answer = self.post_home(f"{SITES}/shop-7/proxy{services}/idle/proxy/")
-        self.assertEqual((answer.code, answer.headers["Retry-After"]), (504, None), answer.text)
-        self.assertRegex(answer.json["message"], "may or may not have been made .*no endpoints")
+        response = self.hub_post(f"{SITES}/shop-7/proxy{services}/idle/proxy/")
+        self.assertEqual((response.code, response.headers["Retry-After"]), (504, None), response.text)
+        self.assertRegex(response.json["message"], "may or may not have been made .*no endpoints")
 
-    def refuse_what_the_shop_has_no_room_for(self, conf):
-        """A 403, too, but no right would help."""
+    def check_quota_rejection(self, conf):
+        """Checks that a 403 caused by a quota does not suggest granting a permission."""
         quota = {"metadata": {"name": "small"}, "spec": {"hard": {"count/configmaps": "0"}}}
         self.shop.call("POST", "/api/v1/namespaces/ours/resourcequotas", quota, codes=(201,))
-        code, told = self.kubectl("create", "-f", "-", manifest=conf)
-        self.assertEqual(code, 1, told)
-        self.assertIn("exceeded quota", told)
-        self.assertNotIn("why --can", told)
+        code, output = self.kubectl("create", "-f", "-", manifest=conf)
+        self.assertEqual(code, 1, output)
+        self.assertIn("exceeded quota", output)
+        self.assertNotIn("why --can", output)
 
     @staticmethod
     def grant(cluster, role, subject, space=None):
-        rights = "/apis/rbac.authorization.k8s.io/v1"
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
         where = f"namespaces/{space}/rolebindings" if space else "clusterrolebindings"
         binding = {"metadata": {"name": role}, "subjects": [subject],
                    "roleRef": {"kind": "ClusterRole", "name": role}}  # fmt: skip
-        cluster.call("POST", f"{rights}/{where}", binding, codes=(201,))
+        cluster.call("POST", f"{rbac}/{where}", binding, codes=(201,))
 
-    def test_who_may_look_from_home_may_not_change(self):
-        """Each method has its own verb there, whatever the site would say."""
+    def test_writes_need_more_than_read_permission_on_the_hub(self):
+        """The hub authorizes each method with its own verb, regardless of the site's permissions.
+        """
         rules = [{"verbs": ["get"], "apiGroups": ["site.tutti.dev"], "resources": ["sites/proxy"]}]
         self.home.issue("user", "bob")
         self.home.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles",
@@ -244,57 +248,57 @@ class Sites(unittest.TestCase):
         with self.home.client(user="bob") as client:
             for method, verb in (("POST", "create"), ("PUT", "update"), ("PATCH", "patch"),
                                  ("DELETE", "delete")):  # fmt: skip
-                self.refuse(client.call(method, path, {}), f'"bob" cannot {verb} resource')
+                self.assert_forbidden(client.call(method, path, {}), f'"bob" cannot {verb} resource')
                 session = {"Connection": "Upgrade", "Upgrade": "websocket"}
-                self.refuse(client.call(method, path, headers=session), '"bob" cannot create')
+                self.assert_forbidden(client.call(method, path, headers=session), '"bob" cannot create')
 
-    def refuse(self, answer, words):
-        self.assertEqual(answer.code, 403)
-        self.assertIn(words, answer.json["message"])
+    def assert_forbidden(self, response, words):
+        self.assertEqual(response.code, 403)
+        self.assertIn(words, response.json["message"])
 
-    def test_a_change_is_made_once_or_said_to_be_unclear(self):
-        """The test is the link of a site, and breaks it off before and after it took a change."""
+    def test_a_change_is_applied_once_or_reported_as_unknown(self):
+        """A fake site agent disconnects before and after it has fetched a write."""
         with FakeLink("odd", self.home, self.shop) as link:
             path = f"{SITES}/odd/proxy/api/v1/namespaces/default/configmaps"
             with concurrent.futures.ThreadPoolExecutor(12) as pool:
                 link.open("")
-                self.assertEqual(self.post_home(path).code, 405, "an old link would only read")
+                self.assertEqual(self.hub_post(path).code, 405, "an old link would only read")
 
                 link.open("?changes")
-                waiting = pool.submit(self.post_home, path)
-                question = link.question()
-                self.assertEqual(question["size"], len(json.dumps(BODY)))
-                self.assertGreater(question["id"], 1 << 32, "a late answer finds no other question")
+                waiting = pool.submit(self.hub_post, path)
+                next_request = link.next_request()
+                self.assertEqual(next_request["size"], len(json.dumps(BODY)))
+                self.assertGreater(next_request["id"], 1 << 32, "a late answer finds no other question")
                 link.close()
-                answer = waiting.result()
-                self.assertEqual((answer.code, answer.headers["Retry-After"]), (503, "1"))
+                response = waiting.result()
+                self.assertEqual((response.code, response.headers["Retry-After"]), (503, "1"))
 
                 link.open("?changes")
-                answer = self.post_home(path)
-                self.assertEqual((answer.code, answer.headers["Retry-After"]), (503, "1"))
-                self.assertIn("did not take the change", answer.json["message"])
+                response = self.hub_post(path)
+                self.assertEqual((response.code, response.headers["Retry-After"]), (503, "1"))
+                self.assertIn("did not take the change", response.json["message"])
 
                 link.open("?changes")
-                waiting = pool.submit(self.post_home, path)
-                self.assertEqual(json.loads(link.take(link.question())), BODY)
+                waiting = pool.submit(self.hub_post, path)
+                self.assertEqual(json.loads(link.fetch_body(link.next_request())), BODY)
                 link.close()
-                answer = waiting.result()
-                self.assertEqual((answer.code, answer.headers["Retry-After"]), (504, None))
-                self.assertIn("may or may not have been made", answer.json["message"])
+                response = waiting.result()
+                self.assertEqual((response.code, response.headers["Retry-After"]), (504, None))
+                self.assertIn("may or may not have been made", response.json["message"])
 
                 link.open("?changes")
-                waiting = [pool.submit(self.post_home, path) for _ in range(8)]
+                waiting = [pool.submit(self.hub_post, path) for _ in range(8)]
                 for _ in waiting:
-                    link.take(link.question())
-                answer = self.post_home(path)
-                self.assertEqual(answer.code, 429, "one user leaves room for others")
-                self.assertIn("changes of yours", answer.json["message"])
+                    link.fetch_body(link.next_request())
+                response = self.hub_post(path)
+                self.assertEqual(response.code, 429, "one user leaves room for others")
+                self.assertIn("changes of yours", response.json["message"])
                 link.close()
                 self.assertEqual({one.result().code for one in waiting}, {504})
 
-    def test_one_user_leaves_others_room_to_look(self):
-        """Looks that wait, and what is followed: half of the places at most."""
-        look = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
+    def test_one_user_cannot_use_all_proxy_slots(self):
+        """One user gets at most half of the slots for pending reads and for watches."""
+        target = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
         self.home.issue("user", "alice")
         bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
         alice = {"metadata": {"name": "all"}, "subjects": [{"kind": "User", "name": "alice"}],
@@ -302,48 +306,48 @@ class Sites(unittest.TestCase):
         self.home.call("POST", bindings, alice, codes=(201,))
         self.addCleanup(self.home.call, "DELETE", f"{bindings}/all")
         with FakeLink("slow", self.home, self.shop) as link:
-            path = look.replace("shop-7", "slow") + "?watch=true"
+            path = target.replace("shop-7", "slow") + "?watch=true"
             with concurrent.futures.ThreadPoolExecutor(12) as pool:
                 link.open("?changes")
-                waiting = [pool.submit(self.ask_home, path) for _ in range(8)]
+                waiting = [pool.submit(self.hub_get, path) for _ in range(8)]
                 for _ in waiting:
-                    link.question()
-                answer = self.ask_home(path)
-                self.assertEqual(answer.code, 429, answer.text)
-                self.assertIn("requests of yours", answer.json["message"])
-                waiting.append(pool.submit(self.ask_home, path, "alice"))
-                self.assertEqual(link.question()["user"], "alice")
+                    link.next_request()
+                response = self.hub_get(path)
+                self.assertEqual(response.code, 429, response.text)
+                self.assertIn("requests of yours", response.json["message"])
+                waiting.append(pool.submit(self.hub_get, path, "alice"))
+                self.assertEqual(link.next_request()["user"], "alice")
                 link.close()
                 self.assertEqual({one.result().code for one in waiting}, {503})
 
-        self.link.let_in()
-        wait_for("home may look", lambda: self.ask_home(look).code == 200)
-        followed = [self.follow(look, "admin") for _ in range(17)]
+        self.link.grant_hub_users()
+        wait_for("home may look", lambda: self.hub_get(target).code == 200)
+        followed = [self.follow(target, "admin") for _ in range(17)]
         self.assertEqual([next(events) for events in followed], [200] * 16 + [429])
-        alice = self.follow(look, "alice")
+        alice = self.follow(target, "alice")
         self.assertEqual(next(alice), 200)
         for events in (*followed, alice):
             events.close()
 
-    def post_home(self, path):
+    def hub_post(self, path):
         with self.home.client() as client:
             return client.call("POST", path, BODY)
 
-    def test_lists_of_large_objects_come_in_pages_that_fit(self):
-        """An answer of a site has up to 2 MiB."""
-        self.link.let_in()
+    def test_lists_of_large_objects_are_paginated(self):
+        """A response from a site is limited to 2 MiB."""
+        self.link.grant_hub_users()
         self.shop.call("POST", "/api/v1/namespaces", {"metadata": {"name": "heavy"}}, codes=(201,))
         for i in range(5):
             large = {"metadata": {"name": f"m{i}"}, "data": {"text": "x" * 1000000}}
             self.shop.call("POST", "/api/v1/namespaces/heavy/configmaps", large, codes=(201,))
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/heavy/configmaps"
-        wait_for("home may look", lambda: self.ask_home(f"{path}/m0").code == 200)
-        self.assertEqual(self.ask_home(path).code, 413)
+        wait_for("home may look", lambda: self.hub_get(f"{path}/m0").code == 200)
+        self.assertEqual(self.hub_get(path).code, 413)
         words = ("get", "configmaps", "-n", "heavy", "--sites", "shop-7", "-o", "json")
         names = {item["metadata"]["name"] for item in json.loads(self.home.ctl(*words))["items"]}
         self.assertEqual(names, {"kube-root-ca.crt", *(f"m{i}" for i in range(5))})
-        told = self.home.ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
-        self.assertEqual(re.findall(r"(?m)^Name: +(m\d)$", told), [f"m{i}" for i in range(5)])
+        output = self.home.ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
+        self.assertEqual(re.findall(r"(?m)^Name: +(m\d)$", output), [f"m{i}" for i in range(5)])
         for i in range(5):
             event = {"metadata": {"annotations": {"a": "x" * 250000}},
                      "involvedObject": {"kind": "ConfigMap", "name": f"m{i}",
@@ -352,25 +356,25 @@ class Sites(unittest.TestCase):
             for half in "ab":
                 event["metadata"]["name"] = f"e{i}{half}"
                 self.shop.call("POST", "/api/v1/namespaces/heavy/events", event, codes=(201,))
-        self.assertEqual(self.ask_home(path.replace("configmaps", "events")).code, 413)
-        told = self.home.ctl("events", "-n", "heavy", "--site", "shop-7")
-        self.assertEqual(len(re.findall(r"event \d", told)), 10, told)
+        self.assertEqual(self.hub_get(path.replace("configmaps", "events")).code, 413)
+        output = self.home.ctl("events", "-n", "heavy", "--site", "shop-7")
+        self.assertEqual(len(re.findall(r"event \d", output)), 10, output)
 
-    def test_a_log_comes_as_it_is_read(self):
-        """It may be larger than an answer, and take longer than a second; the test is the link."""
+    def test_a_log_is_streamed(self):
+        """A log may exceed the size and time limits of a response. Uses a fake site agent."""
         log = "/api/v1/namespaces/default/pods/web/log"
         with (FakeLink("logs", self.home, self.shop) as link,
               concurrent.futures.ThreadPoolExecutor(1) as pool):  # fmt: skip
             link.open("?changes")
-            waiting = pool.submit(self.ask_home, f"{SITES}/logs/proxy{log}?tailLines=9")
-            question = link.question()
-            self.assertEqual(question["path"], f"{log}?tailLines=9")
-            self.assertTrue(question.get("stream"), question)
+            waiting = pool.submit(self.hub_get, f"{SITES}/logs/proxy{log}?tailLines=9")
+            next_request = link.next_request()
+            self.assertEqual(next_request["path"], f"{log}?tailLines=9")
+            self.assertTrue(next_request.get("stream"), next_request)
             link.close()
             self.assertEqual(waiting.result().code, 503)
 
     def follow_table(self, words, path):
-        """get -w: what is there, then what comes."""
+        """Checks that `get -w` lists existing objects and then new ones."""
         command = [f"{self.home.build}/tuttictl", "--kubeconfig",
                    f"{self.home.dir}/admin.kubeconfig", *words, "-w"]  # fmt: skip
         process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
@@ -386,86 +390,86 @@ class Sites(unittest.TestCase):
         self.link.start()
         self.assertRegex(process.stdout.readline(), r"^shop-7 +of-tonight ", "it goes on")
         there = f"{SITES}/shop-7/proxy{path}"
-        wait_for("the link is back", lambda: self.ask_home(there).code == 200)
+        wait_for("the link is back", lambda: self.hub_get(there).code == 200)
 
-    def ask_home(self, path, user="admin"):
+    def hub_get(self, path, user="admin"):
         with self.home.client(user=user) as client:
             return client.call("GET", path)
 
-    def as_visitor(self, name):
-        """What the link's user of the example gets when it speaks for somebody of home."""
+    def impersonate(self, name):
+        """Returns the status that the example's agent user gets when impersonating `name`."""
         who = {"Impersonate-User": name, "Impersonate-Group": "site:tutti-test"}
         with self.shop.client(user="site") as client:
             return client.call("GET", "/api/v1/namespaces/default/configmaps", headers=who).code
 
     def follow(self, path, user):
-        """The status of a watch, and the names it tells until it is cut off."""
+        """Yields the HTTP status of a watch, then each event's object name until it closes."""
         with self.home.client(user=user) as client:
             connection = client.open()
             try:
                 connection.request("GET", f"{path}?watch=true")
-                answer = connection.getresponse()
-                yield answer.status
-                while line := answer.readline():
+                response = connection.getresponse()
+                yield response.status
+                while line := response.readline():
                     yield json.loads(line)["object"]["metadata"]["name"]
             finally:
                 connection.close()
 
-    def test_watches_end_with_the_right_to_them(self):
-        """Be it the one at home or the one at the site."""
-        rights = "/apis/rbac.authorization.k8s.io/v1"
+    def test_watches_end_when_permission_is_revoked(self):
+        """Applies to permissions on both the hub and the site."""
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
         maps = "/api/v1/namespaces/followed/configmaps"
         proxied = f"{SITES}/shop-7/proxy{maps}"
         rules = [{"verbs": ["get"], "apiGroups": ["site.tutti.dev"], "resources": ["sites/proxy"]}]
-        look = {"metadata": {"name": "look"}, "subjects": [{"kind": "User", "name": "alice"}],
+        target = {"metadata": {"name": "look"}, "subjects": [{"kind": "User", "name": "alice"}],
                 "roleRef": {"kind": "ClusterRole", "name": "look"}}  # fmt: skip
         space = {"metadata": {"name": "followed"}}
-        self.link.let_in()
+        self.link.grant_hub_users()
         self.home.issue("user", "alice")
-        self.home.call("POST", f"{rights}/clusterroles", {**look, "rules": rules}, codes=(201,))
+        self.home.call("POST", f"{rbac}/clusterroles", {**target, "rules": rules}, codes=(201,))
         self.shop.call("POST", "/api/v1/namespaces", space, codes=(201,))
         for cluster, binding in ((self.home, "look"), (self.shop, "visitors-view")):
-            self.home.call("POST", f"{rights}/clusterrolebindings", look, codes=(201, 409))
-            wait_for("alice may look", lambda: self.ask_home(proxied, "alice").code == 200)
+            self.home.call("POST", f"{rbac}/clusterrolebindings", target, codes=(201, 409))
+            wait_for("alice may look", lambda: self.hub_get(proxied, "alice").code == 200)
             events = self.follow(proxied, "alice")
             self.assertEqual(next(events), 200, "it begins though nothing changes")
             self.shop.call("POST", maps, {"metadata": {"name": binding}}, codes=(201,))
             while next(events) != binding:
                 pass
-            cluster.call("DELETE", f"{rights}/clusterrolebindings/{binding}")
+            cluster.call("DELETE", f"{rbac}/clusterrolebindings/{binding}")
             self.assertEqual(list(events), [])
 
-    def test_what_comes_faster_than_the_way_takes_it_comes_whole(self):
+    def test_watches_of_large_objects_lose_nothing(self):
         maps = "/api/v1/namespaces/large/configmaps"
         proxied = f"{SITES}/shop-7/proxy{maps}"
         names = {f"m{i:02}" for i in range(24)}
-        self.link.let_in()
+        self.link.grant_hub_users()
         self.shop.call("POST", "/api/v1/namespaces", {"metadata": {"name": "large"}}, codes=(201,))
         for name in names:
             large = {"metadata": {"name": name}, "data": {"text": "x" * 500000}}
             self.shop.call("POST", maps, large, codes=(201,))
-        wait_for("home may look", lambda: self.ask_home(f"{proxied}/m00").code == 200)
+        wait_for("home may look", lambda: self.hub_get(f"{proxied}/m00").code == 200)
         events = self.follow(proxied, "admin")
         self.assertEqual(next(events), 200)
         while names:
             names.discard(next(events))
         events.close()
 
-    def test_sessions_need_more_than_the_right_to_look(self):
-        """A session is an act, at home as at the site; also where it is asked for with GET."""
+    def test_sessions_need_more_than_read_permission(self):
+        """A session counts as a write on the hub and at the site, even if it starts with GET."""
         session = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/pods/x/exec?command=sh"
         upgrade = {"Connection": "Upgrade", "Upgrade": "websocket"}
-        self.link.let_in()
+        self.link.grant_hub_users()
         self.home.issue("user", "alice")
         for user, words in (("alice", "cannot create resource .*sites/proxy"),
                             ("admin", "admin.* cannot create resource .*pods/exec")):  # fmt: skip
             with self.home.client(user=user) as client:
                 ask = functools.partial(self.not_503, client, session, upgrade)
-                answer = wait_for("the link is there", ask)
-                self.assertEqual(answer.code, 403, answer.text)
-                self.assertRegex(answer.json["message"], words)
-        told = [json.loads(line) for line in self.link.log().splitlines() if "a session" in line]
-        self.assertEqual({(one["user"], one["path"], one["status"]) for one in told},
+                response = wait_for("the link is there", ask)
+                self.assertEqual(response.code, 403, response.text)
+                self.assertRegex(response.json["message"], words)
+        output = [json.loads(line) for line in self.link.log().splitlines() if "a session" in line]
+        self.assertEqual({(one["user"], one["path"], one["status"]) for one in output},
                          {("site:tutti-test/admin", session.split("?")[0].partition("/proxy")[2],
                            403)})  # fmt: skip
         with self.home.client() as client:
@@ -474,26 +478,26 @@ class Sites(unittest.TestCase):
 
     @staticmethod
     def not_503(client, path, headers):
-        answer = client.call("GET", path, headers=headers)
-        return answer if answer.code != 503 else None
+        response = client.call("GET", path, headers=headers)
+        return response if response.code != 503 else None
 
     def at_shop(self, path):
-        """The object there, None when there is none."""
+        """Returns the object at the site, or None."""
         found = self.shop.call("GET", path, codes=(200, 404))
         return found if found.get("kind") != "Status" else None
 
-    def test_placed_objects_outlive_a_cut_and_follow_afterwards(self):
+    def test_placed_objects_survive_a_partition_and_then_converge(self):
         space = {"metadata": {"name": "shop"}}
         for cluster in (self.home, self.shop):
             cluster.call("POST", "/api/v1/namespaces", space, codes=(201,))
         own = {"metadata": {"name": "own"}, "data": {"a": "1"}}
         self.shop.call("POST", MAPS, own, codes=(201,))
         for name in ("conf", "own"):
-            wish = {"metadata": {"name": name}, "data": {"a": "2"}}
-            self.home.call("POST", MAPS, wish, codes=(201,))
+            desired = {"metadata": {"name": name}, "data": {"a": "2"}}
+            self.home.call("POST", MAPS, desired, codes=(201,))
         self.home.call("POST", DEPLOYMENTS, deployment("web:1", "conf", "own"), codes=(201,))
-        wish = {"selector": {}, "sites": {}, "replicas": 2, "local": ["spec.paused"]}
-        placement = {"metadata": {"name": "all"}, "spec": wish}
+        desired = {"selector": {}, "sites": {}, "replicas": 2, "local": ["spec.paused"]}
+        placement = {"metadata": {"name": "all"}, "spec": desired}
         self.home.call("POST", PLACEMENTS, placement, codes=(201,))
         web = wait_for("the shop has it", lambda: self.at_shop(f"{DEPLOYMENTS}/web"))
         self.assertEqual(web["spec"]["replicas"], 2)
@@ -502,13 +506,13 @@ class Sites(unittest.TestCase):
         self.assertFalse(self.is_settled("shop.deployments.web"), "it has no nodes for its pods")
         with self.shop.client() as client:
             label = {"metadata": {"labels": {"local": "yes"}}}
-            told = client.call("PATCH", f"{MAPS}/conf", label, MERGE).headers["Warning"]
-            self.assertIn("another cluster placed conf here", told)
+            output = client.call("PATCH", f"{MAPS}/conf", label, MERGE).headers["Warning"]
+            self.assertIn("another cluster placed conf here", output)
             scale = {"spec": {"replicas": 7}}
             for method, path, body in (("PATCH", "web/scale", scale), ("DELETE", "web", None)):
                 path = f"{DEPLOYMENTS}/{path}?dryRun=All"
-                told = client.call(method, path, body, MERGE if body else None)
-                self.assertIn("another cluster placed web here", told.headers["Warning"] or "")
+                output = client.call(method, path, body, MERGE if body else None)
+                self.assertIn("another cluster placed web here", output.headers["Warning"] or "")
         for value in ("3", "4"):
             self.home.call("PATCH", f"{MAPS}/conf", {"data": {"a": value}}, MERGE)
             wait_for("the map follows", lambda: self.at_shop(f"{MAPS}/conf")["data"]["a"] == value)
@@ -530,7 +534,7 @@ class Sites(unittest.TestCase):
         wait_for("what it named, too", lambda: not self.at_shop(f"{MAPS}/conf"))
         self.assertIsNotNone(self.at_shop(f"{MAPS}/own"))
 
-    def test_other_kinds_are_placed_with_what_they_name(self):
+    def test_other_kinds_are_placed_with_their_references(self):
         """A StatefulSet with its Service, a Stack, a StateMachine with its Function."""
         space = {"metadata": {"name": "mixed"}}
         for cluster in (self.home, self.shop):
@@ -557,9 +561,9 @@ class Sites(unittest.TestCase):
             collection, _, name = path.rpartition("/")
             self.home.call("POST", collection, {"metadata": {"name": name}, "spec": spec},
                            codes=(201,))  # fmt: skip
-        wish = {"selector": {}, "sites": {}, "kinds": ["StatefulSet", "Stack", "StateMachine"]}
+        desired = {"selector": {}, "sites": {}, "kinds": ["StatefulSet", "Stack", "StateMachine"]}
         self.home.call("POST", PLACEMENTS.replace("shop", "mixed"),
-                       {"metadata": {"name": "all"}, "spec": wish}, codes=(201,))  # fmt: skip
+                       {"metadata": {"name": "all"}, "spec": desired}, codes=(201,))  # fmt: skip
         for path in (*objects, "/api/v1/namespaces/mixed/configmaps/made"):
             wait_for(f"the shop has {path}", functools.partial(self.at_shop, path))
         for delivery in ("mixed.stacks.net", "mixed.statemachines.flow", "mixed.services.db"):
@@ -570,7 +574,7 @@ class Sites(unittest.TestCase):
         return self.home.call("GET", f"{path}/{delivery}")["status"].get("settled", False)
 
     def begin(self, space, spec, *names):
-        """A namespace of both clusters, with Deployments of these names and a Placement of them."""
+        """Creates a namespace in both clusters, with the named Deployments and a Placement."""
         for cluster in (self.home, self.shop):
             cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": space}}, codes=(201,))
         for name in names:
@@ -584,14 +588,15 @@ class Sites(unittest.TestCase):
         path = f"{PLACEMENTS.replace('shop', space)}/all"
         return self.home.call("PATCH", path, {"spec": spec}, MERGE)["metadata"]["generation"]
 
-    def says(self, space, generation, text):
-        """What home has decided on this generation of the Placement, if it is that."""
+    def placement_message(self, space, generation, text):
+        """Returns the Placement's message if it is for `generation` and contains `text`, else "".
+        """
         found = self.home.call("GET", f"{PLACEMENTS.replace('shop', space)}/all")["status"]
         message = found.get("conditions", [{"message": ""}])[0]["message"]
         return message if found.get("observedGeneration") == generation and text in message else ""
 
     def test_a_wave_waits_for_the_pods_of_the_one_before(self):
-        """The shop has no nodes: its pod does not start until none is wanted."""
+        """The site has no nodes, so its wave is ready only once it has no replicas."""
         later = "/apis/site.tutti.dev/v1/namespaces/site-later/deliveries"
         first = {"metadata": {"labels": {"canary": "yes"}}}
         self.home.call("PATCH", f"{SITES}/shop-7", first, MERGE)
@@ -601,19 +606,20 @@ class Sites(unittest.TestCase):
         web = f"{DEPLOYMENTS.replace('shop', 'waves')}/web"
         wait_for("the first wave has it", lambda: self.at_shop(web))
         wait_for("its pod is missed", lambda: self.is_applied("waves.deployments.web"))
-        generation = self.change("waves", {"kinds": ["Deployment"]})  # decided with what it said
-        wait_for("that is looked at", lambda: self.says("waves", generation, "later"))
+        # re-evaluated with the site's report
+        generation = self.change("waves", {"kinds": ["Deployment"]})
+        wait_for("it is reconciled", lambda: self.placement_message("waves", generation, "later"))
         self.assertEqual(self.home.call("GET", later)["items"], [])
         self.change("waves", {"replicas": 0})
         wait_for("the next wave begins", lambda: self.home.call("GET", later)["items"])
 
-    def test_much_at_once_waits_until_somebody_agrees(self):
-        """As the Placement says it, and with the command that it names."""
+    def test_mass_change_waits_for_confirmation(self):
+        """The Placement's status reports the hold and the command that confirms it."""
         names = [f"web-{i}" for i in range(11)]
         path = DEPLOYMENTS.replace("shop", "mass")
 
         def marked():
-            """Those of the shop whose pods are the new ones."""
+            """Returns the `new` annotation of each pod template at the site."""
             pods = [one["spec"]["template"] for one in self.shop.call("GET", path)["items"]]
             return [pod["metadata"].get("annotations", {}).get("new") for pod in pods]
 
@@ -622,10 +628,10 @@ class Sites(unittest.TestCase):
         new = {"template": {"metadata": {"annotations": {"new": "yes"}}}}
         generation = self.change("mass", {"overrides": [{"sites": {}, "spec": new}]})
         command = "tuttictl site confirm"
-        told = wait_for("it is held", lambda: self.says("mass", generation, command))
-        self.assertIn("11 of 11 workloads at shop-7", told)
+        output = wait_for("it is held", lambda: self.placement_message("mass", generation, command))
+        self.assertIn("11 of 11 workloads at shop-7", output)
         self.assertEqual(marked(), [None] * len(names))
-        self.home.ctl(*told.partition("tuttictl ")[2].split())
+        self.home.ctl(*output.partition("tuttictl ")[2].split())
         wait_for("the shop follows", lambda: marked() == ["yes"] * len(names))
 
     def is_applied(self, delivery):
@@ -633,8 +639,8 @@ class Sites(unittest.TestCase):
         status = self.home.call("GET", f"{path}/{delivery}")["status"]
         return status.get("state") == "Applied" and "reportedTime" in status
 
-    def test_what_the_site_refuses_is_told(self):
-        """It has no such namespace, and home does not make one."""
+    def test_workload_rejected_by_the_site_is_reported(self):
+        """The site lacks the namespace, and the hub does not create it."""
         space = {"metadata": {"name": "nowhere"}}
         self.home.call("POST", "/api/v1/namespaces", space, codes=(201,))
         self.home.call("POST", DEPLOYMENTS.replace("shop", "nowhere"), deployment("web:1"),
@@ -643,15 +649,15 @@ class Sites(unittest.TestCase):
         placement = {"metadata": {"name": "all"}, "spec": {"selector": {}, "sites": {}}}
         self.home.call("POST", path, placement, codes=(201,))
 
-        def is_told():
+        def is_reported():
             for condition in self.home.call("GET", f"{path}/all")["status"].get("conditions", []):
                 return 'namespaces "nowhere" not found' in condition["message"]
             return False
 
-        wait_for("the refusal is told", is_told)
+        wait_for("the rejection is reported", is_reported)
 
-    def test_what_keeps_pods_from_being_made_is_told(self):
-        """The shop's quota lets it have the Deployment, and no pods."""
+    def test_workload_blocked_by_quota_is_reported(self):
+        """The site's quota allows the Deployment but no pods."""
         quota = {"metadata": {"name": "none"}, "spec": {"hard": {"pods": "0"}}}
         self.begin("tight", {"siteNames": ["shop-7"]})
         path = "/api/v1/namespaces/tight/resourcequotas"
@@ -659,13 +665,13 @@ class Sites(unittest.TestCase):
         generation = self.change("tight", {"replicas": 1})
         work = deployment("web:1")
         self.home.call("POST", DEPLOYMENTS.replace("shop", "tight"), work, codes=(201,))
-        wait_for("the quota is told", lambda: self.says("tight", generation, "exceeded quota"))
+        wait_for("a quota error", lambda: self.placement_message("tight", generation, "exceeded quota"))
         self.shop.call("DELETE", f"{path}/none")
-        lagging = "has pods that are not ready"  # the shop has no nodes
-        wait_for("it is no more", lambda: self.says("tight", generation, lagging))
+        lagging = "has pods that are not ready"  # the site has no nodes
+        wait_for("it is no more", lambda: self.placement_message("tight", generation, lagging))
 
-    def test_placing_needs_its_own_right(self):
-        rights = "/apis/rbac.authorization.k8s.io/v1"
+    def test_placing_needs_the_place_permission(self):
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
         spec = {"selector": {}, "sites": {"matchLabels": {"kind": "none"}}}
         stack = {"kind": "Placement", "apiVersion": "site.tutti.dev/v1", "spec": spec,
                  "metadata": {"name": "named-by-others"}}  # fmt: skip
@@ -679,41 +685,41 @@ class Sites(unittest.TestCase):
                  {"verbs": ["get"], "apiGroups": [""], "resources": ["secrets"]}]  # fmt: skip
         role = {"metadata": {"name": "placer"}, "rules": rules}
         self.home.issue("user", "eve")
-        self.home.call("POST", f"{rights}/clusterroles", role, codes=(201,))
+        self.home.call("POST", f"{rbac}/clusterroles", role, codes=(201,))
         binding = {"metadata": {"name": "placer"}, "subjects": [{"kind": "User", "name": "eve"}],
                    "roleRef": {"kind": "ClusterRole", "name": "placer"}}  # fmt: skip
-        self.home.call("POST", f"{rights}/clusterrolebindings", binding, codes=(201,))
+        self.home.call("POST", f"{rbac}/clusterrolebindings", binding, codes=(201,))
 
-        def answers(*names):
-            """What eve gets for each body that names these sites."""
+        def results(*names):
+            """Returns eve's result for each body when it names these sites."""
             spec.pop("siteNames", None)
             if names:
                 spec["siteNames"] = names
             with self.home.client(user="eve") as client:
                 given = [client.call("POST", path, {"metadata": {"generateName": "eve-"}, **body})
                          for path, body in bodies.items()]  # fmt: skip
-            return [answer.code if answer.code == 201 else answer.json["message"].partition(
-                "needs the right to place on ")[2] for answer in given]  # fmt: skip
+            return [response.code if response.code == 201 else response.json["message"].partition(
+                "needs the right to place on ")[2] for response in given]  # fmt: skip
 
         all_sites = ("all sites.site.tutti.dev, or names in spec.siteNames those he may place on",)
-        self.assertEqual(answers(), [*all_sites * 2])
+        self.assertEqual(results(), [*all_sites * 2])
         rule = {"verbs": ["place"], "apiGroups": ["site.tutti.dev"], "resources": ["sites"]}
         rules.append({**rule, "resourceNames": ["east", "west"]})
-        self.home.call("PUT", f"{rights}/clusterroles/placer", role)
+        self.home.call("PUT", f"{rbac}/clusterroles/placer", role)
         named = {**stack, "spec": {**spec, "siteNames": ["east"]}}
         self.home.call("POST", "/apis/site.tutti.dev/v1/namespaces/default/placements", named,
                        codes=(201,))  # fmt: skip
-        self.assertEqual(answers(), [*all_sites * 2], "what others named in a Stack's may go")
-        self.assertEqual(answers("east", "west"), [201, 201])
-        self.assertEqual(answers("north", "east", "hall"), ["sites.site.tutti.dev north hall"] * 2)
-        self.assertEqual(answers(), [*all_sites * 2], "labels may choose others")
-        self.refuse_taking(spec, stack)
+        self.assertEqual(results(), [*all_sites * 2], "what others named in a Stack's may go")
+        self.assertEqual(results("east", "west"), [201, 201])
+        self.assertEqual(results("north", "east", "hall"), ["sites.site.tutti.dev north hall"] * 2)
+        self.assertEqual(results(), [*all_sites * 2], "labels may choose others")
+        self.check_no_removal_from_other_sites(spec, stack)
         rules[-1] = rule
-        self.home.call("PUT", f"{rights}/clusterroles/placer", role)
-        self.assertEqual(answers(), [201, 201])
+        self.home.call("PUT", f"{rbac}/clusterroles/placer", role)
+        self.assertEqual(results(), [201, 201])
 
-    def refuse_taking(self, spec, placed):
-        """Eve, who may place at east and west, takes nothing away from other sites."""
+    def check_no_removal_from_other_sites(self, spec, placed):
+        """Checks that eve, who may place at east and west, cannot remove work from other sites."""
         placements = "/apis/site.tutti.dev/v1/namespaces/default/placements"
         stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
         mine = {"spec": {"siteNames": ["east"]}}
@@ -725,26 +731,26 @@ class Sites(unittest.TestCase):
                 written = {**placed, "metadata": {"name": name}, "spec": {**spec, **mine["spec"]}}
                 stack = {"metadata": {"generateName": "eve-"},
                          "spec": {"resources": [{"name": "all", "object": written}]}}  # fmt: skip
-                answer = eve.call("POST", stacks, stack)
-                self.assertEqual(answer.code, 201 if code == 200 else code, answer.json)
+                response = eve.call("POST", stacks, stack)
+                self.assertEqual(response.code, 201 if code == 200 else code, response.json)
                 owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"}
                 owned = {"metadata": {"ownerReferences": [owner]}}
                 if code == 403:
-                    answer = eve.call("PATCH", f"{placements}/{name}", owned, MERGE)
-                    self.assertEqual(answer.code, code, "it would go with its owner")
+                    response = eve.call("PATCH", f"{placements}/{name}", owned, MERGE)
+                    self.assertEqual(response.code, code, "it would go with its owner")
                     field = f"fieldSelector=metadata.name%3D{name}"
                     self.assertEqual(eve.call("DELETE", f"{placements}?{field}").code, code)
-                answer = eve.call("PATCH", f"{placements}/{name}", mine, MERGE)
-                self.assertEqual(answer.code, code, answer.json)
-                answer = eve.call("DELETE", f"{placements}/{name}")
-                self.assertEqual(answer.code, code, answer.json)
+                response = eve.call("PATCH", f"{placements}/{name}", mine, MERGE)
+                self.assertEqual(response.code, code, response.json)
+                response = eve.call("DELETE", f"{placements}/{name}")
+                self.assertEqual(response.code, code, response.json)
 
     def has_image(self, image):
         web = self.at_shop(f"{DEPLOYMENTS}/web")
         return web if web["spec"]["template"]["spec"]["containers"][0]["image"] == image else None
 
     def cut_off(self):
-        """Home does not answer, the site changes something, and its link begins anew."""
+        """Pauses the hub, changes an object at the site, and restarts the site agent."""
         self.home.servers["s1"].pause()
         runs = self.link.log().count("the link runs")
         patch = {"metadata": {"labels": {"local": "yes"}}, "spec": {"paused": True}}
@@ -755,7 +761,7 @@ class Sites(unittest.TestCase):
         self.assertIsNotNone(self.at_shop(f"{DEPLOYMENTS}/web"))
         self.home.servers["s1"].resume()
 
-    def test_what_is_revoked_is_cut_off_until_it_is_invited_again(self):
+    def test_when_revoked_a_site_is_rejected_until_invited_again(self):
         self.home.ctl("pki", "revoke", "site/shop-7")
 
         def is_refused():
@@ -766,7 +772,7 @@ class Sites(unittest.TestCase):
 
         wait_for("the site is cut off", is_refused, 5)
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        wait_for("nothing is changed there", lambda: self.post_home(path).code == 503, 5)
+        wait_for("nothing is changed there", lambda: self.hub_post(path).code == 503, 5)
         self.link.join()
         wait_for("the site is let in", lambda: not is_refused(), 5)
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Stacks on three real servers: in order up, in reverse down, whenever a leader dies; and only what
-their writer may do.
+"""Tests Stacks on three real servers.
+
+Resources are created in dependency order and deleted in reverse despite leader failover, and a
+Stack does only what its author is permitted to do.
 
 Usage: stack_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -17,7 +19,7 @@ STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 MAPS = "/api/v1/namespaces/default/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 PLAN = "/tutti/v1/plan"
-LINKS = 400  # of the chain: several plans
+LINKS = 400  # chain length; needs several passes
 
 
 def config_map(name, data, **resource):
@@ -35,7 +37,7 @@ def link(i):
 
 
 def chain():
-    """Links that each need the one before; listed in another order."""
+    """Returns a chain of ConfigMaps, each of which depends on the previous one."""
     links = [config_map(link(0), {"n": "0"})]
     for i in range(1, LINKS):
         links.append(config_map(link(i), {"n": f"${{{link(i - 1)}.data.n}}."}))
@@ -47,8 +49,8 @@ def deployment(name, **resource):
     template = {"metadata": {"labels": labels},
                 "spec": {"containers": [{"name": "c", "image": "none"}]}}  # fmt: skip
     spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
-    thing = {"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec}
-    return {"name": name, "object": thing, **resource}
+    item = {"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec}
+    return {"name": name, "object": item, **resource}
 
 
 class Stacks(unittest.TestCase):
@@ -60,19 +62,19 @@ class Stacks(unittest.TestCase):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")
 
     def call(self, method, path, body=None, user="admin", code=200):
-        """Through any server that runs; again while there is no leader."""
+        """Sends a request to any running server, retrying while there is no leader."""
 
         def done():
             try:
                 with self.cluster.client(user=user, timeout_s=15) as client:
-                    answer = client.call(method, path, body)
+                    response = client.call(method, path, body)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed
-            return answer if answer.code < 500 else None
+            return response if response.code < 500 else None
 
-        answer = wait_for(f"{method} {path}", done, 60)
-        self.assertEqual(answer.code, code, answer.text)
-        return answer.json
+        response = wait_for(f"{method} {path}", done, 60)
+        self.assertEqual(response.code, code, response.text)
+        return response.json
 
     def links(self):
         found = {m["metadata"]["name"]: m for m in self.call("GET", MAPS)["items"]}
@@ -88,12 +90,12 @@ class Stacks(unittest.TestCase):
         return leader
 
     def check_order(self):
-        """What is there at one moment: no link without the one before it."""
+        """Asserts that no link exists without its predecessor and returns the number of links."""
         names = sorted(self.links())
         self.assertEqual(names, [link(i) for i in range(len(names))])
         return len(names)
 
-    def test_it_comes_up_in_order_and_goes_in_reverse_whenever_its_leader_dies(self):
+    def test_creation_and_deletion_order_survive_failover(self):
         resources = chain()
         self.rng.shuffle(resources)
         web = deployment("web", dependsOn=[link(LINKS - 1)])
@@ -101,8 +103,8 @@ class Stacks(unittest.TestCase):
         given = {"replicas": "${web.spec.replicas}"}
         inner = stack("inner", last, parameters=given, outputs={"of": "${last.data.of}"})
         inner = {"name": "inner", "object": inner}
-        wish = stack("chain", inner, web, *resources, outputs={"of": "${inner.status.outputs.of}"})
-        self.call("POST", STACKS, wish, code=201)
+        manifest = stack("chain", inner, web, *resources, outputs={"of": "${inner.status.outputs.of}"})
+        self.call("POST", STACKS, manifest, code=201)
         at = self.rng.randrange(1, LINKS)
         wait_for(f"{at} links", lambda: self.check_order() >= at)
         killed = self.kill_leader()
@@ -115,9 +117,9 @@ class Stacks(unittest.TestCase):
         made = [int(links[link(i)]["metadata"]["resourceVersion"]) for i in range(LINKS)]
         self.assertEqual(made, sorted(made), "made in order, and each once")
         self.assertEqual(links[link(3)]["data"]["n"], "0...")
-        self.take_down(at)
+        self.check_deletion(at)
 
-    def take_down(self, at):
+    def check_deletion(self, at):
         self.call("DELETE", f"{STACKS}/chain")
         wait_for(f"{at} links are left", lambda: self.check_order() <= at, 60)
         killed = self.kill_leader()
@@ -125,7 +127,7 @@ class Stacks(unittest.TestCase):
         wait_for("the stacks, too", lambda: not self.call("GET", STACKS)["items"])
         killed.start(wait=True)
 
-    def test_a_stack_does_nothing_that_its_writer_may_not(self):
+    def test_stack_is_limited_to_its_authors_permissions(self):
         self.cluster.issue("user", "bob")
         rules = [{"apiGroups": ["infra.tutti.dev"], "resources": ["stacks"], "verbs": ["*"]}]
         role = {"kind": "Role", "metadata": {"name": "bob"}, "rules": rules}
@@ -143,25 +145,25 @@ class Stacks(unittest.TestCase):
         self.call("PUT", f"{path}/roles/bob", role)
         self.call("POST", STACKS, mine, user="bob", code=201)
         wait_for("it is ready", lambda: self.is_ready("bobs"))
-        crown = {"name": "crown", "object": {
+        admin_binding = {"name": "crown", "object": {
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
             "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole",
                         "name": "cluster-admin"},
             "subjects": [{"kind": "User", "name": "bob"}]}}  # fmt: skip
-        self.call("POST", STACKS, stack("coup", crown), user="bob", code=403)
-        self.call("POST", STACKS, stack("coup", {"name": "in", "object": stack("in", crown)}),
+        self.call("POST", STACKS, stack("coup", admin_binding), user="bob", code=403)
+        self.call("POST", STACKS, stack("coup", {"name": "in", "object": stack("in", admin_binding)}),
                   user="bob", code=403)  # fmt: skip
         self.ctl("apply", "-f", self.write("bobs.json", mine))
         for verbs, unchanged in ((["create"], 2), (["update"], 2), ([], 0)):
             rules[0]["verbs"] = ["get", "delete", *verbs]
             self.call("PUT", f"{path}/roles/bob", role)
-            told = self.call("POST", PLAN, {"objects": [mine]}, user="bob")
-            self.assertEqual(told["summary"]["unchanged"], unchanged, told)
+            plan = self.call("POST", PLAN, {"objects": [mine]}, user="bob")
+            self.assertEqual(plan["summary"]["unchanged"], unchanged, plan)
         self.call("DELETE", f"{STACKS}/bobs", user="bob")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
     def ctl(self, *args, code=0):
-        """All that it says."""
+        """Runs tuttictl and returns its standard output and standard error."""
         done = subprocess.run(
             [f"{self.cluster.build}/tuttictl", *args], capture_output=True, text=True, timeout=60,
             env=dict(os.environ, KUBECONFIG=f"{self.cluster.dir}/admin.kubeconfig"),
@@ -169,17 +171,17 @@ class Stacks(unittest.TestCase):
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def write(self, name, wish):
+    def write(self, name, manifest):
         path = f"{self.cluster.dir}/{name}"
         with open(path, "w", encoding="utf-8") as handle:
-            json.dump(wish, handle)
+            json.dump(manifest, handle)
         return path
 
-    def test_a_plan_says_what_happens_and_holds_until_something_moves(self):
+    def test_saved_plan_shows_changes_and_applies_until_stale(self):
         secret = {"name": "pass", "object": {"apiVersion": "v1", "kind": "Secret",
                                              "stringData": {"word": "hunter2"}}}  # fmt: skip
-        wish = stack("shop", config_map("shop-a", {"n": "1"}), secret)
-        path, saved = self.write("shop.json", wish), f"{self.cluster.dir}/shop.plan"
+        manifest = stack("shop", config_map("shop-a", {"n": "1"}), secret)
+        path, saved = self.write("shop.json", manifest), f"{self.cluster.dir}/shop.plan"
         text = self.ctl("plan", "-f", path, "--out", saved, code=2)
         self.assertIn("Plan: 3 to create.", text)
         self.assertIn('data[n]: "1"', text)
@@ -192,36 +194,36 @@ class Stacks(unittest.TestCase):
         self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
         self.assertIn("shop-a", self.ctl("graph", "shop"))
         self.assertIn("<svg", self.ctl("graph", "-f", path, "-o", "svg"))
-        wish["spec"]["resources"][0]["object"]["data"]["n"] = "2"
-        wish["spec"]["driftPolicy"] = "Report"
-        self.write("shop.json", wish)
+        manifest["spec"]["resources"][0]["object"]["data"]["n"] = "2"
+        manifest["spec"]["driftPolicy"] = "Report"
+        self.write("shop.json", manifest)
         self.assertIn('"1" → "2"', self.ctl("plan", "-f", path, "--out", saved, code=2))
         shop_a = self.call("GET", f"{MAPS}/shop-a")
         shop_a["data"]["n"] = "3"
         self.call("PUT", f"{MAPS}/shop-a", shop_a)
-        wait_for("it is put back",
+        wait_for("the drift is repaired",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "1")  # fmt: skip
         self.ctl("apply", saved)
         wait_for("it is ready",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "2"
                  and self.is_ready("shop"))  # fmt: skip
         self.assertIn("moved since the plan was made", self.ctl("apply", saved, code=6))
-        self.drift_and_undo()
+        self.check_drift_and_rollback()
 
-    def test_a_write_of_a_plan_fails_once_something_has_moved(self):
-        """The transaction itself sees to it, whatever the client has looked at before."""
-        wish = stack("moved", config_map("moved-a", {"n": "1"}), driftPolicy="Ignore")
-        self.call("POST", STACKS, wish, code=201)
+    def test_planned_write_fails_when_the_plan_is_stale(self):
+        """The transaction itself enforces this, whatever the client checked beforehand."""
+        manifest = stack("moved", config_map("moved-a", {"n": "1"}), driftPolicy="Ignore")
+        self.call("POST", STACKS, manifest, code=201)
         wait_for("it is ready", lambda: self.is_ready("moved"))
-        wish["spec"]["resources"][0]["object"]["data"]["n"] = "2"
+        manifest["spec"]["resources"][0]["object"]["data"]["n"] = "2"
 
         def write(revision, *codes):
             now = self.call("GET", f"{STACKS}/moved")
             path = f"{STACKS}/moved?plannedAt={revision}"
-            return self.cluster.call("PUT", path, {**now, "spec": wish["spec"]}, codes=codes)
+            return self.cluster.call("PUT", path, {**now, "spec": manifest["spec"]}, codes=codes)
 
         def revision():
-            return self.call("POST", PLAN, {"objects": [wish]})["revision"]
+            return self.call("POST", PLAN, {"objects": [manifest]})["revision"]
 
         planned = revision()
         moved_a = self.call("GET", f"{MAPS}/moved-a")
@@ -233,25 +235,25 @@ class Stacks(unittest.TestCase):
         self.call("DELETE", f"{STACKS}/moved")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
-    def test_a_plan_tells_nothing_of_what_its_asker_may_not_read(self):
+    def test_plan_reveals_nothing_that_the_user_cannot_read(self):
         self.cluster.issue("user", "eve")
 
         def secret(word):
             return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "vault"},
                     "immutable": True, "stringData": {"word": word}}  # fmt: skip
 
-        def told(word):
+        def changes_for(word):
             return self.call("POST", PLAN, {"objects": [secret(word)]}, user="eve")["changes"]
 
-        of_nothing = told("right")
+        of_nothing = changes_for("right")
         self.assertIn("you need the right to get secrets", of_nothing[0]["why"])
         self.call("POST", "/api/v1/namespaces/default/secrets", secret("right"), code=201)
-        self.assertEqual(told("right"), of_nothing)
-        self.assertEqual(told("wrong"), of_nothing)
+        self.assertEqual(changes_for("right"), of_nothing)
+        self.assertEqual(changes_for("wrong"), of_nothing)
         self.call("POST", PLAN, {"stacks": ["none"]}, user="eve", code=403)
         self.call("POST", PLAN, {"stacks": ["none"]}, code=404)
 
-    def test_drift_that_stays_is_no_change_in_the_plan(self):
+    def test_unrepaired_drift_is_not_a_planned_change(self):
         for policy in ("Report", "Ignore"):
             changed, gone = f"{policy.lower()}-changed", f"{policy.lower()}-gone"
             parts = [config_map(name, {"n": "1"}) for name in (changed, gone)]
@@ -268,14 +270,14 @@ class Stacks(unittest.TestCase):
             self.call("DELETE", f"{STACKS}/stays")
             wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
-    def test_a_request_for_a_plan_that_is_misspelt_is_refused(self):
-        for body, said in (({"object": []}, 'unknown field "object"'),
+    def test_malformed_plan_request_is_rejected(self):
+        for body, message in (({"object": []}, 'unknown field "object"'),
                            ({"objects": {}}, "objects must be a list"),
                            ({"stacks": "shop"}, "stacks must be a list"),
                            ({"stacks": [1]}, "stacks[0] must be a name")):  # fmt: skip
-            self.assertIn(said, self.call("POST", PLAN, body, code=400)["message"])
+            self.assertIn(message, self.call("POST", PLAN, body, code=400)["message"])
 
-    def test_a_saved_plan_holds_for_the_fields_that_it_does_not_list_too(self):
+    def test_saved_plan_also_covers_unlisted_fields(self):
         def wide(value, **more):
             data = {f"k{i:04}": value for i in range(2100)}
             return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "many"},
@@ -290,7 +292,7 @@ class Stacks(unittest.TestCase):
         self.ctl("apply", saved)
         self.call("DELETE", f"{MAPS}/many")
 
-    def drift_and_undo(self):
+    def check_drift_and_rollback(self):
         self.ctl("drift", "shop")
         shop_a = self.call("GET", f"{MAPS}/shop-a")
         shop_a["data"]["n"] = "3"
@@ -302,7 +304,7 @@ class Stacks(unittest.TestCase):
         self.call("DELETE", f"{STACKS}/shop")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
-    def test_why_leads_from_what_is_not_there_to_the_last_cause(self):
+    def test_why_traces_a_missing_object_to_the_root_cause(self):
         web = deployment("wide")
         web["object"]["spec"]["replicas"] = 1
         after = config_map("after", {"count": "${wide.status.availableReplicas}"})
@@ -322,26 +324,26 @@ class Stacks(unittest.TestCase):
     def test_apply_waits_until_all_is_ready_or_has_failed(self):
         fixed = config_map("fixed", {"a": "1"}, protect=True)
         fixed["object"]["immutable"] = True
-        wish = stack("steps", config_map("next", {"of": "${fixed.data.a}"}), fixed)
-        path = self.write("steps.json", wish)
+        manifest = stack("steps", config_map("next", {"of": "${fixed.data.a}"}), fixed)
+        path = self.write("steps.json", manifest)
         lines = self.ctl("apply", "-f", path, "--wait").splitlines()
         self.assertTrue(any(line.endswith("next: Ready") for line in lines), lines)
         self.assertIn("steps: ready", lines[-1])
         fixed["object"]["data"]["a"] = "2"
-        self.write("steps.json", wish)
+        self.write("steps.json", manifest)
         self.assertIn("has failed and is as it was before: fixed: it is protected",
                       self.ctl("apply", "-f", path, "--wait", code=2))  # fmt: skip
         self.call("DELETE", f"{STACKS}/steps?propagationPolicy=Orphan")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
-    def test_what_has_failed_is_tried_again_when_it_is_applied_again(self):
-        wish = stack("again", config_map("again-a", {"a": "1"}))
-        path = self.write("again.json", wish)
+    def test_failed_stack_is_retried_when_applied_again(self):
+        manifest = stack("again", config_map("again-a", {"a": "1"}))
+        path = self.write("again.json", manifest)
         self.ctl("apply", "-f", path, "--wait")
         theirs = {"metadata": {"name": "again-b"}}
         self.call("POST", MAPS, theirs, code=201)
-        wish["spec"]["resources"] += (config_map("again-b", {"b": "1"}),)
-        self.write("again.json", wish)
+        manifest["spec"]["resources"] += (config_map("again-b", {"b": "1"}),)
+        self.write("again.json", manifest)
         self.assertIn("has failed and is as it was before: again-b",
                       self.ctl("apply", "-f", path, "--wait", code=2))  # fmt: skip
         self.call("DELETE", f"{MAPS}/again-b")
@@ -350,7 +352,7 @@ class Stacks(unittest.TestCase):
         self.call("DELETE", f"{STACKS}/again")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
-    def test_a_large_stack_is_applied_and_nothing_is_left_to_do(self):
+    def test_large_stack_is_applied_and_has_an_empty_plan(self):
         parts = [config_map(f"large-{i}", {"text": 200 * "x"}) for i in range(1200)]
         path = self.write("large.json", stack("large", *parts))
         self.assertIn("large: ready", self.ctl("apply", "-f", path, "--wait"))
@@ -361,7 +363,7 @@ class Stacks(unittest.TestCase):
         self.assertEqual(len(self.call("GET", f"{STACKS}/large")["spec"]["resources"]), 1199)
         self.ctl("delete", "stack", "large")
 
-    def test_drift_in_a_large_stack_is_found_among_what_is_not_looked_at(self):
+    def test_drift_is_found_in_a_large_stack(self):
         path = self.write("calm.json", stack("calm", *chain()[:50], driftPolicy="Report"))
         self.ctl("apply", "-f", path, "--wait")
         self.ctl("drift", "calm")
@@ -371,7 +373,7 @@ class Stacks(unittest.TestCase):
         self.assertIn("1 to create, 1 to change, 48 unchanged", self.ctl("drift", "calm", code=2))
         self.ctl("delete", "stack", "calm")
 
-    def test_a_stack_sees_the_other_files_whatever_they_are_called(self):
+    def test_plan_sees_other_files_in_any_order(self):
         def given(value):
             self.write("files/z.json", {"apiVersion": "v1", "kind": "ConfigMap",
                                         "metadata": {"name": "given"}, "data": {"n": value}})
@@ -386,7 +388,7 @@ class Stacks(unittest.TestCase):
         self.assertIn('"1!" → "2!"', self.ctl("plan", "-f", files, code=2))
         self.ctl("delete", "-f", files)
 
-    def test_a_stack_lets_go_of_its_objects_when_that_is_asked_for(self):
+    def test_orphan_deletion_releases_the_objects(self):
         safe = config_map("left", {"a": "1"}, protect=True)
         self.call("POST", STACKS, stack("loose", safe), code=201)
         wait_for("it is ready", lambda: self.is_ready("loose"))
@@ -399,7 +401,7 @@ class Stacks(unittest.TestCase):
         self.assertNotIn("infra.tutti.dev/stack", left["metadata"].get("annotations", {}))
         self.call("DELETE", f"{MAPS}/left")
 
-    def test_what_is_protected_stays_until_that_is_taken_back(self):
+    def test_protected_resource_cannot_be_deleted_until_unprotected(self):
         self.call("POST", STACKS, stack("safe", config_map("safe", {"a": "1"}, protect=True)),
                   code=201)  # fmt: skip
         wait_for("it is ready", lambda: self.is_ready("safe"))

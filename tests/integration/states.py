@@ -1,4 +1,4 @@
-"""A client of the Step Functions API that signs its requests (Signature Version 4) by itself."""
+"""A minimal Step Functions API client that signs its requests with Signature Version 4."""
 
 import datetime
 import hashlib
@@ -13,16 +13,16 @@ def sign(key, text):
 
 
 class States:
-    """call("StartExecution", name=…) gives (HTTP status, body)."""
+    """A signing client. call("StartExecution", name=...) returns (HTTP status, body)."""
 
     def __init__(self, client, key_id, secret):
         self.client = client
         self.key_id = key_id
         self.secret = secret
 
-    def headers(self, target, body, moment=None, host=None):
-        moment = moment or datetime.datetime.now(datetime.timezone.utc)
-        time = moment.strftime("%Y%m%dT%H%M%SZ")
+    def headers(self, target, body, timestamp=None, host=None):
+        timestamp = timestamp or datetime.datetime.now(datetime.timezone.utc)
+        time = timestamp.strftime("%Y%m%dT%H%M%SZ")
         scope = f"{time[:8]}/us-east-1/states/aws4_request"
         signed = {
             "host": host or f"127.0.0.1:{self.client.port}",
@@ -45,10 +45,10 @@ class States:
 
     def call(self, operation, **params):
         body = json.dumps(params)
-        answer = self.client.call(
+        response = self.client.call(
             "POST", "/", body, self.headers(f"AWSStepFunctions.{operation}", body)
         )
-        return answer.code, answer.json
+        return response.code, response.json
 
     def good(self, operation, **params):
         code, body = self.call(operation, **params)
@@ -56,7 +56,7 @@ class States:
         return body
 
     def error(self, operation, **params):
-        """The name of the error that it has to fail with."""
+        """Calls an operation that must fail and returns the error name."""
         code, body = self.call(operation, **params)
         assert code == 400, f"{operation}: {code} {body}"
         return body["__type"]

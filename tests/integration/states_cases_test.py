@@ -1,8 +1,9 @@
-"""Scripts of calls that were recorded against Step Functions, played to a real server.
+"""Replays call sequences recorded from Step Functions against a real server.
 
-They lie in a folder of their own beside the sources, or where TT_ASL_CASES says; without it this
-test is skipped. Compared is what a client can rely on: names of errors, and the members of answers
-with their values, as far as these were recorded."""
+The recordings are in a directory beside the source tree, or in TT_ASL_CASES; without them the test
+is skipped. It compares what a client can rely on: error names, and the response members and values
+that were recorded.
+"""
 import http.server
 import json
 import os
@@ -30,11 +31,11 @@ kind: Function
 metadata: {name: default, namespace: default}
 spec: {endpoint: "ENDPOINT"}
 """
-# What is told apart by nobody here, or was not recorded as a value.
+# Members that have no meaning here or whose values were not recorded.
 IGNORED = {"ResponseMetadata", "encryptionConfiguration", "variableReferences", "roleArn"}
 IGNORED |= {"activityArn", "creationDate", "message", "location", "redriveStatusReason",
             "billingDetails"}  # fmt: skip
-# Of the answer of a function: what its transport said.
+# Transport metadata in a function's response.
 IGNORED |= {"AllHttpHeaders", "HttpHeaders", "SdkResponseMetadata"}
 
 
@@ -47,7 +48,7 @@ def camel(name):
 
 
 def plain(value):
-    """Texts that are JSON as values, as the recorder did."""
+    """Parses JSON strings into values, as the recorder did, and drops ignored members."""
     if isinstance(value, str) and value[:1] in ("{", "["):
         try:
             return plain(json.loads(value))
@@ -60,32 +61,32 @@ def plain(value):
     return value
 
 
-def differences(wanted, found, path=""):
-    """Placeholders of the recorder fit anything."""
-    if isinstance(wanted, str) and (
-        re.search(r"<.*>", wanted) or wanted in PLACEHOLDERS
+def differences(expected, found, path=""):
+    """Returns the differences as lines. The recorder's placeholders match anything."""
+    if isinstance(expected, str) and (
+        re.search(r"<.*>", expected) or expected in PLACEHOLDERS
     ):
         return []
-    if isinstance(wanted, dict) and isinstance(found, dict):
+    if isinstance(expected, dict) and isinstance(found, dict):
         lines = []
-        for key in wanted:
+        for key in expected:
             if key not in found:
                 lines.append(f"{path}/{key} is missing")
             else:
-                lines += differences(wanted[key], found[key], f"{path}/{key}")
+                lines += differences(expected[key], found[key], f"{path}/{key}")
         return lines
-    if isinstance(wanted, list) and isinstance(found, list):
-        if len(wanted) != len(found):
-            return [f"{path} has {len(found)} items, not {len(wanted)}"]
+    if isinstance(expected, list) and isinstance(found, list):
+        if len(expected) != len(found):
+            return [f"{path} has {len(found)} items, not {len(expected)}"]
         return [
             line
-            for i, item in enumerate(wanted)
+            for i, item in enumerate(expected)
             for line in differences(item, found[i], f"{path}/{i}")
         ]
-    return [] if wanted == found else [f"{path} is {found!r}, not {wanted!r}"]
+    return [] if expected == found else [f"{path} is {found!r}, not {expected!r}"]
 
 
-# What the recorder wrote in the place of values that the server is to be sent.
+# Values to send in place of the recorder's placeholders.
 GROUP = "arn:aws:logs:us-east-1:111111111111:log-group:log_group_name:*"
 NAMES = {
     "describe_log_groups.logGroups.0.arn": GROUP,
@@ -95,8 +96,8 @@ NAMES = {
     "invalid_execution_arn": "arn:aws:states:us-east-1:111111111111:execution:none:none",
 }
 
-# Operations that there are not, and why.
-LEFT_OUT = {
+# Skipped recordings, by keyword, with the reason.
+SKIPPED = {
     "JSONata": "another language",
     "test_deleted_log_group": "there are no log groups",
     "test_update_logging_configuration": "what was sent was changed before it was recorded",
@@ -104,26 +105,26 @@ LEFT_OUT = {
 
 
 class Functions(http.server.BaseHTTPRequestHandler):
-    """Those that were recorded: one greets who sends something, all others raise an error."""
+    """The recorded functions: `hello` greets any non-empty input, and all others raise an error."""
 
     def do_POST(self):  # pylint: disable=invalid-name
-        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event_input = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if "/functions/hello/" in self.path:
-            self.answer("HelloWorld!" if asked else {})
+            self.answer("HelloWorld!" if event_input else {})
         else:
             self.fail()
 
     def fail(self):
         line = '  File "/var/task/handler.py", line 2, in handler\n'
         line += '    raise Exception("Some exception was raised.")\n'
-        said = {
+        payload = {
             "errorType": "Exception", "errorMessage": "Some exception was raised.",
             "requestId": "1", "stackTrace": [line],
         }  # fmt: skip
-        self.answer(said, ("X-Amz-Function-Error", "Unhandled"))
+        self.answer(payload, ("X-Amz-Function-Error", "Unhandled"))
 
-    def answer(self, said, *headers):
-        body = json.dumps(said).encode()
+    def answer(self, payload, *headers):
+        body = json.dumps(payload).encode()
         self.send_response(200)
         for name, value in (("Content-Length", str(len(body))), *headers):
             self.send_header(name, value)
@@ -135,24 +136,24 @@ class Functions(http.server.BaseHTTPRequestHandler):
 
 
 class Player:
-    """Plays one script after the other; number keeps their names apart."""
+    """Replays scripts in sequence. Each script's number keeps its resource names unique."""
 
     def __init__(self, states, log):
         self.states = states
-        self.log = log  # the file where events of executions are logged
+        self.log = log  # path of the execution event log
 
     def play(self, script, number):
-        """What was different."""
-        lines, answer, started, activity = [], None, 0, "activity_arn"
+        """Replays one script and returns the differences."""
+        lines, response, started, activity = [], None, 0, "activity_arn"
         token = version = ""
         for step in script["steps"]:
             if "match" in step:
-                wanted = script["responses"].get(step["match"])
+                expected = script["responses"].get(step["match"])
                 if step["match"] == "end_event":
-                    answer = (200, plain(self.last_line(answer[1]["executionArn"])))
-                if isinstance(wanted, dict) and answer is not None:
-                    wanted = json.loads(json.dumps(wanted).replace("activity_arn", activity))
-                    lines += self.compare(plain(wanted), answer)
+                    response = (200, plain(self.last_line(response[1]["executionArn"])))
+                if isinstance(expected, dict) and response is not None:
+                    expected = json.loads(json.dumps(expected).replace("activity_arn", activity))
+                    lines += self.compare(plain(expected), response)
             if "op" not in step or step["op"] == "get_paginator":
                 continue
             text = json.dumps(step["params"])
@@ -178,11 +179,11 @@ class Player:
             activity = body.get("activityArn", activity)
             token = body.get("nextToken", token)
             version = body.get("stateMachineVersionArn", version).rpartition(":")[2]
-            answer = (code, plain(body))
+            response = (code, plain(body))
         return lines
 
     def work(self, activity, history):
-        """Does what the worker did, as the history tells it."""
+        """Repeats the worker's actions from the recorded history."""
         for event in history.get("events", []):
             details = next((value for key, value in event.items() if "Details" in key), {})
             if event["type"] == "ActivityStarted":
@@ -197,7 +198,7 @@ class Player:
                 self.states.good("SendTaskFailure", taskToken=token, **why)
 
     def last_line(self, arn):
-        """The event that ended an execution, as it was logged."""
+        """Returns the logged event that ended an execution."""
 
         def found():
             if not os.path.exists(self.log):
@@ -216,23 +217,23 @@ class Player:
         try:
             wait_for("it ends", ended, wait_s)
         except AssertionError:
-            pass  # it waits for a task
+            pass  # it is waiting for a task
 
     @staticmethod
-    def compare(wanted, answer):
-        code, body = answer
-        error = wanted.get("exception_typename") or wanted.get("Error", {}).get("Code")
-        if error == "ParamValidationError":  # the client's own; here it is the server's
+    def compare(expected, response):
+        code, body = response
+        error = expected.get("exception_typename") or expected.get("Error", {}).get("Code")
+        if error == "ParamValidationError":  # client-side in the recording, server-side here
             return [] if code == 400 else [f"{body} was not refused"]
         if error:
             return [] if body.get("__type") == error else [f"{error} was wanted: {code} {body}"]
         if code != 200:
             return [f"an answer was wanted: {code} {body}"]
-        return differences(wanted, body)
+        return differences(expected, body)
 
 
 def scripts():
-    """All that were recorded, as lines; single calls of TestState become scripts of one step."""
+    """Yields each recorded script as a JSON line. A TestState call becomes a one-step script."""
     with open(f"{FOLDER}/api.jsonl", encoding="utf-8") as handle:
         yield from handle
     if os.path.exists(f"{FOLDER}/teststate.jsonl"):
@@ -264,7 +265,7 @@ def main():
         player = Player(States(client, *key), log)
         for number, line in enumerate(scripts()):
             script = json.loads(line)
-            if any(word in line for word in LEFT_OUT):
+            if any(word in line for word in SKIPPED):
                 out += 1
                 continue
             lines = player.play(script, number)

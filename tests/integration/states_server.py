@@ -1,4 +1,4 @@
-"""What tests of the Step Functions API share: a server, functions that it may call, and clients."""
+"""Shared fixtures for Step Functions API tests: a server, functions it may call, and clients."""
 
 import contextlib
 import http.server
@@ -32,26 +32,26 @@ def task(resource, **more):
 
 
 class Functions(http.server.BaseHTTPRequestHandler):
-    """Answers as Lambda's own API does."""
+    """Emulates the Lambda Invoke API."""
 
     def do_POST(self):  # pylint: disable=invalid-name
-        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        total = 0 if isinstance(asked, str) else asked.get("total", 0)
-        time.sleep(0 if isinstance(asked, str) else asked.get("seconds", 0))
-        said = {"charged": total, "at": self.path}
+        payload = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        total = 0 if isinstance(payload, str) else payload.get("total", 0)
+        time.sleep(0 if isinstance(payload, str) else payload.get("seconds", 0))
+        result = {"charged": total, "at": self.path}
         if total > 100:
-            said = {"errorType": "Declined", "errorMessage": "that is too much"}
-        if isinstance(asked, str):
-            said = asked
-        elif "bytes" in asked:
-            said = "x" * (asked["bytes"] - 2)
-        body = json.dumps(said).encode()
+            result = {"errorType": "Declined", "errorMessage": "that is too much"}
+        if isinstance(payload, str):
+            result = payload
+        elif "bytes" in payload:
+            result = "x" * (payload["bytes"] - 2)
+        body = json.dumps(result).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
-        if "errorType" in said:
+        if "errorType" in result:
             self.send_header("X-Amz-Function-Error", "Unhandled")
         self.end_headers()
-        with contextlib.suppress(BrokenPipeError):  # whoever asked may wait no longer
+        with contextlib.suppress(BrokenPipeError):  # the caller may have timed out
             self.wfile.write(body)
 
     def log_message(self, *_):
@@ -59,7 +59,7 @@ class Functions(http.server.BaseHTTPRequestHandler):
 
 
 class StatesCase(unittest.TestCase):
-    """One server, and an account that may edit all in its namespace."""
+    """Base class with one server and a ServiceAccount that may edit its namespace."""
 
     @classmethod
     def setUpClass(cls):
@@ -80,12 +80,12 @@ class StatesCase(unittest.TestCase):
 
     @classmethod
     def endpoint(cls):
-        """Where functions are called."""
+        """Returns the URL of the function server."""
         return f"http://127.0.0.1:{cls.functions.server_port}"
 
     @classmethod
     def account(cls, name, binding=""):
-        """A ServiceAccount's access key: id and secret."""
+        """Creates a ServiceAccount and returns the ID and secret of its access key."""
         path = f"{cls.cluster.dir}/{name}.yaml"
         with open(path, "w", encoding="ascii") as handle:
             handle.write((ACCOUNT + binding).replace("NAME", name))
@@ -100,13 +100,13 @@ class StatesCase(unittest.TestCase):
         return States(client, key_id, secret)
 
     def machine(self, name, definition=PASS, **more):
-        made = self.states.good(
+        created = self.states.good(
             "CreateStateMachine", name=name, definition=definition, roleArn=ROLE, **more
         )
-        return made["stateMachineArn"]
+        return created["stateMachineArn"]
 
     def end(self, arn, limit_s=10):
-        """The description of an execution once it has ended."""
+        """Waits for an execution to finish and returns its description."""
 
         def ended():
             found = self.states.good("DescribeExecution", executionArn=arn)
@@ -115,7 +115,7 @@ class StatesCase(unittest.TestCase):
         return wait_for("the execution ends", ended, limit_s)
 
     def function(self, name):
-        """The state that calls it."""
+        """Creates a Function and returns its ARN."""
         path = "/apis/workflow.tutti.dev/v1/namespaces/default/functions"
         function = {"metadata": {"name": name}, "spec": {"endpoint": self.endpoint()}}
         with self.cluster.servers["s1"].client() as admin:

@@ -1,4 +1,4 @@
-"""What tasks do, and TestState: functions, HTTP requests, objects and executions within others."""
+"""Tests Task states and TestState: functions, HTTP requests, objects and nested executions."""
 
 import json
 import threading
@@ -8,12 +8,12 @@ from states_server import BINDING, PASS, ROLE, StatesCase, task
 
 
 class StatesTasksTest(StatesCase):
-    def test_executions_within_an_express_machine_may_share_a_name(self):
+    def test_nested_express_executions_may_share_a_name(self):
         self.machine("Shared", type="EXPRESS")
-        asked = {"StateMachineArn": self.machine_arn("Shared"), "Name": "daily", "Input": {"a": 1}}
+        arguments = {"StateMachineArn": self.machine_arn("Shared"), "Name": "daily", "Input": {"a": 1}}
         call = "arn:aws:states:::states:startExecution.sync:2"
-        arn = self.machine("Shares", task(call, Parameters=asked))
-        self.states.good("StartExecution", stateMachineArn=asked["StateMachineArn"], name="daily")
+        arn = self.machine("Shares", task(call, Parameters=arguments))
+        self.states.good("StartExecution", stateMachineArn=arguments["StateMachineArn"], name="daily")
         arns = set()
         for _ in range(2):
             started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
@@ -26,11 +26,11 @@ class StatesTasksTest(StatesCase):
             arns.add(inner["ExecutionArn"])
         self.assertEqual(len(arns), 2)
 
-    def test_executions_within_a_standard_machine_have_names_of_their_own(self):
+    def test_nested_standard_executions_need_unique_names(self):
         inner = self.machine("Unique")
-        asked = {"StateMachineArn": inner, "Name.$": "$.name"}
+        arguments = {"StateMachineArn": inner, "Name.$": "$.name"}
         call = "arn:aws:states:::states:startExecution.sync:2"
-        arn = self.machine("Uses", task(call, Parameters=asked))
+        arn = self.machine("Uses", task(call, Parameters=arguments))
         other = self.machine("Elsewhere")
         self.states.good("StartExecution", stateMachineArn=inner, name="taken")
         self.states.good("StartExecution", stateMachineArn=other, name="anothers")
@@ -43,7 +43,7 @@ class StatesTasksTest(StatesCase):
         again = {"stateMachineArn": inner, "name": "new"}
         self.assertEqual(self.states.error("StartExecution", **again), "ExecutionAlreadyExists")
 
-    def test_a_machine_has_to_be_there_when_it_is_started(self):
+    def test_nested_state_machine_must_exist_when_started(self):
         missing = {"StateMachineArn": self.machine_arn("Nobodys")}
         for number, sync in enumerate(("", ".sync", ".sync:2")):
             call = f"arn:aws:states:::states:startExecution{sync}"
@@ -53,7 +53,7 @@ class StatesTasksTest(StatesCase):
             error = "StepFunctions.StateMachineDoesNotExistException"
             self.assertEqual((found["status"], found["error"]), ("FAILED", error), sync)
 
-    def test_the_command_line_says_what_starts_and_stops(self):
+    def test_cli_reports_start_and_stop(self):
         with self.assertRaisesRegex(RuntimeError, "nobodys.*not found"):
             self.cluster.ctl("workflow", "start", "nobodys")
         wait = {"W": {"Type": "Wait", "Seconds": 600, "End": True}}
@@ -63,7 +63,7 @@ class StatesTasksTest(StatesCase):
         self.end("arn:aws:states:us-east-1:111111111111:execution:waits:long")
         self.assertIn("long has ended", self.cluster.ctl("workflow", "stop", "long"))
 
-    def test_a_task_has_the_time_that_it_is_given(self):
+    def test_task_times_out(self):
         request = {
             "ApiEndpoint": self.endpoint(),
             "Method": "POST",
@@ -79,7 +79,7 @@ class StatesTasksTest(StatesCase):
             self.assertEqual(found.get("error"), "States.Timeout", found)
             self.assertGreaterEqual(found["stopDate"] - found["startDate"], 1, name)
 
-    def test_an_activity_has_to_be_there_when_its_state_is_reached(self):
+    def test_activity_must_exist_when_its_state_is_reached(self):
         ends = []
         for name in ("Later", "Never"):
             activity = f"arn:aws:states:us-east-1:111111111111:activity:{name}"
@@ -94,7 +94,7 @@ class StatesTasksTest(StatesCase):
             ends.append(self.end(started).get("error"))
         self.assertEqual(ends, [None, "States.Runtime"])
 
-    def test_a_state_is_tried_out_after_earlier_failures(self):
+    def test_teststate_honours_earlier_failures(self):
         def tried(state, configuration, mock, **more):
             found = self.states.good(
                 "TestState", definition=json.dumps({**state, "End": True}), mock=mock,
@@ -105,14 +105,14 @@ class StatesTasksTest(StatesCase):
         retry = [{"ErrorEquals": ["Bad"], "MaxAttempts": 5}]
         state = {"Type": "Task", "Resource": "arn:aws:states:::lambda:invoke", "Retry": retry}
         bad = {"errorOutput": {"error": "Bad"}}
-        pause = {"retryIndex": 0, "retryBackoffIntervalSeconds": 16}
-        self.assertEqual(tried(state, {"retrierRetryCount": 4}, bad), ("RETRIABLE", pause))
+        backoff = {"retryIndex": 0, "retryBackoffIntervalSeconds": 16}
+        self.assertEqual(tried(state, {"retrierRetryCount": 4}, bad), ("RETRIABLE", backoff))
         self.assertEqual(tried(state, {"retrierRetryCount": 5}, bad), ("FAILED", {"retryIndex": 0}))
 
         endless = [{"ErrorEquals": ["States.ALL"], "MaxAttempts": 99999999, "BackoffRate": 1}]
         ranges = {"Parameters": {"a.$": "States.ArrayRange(0, 5000, 1)"}, "Retry": endless}
-        pause = {"retryIndex": 0, "retryBackoffIntervalSeconds": 1}
-        self.assertEqual(tried({**state, **ranges}, {}, bad), ("RETRIABLE", pause))
+        backoff = {"retryIndex": 0, "retryBackoffIntervalSeconds": 1}
+        self.assertEqual(tried({**state, **ranges}, {}, bad), ("RETRIABLE", backoff))
 
         state = {"Type": "Map", "ToleratedFailureCountPath": "$.most", "ItemsPath": "$.items"}
         state["ItemProcessor"] = json.loads(PASS)
@@ -125,20 +125,20 @@ class StatesTasksTest(StatesCase):
     def test_http_tasks_call_what_the_operator_allows(self):
         with self.cluster.servers["s1"].client() as admin:
             path = "/api/v1/namespaces/default"
-            asked = {"kind": "TokenRequest", "apiVersion": "authentication.k8s.io/v1", "spec": {}}
-            answer = admin.call("POST", f"{path}/serviceaccounts/worker/token", asked)
+            arguments = {"kind": "TokenRequest", "apiVersion": "authentication.k8s.io/v1", "spec": {}}
+            response = admin.call("POST", f"{path}/serviceaccounts/worker/token", arguments)
             with open(f"{self.cluster.pki}/ca.crt", encoding="ascii") as handle:
-                data = {"token": answer.json["status"]["token"], "ca.crt": handle.read()}
+                data = {"token": response.json["status"]["token"], "ca.crt": handle.read()}
             secret = {"metadata": {"name": "api"}, "stringData": data}
             self.assertEqual(admin.call("POST", f"{path}/secrets", secret).code, 201)
 
         def call(name, host, **more):
-            asked = {
+            arguments = {
                 "ApiEndpoint": f"https://{host}{path}/configmaps",
                 "Authentication": {"ConnectionArn": "api"},
                 **more,
             }
-            arn = self.machine(name, task("arn:aws:states:::http:invoke", Parameters=asked))
+            arn = self.machine(name, task("arn:aws:states:::http:invoke", Parameters=arguments))
             return self.end(self.states.good("StartExecution", stateMachineArn=arn)["executionArn"])
 
         body = {"metadata": {"name": "made"}, "data": {"by": "a workflow"}}
@@ -176,26 +176,26 @@ class StatesTasksTest(StatesCase):
             )
             self.assertEqual(json.loads(self.end(started["executionArn"])["output"]), output)
 
-    def test_an_answer_is_as_large_as_a_payload_may_be(self):
+    def test_function_response_is_limited_to_the_payload_size(self):
         arn = self.machine("large-answers", task(self.function("large")))
         for size, error in ((256 << 10, None), ((256 << 10) + 1, "States.DataLimitExceeded")):
-            asked = json.dumps({"bytes": size})
-            started = self.states.good("StartExecution", stateMachineArn=arn, input=asked)
+            arguments = json.dumps({"bytes": size})
+            started = self.states.good("StartExecution", stateMachineArn=arn, input=arguments)
             found = self.end(started["executionArn"])
             self.assertEqual(found.get("error"), error, found.get("cause"))
             self.assertEqual(len(found.get("output", "")), 0 if error else size)
-        quotes = json.dumps('"' * ((128 << 10) - 1))  # as large as it may be, and there and back
+        quotes = json.dumps('"' * ((128 << 10) - 1))  # maximum size, as input and as output
         self.assertEqual(len(quotes), 256 << 10)
         started = self.states.good("StartExecution", stateMachineArn=arn, input=quotes)
         self.assertEqual(self.end(started["executionArn"]).get("output"), quotes)
 
     def tried(self, state, given=None, **more):
-        """What becomes of a state whose task is done for real."""
+        """Runs TestState on a state without a mock and returns the result."""
         return self.states.good(
             "TestState", definition=json.dumps(state), roleArn=ROLE, input=json.dumps(given), **more
         )
 
-    def test_a_task_without_a_mock_is_done(self):
+    def test_teststate_runs_a_task_without_a_mock(self):
         charge = {
             "Type": "Task", "Resource": self.function("try-charge"), "Next": "Ship",
             "Parameters": {"total.$": "$.sum", "by.$": "$who"}, "ResultPath": "$.paid",
@@ -211,16 +211,16 @@ class StatesTasksTest(StatesCase):
         self.assertEqual((found["status"], found["nextState"]), ("CAUGHT_ERROR", "Release"), found)
         self.assertEqual(found["error"], "Declined")
 
-        asked = {"ApiEndpoint": "https://other.example.org/", "Method": "GET"}
-        call = {"Type": "Task", "Resource": "arn:aws:states:::http:invoke", "Parameters": asked}
+        arguments = {"ApiEndpoint": "https://other.example.org/", "Method": "GET"}
+        call = {"Type": "Task", "Resource": "arn:aws:states:::http:invoke", "Parameters": arguments}
         retry = [{"ErrorEquals": ["States.ALL"]}]
         for more, status in (({}, "FAILED"), ({"Retry": retry}, "RETRIABLE")):
             found = self.tried({**call, **more, "End": True})
             self.assertEqual((found["status"], found["error"]), (status, "States.Permissions"))
 
-        asked = {"ApiEndpoint": f"{self.endpoint()}/x", "Method": "POST",
+        arguments = {"ApiEndpoint": f"{self.endpoint()}/x", "Method": "POST",
                  "QueryParameters": {"a": "b c"}, "RequestBody": {"total": 7}}  # fmt: skip
-        call = {**call, "Parameters": asked, "End": True}
+        call = {**call, "Parameters": arguments, "End": True}
         data = self.tried(call, inspectionLevel="TRACE")["inspectionData"]
         url = f"{self.endpoint()}/x?a=b%20c"
         self.assertEqual(data["request"], {
@@ -237,16 +237,16 @@ class StatesTasksTest(StatesCase):
         late = {"Type": "Task", "Resource": "nobody", "TimeoutSeconds": 1, "End": True}
         self.assertEqual(self.tried(late)["error"], "States.Timeout")
         for wrong in ({"context": "{}"}, {"revealSecrets": True}):
-            wish = {"definition": json.dumps(late), "roleArn": ROLE, **wrong}
-            self.assertEqual(self.states.error("TestState", **wish), "ValidationException")
+            params = {"definition": json.dumps(late), "roleArn": ROLE, **wrong}
+            self.assertEqual(self.states.error("TestState", **params), "ValidationException")
 
-    def test_a_worker_does_a_task_that_is_tried_out(self):
+    def test_teststate_task_is_completed_by_a_worker(self):
         activity = self.states.good("CreateActivity", name="Tries")["activityArn"]
         found = []
         state = {"Type": "Task", "Resource": activity, "End": True}
         tester = self.client(*self.key)
-        wish = {"definition": json.dumps(state), "roleArn": ROLE, "input": '{"box": 7}'}
-        test = threading.Thread(target=lambda: found.append(tester.good("TestState", **wish)))
+        params = {"definition": json.dumps(state), "roleArn": ROLE, "input": '{"box": 7}'}
+        test = threading.Thread(target=lambda: found.append(tester.good("TestState", **params)))
         test.start()
         polled = self.states.good("GetActivityTask", activityArn=activity)
         self.assertEqual(polled["input"], '{"box":7}')
@@ -254,7 +254,7 @@ class StatesTasksTest(StatesCase):
         test.join(10)
         self.assertEqual((found[0]["status"], found[0]["output"]), ("SUCCEEDED", '"packed"'))
 
-    def test_who_tries_a_task_out_needs_the_rights_to_write_it(self):
+    def test_teststate_needs_permission_to_write_the_state_machine(self):
         rules = [
             {"apiGroups": ["workflow.tutti.dev"], "resources": ["executions"], "verbs": ["*"]},
             {"apiGroups": ["workflow.tutti.dev"], "resources": ["statemachines"],
@@ -266,16 +266,16 @@ class StatesTasksTest(StatesCase):
             self.assertEqual(admin.call("POST", path, role).code, 201)
         binding = BINDING.replace("kind: ClusterRole, name: edit", "kind: Role, name: starts")
         starter = self.client(*self.account("starter", binding))
-        wish = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "tried"}}
-        state = {"Type": "Task", "Resource": "object:create", "Parameters": wish, "End": True}
+        params = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "tried"}}
+        state = {"Type": "Task", "Resource": "object:create", "Parameters": params, "End": True}
         tried = {"definition": json.dumps(state), "roleArn": ROLE}
         self.assertEqual(starter.error("TestState", **tried), "AccessDeniedException")
         self.assertEqual(self.tried(state)["status"], "SUCCEEDED")
-        state["Parameters"] = {**wish, "kind": "Secret"}
+        state["Parameters"] = {**params, "kind": "Secret"}
         tried = {"definition": json.dumps(state), "roleArn": ROLE}
         self.assertEqual(self.states.error("TestState", **tried), "AccessDeniedException")
 
-    def test_an_execution_may_say_itself_what_it_does(self):
+    def test_execution_may_have_an_inline_definition(self):
         spec = {"stateMachine": "own", "definition": task("people"), "input": {"a": 1}}
         path = "/apis/workflow.tutti.dev/v1/namespaces/default/executions"
         wrong = (
@@ -293,19 +293,19 @@ class StatesTasksTest(StatesCase):
         self.assertIn("succeeded", self.cluster.ctl(*program))
         self.assertIn('{"a":1}', self.cluster.ctl("workflow", "show", "own", "--follow"))
         self.assertIn("StartAt", self.cluster.ctl("get", "execution", "own", "-o", "json"))
-        self.cluster.ctl("workflow", "graph", "-e", "own")  # it has ended
+        self.cluster.ctl("workflow", "graph", "-e", "own")  # after it has finished
 
-    def test_a_workflow_makes_what_its_writer_may(self):
-        wish = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "flow"}}
-        made = {**wish, "data": {"n.$": "$.n"}}
+    def test_workflow_is_limited_to_its_authors_permissions(self):
+        params = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "flow"}}
+        made = {**params, "data": {"n.$": "$.n"}}
         apply = {"Type": "Task", "Resource": "object:apply.sync", "Parameters": made, "Next": "B"}
         again = {
             **apply,
-            "Parameters": {**wish, "data": {"m": "2"}},
+            "Parameters": {**params, "data": {"m": "2"}},
             "Next": "C",
             "ResultPath": "$.r",
         }
-        end = {"Type": "Task", "Resource": "object:delete.sync", "Parameters": wish, "End": True}
+        end = {"Type": "Task", "Resource": "object:delete.sync", "Parameters": params, "End": True}
         apply["ResultPath"] = end["ResultPath"] = None
         states = {"A": apply, "B": again, "C": end}
         arn = self.machine("objects", json.dumps({"StartAt": "A", "States": states}))
@@ -316,22 +316,22 @@ class StatesTasksTest(StatesCase):
         path = "/api/v1/namespaces/default/configmaps/flow"
         with self.cluster.servers["s1"].client() as admin:
             self.assertEqual(admin.call("GET", path).code, 404)
-        rights = "rbac.authorization.k8s.io/v1"
+        rbac = "rbac.authorization.k8s.io/v1"
         for bad in (
-            {**wish, "apiVersion": rights, "kind": "Role"},
-            {**wish, "kind.$": "$.kind"},
-            {**wish, "kind": "Node"},
+            {**params, "apiVersion": rbac, "kind": "Role"},
+            {**params, "kind.$": "$.kind"},
+            {**params, "kind": "Node"},
             {"apiVersion": "coordination.k8s.io/v1", "kind": "Nothing"},
-            {**wish, "apiVersion": "infra.tutti.dev/v1", "kind": "Server"},
+            {**params, "apiVersion": "infra.tutti.dev/v1", "kind": "Server"},
         ):
             definition = task("object:apply", Parameters=bad)
             made = {"name": "bad", "definition": definition, "roleArn": ROLE}
             error = self.states.error("CreateStateMachine", **made)
             self.assertIn(error, ("AccessDeniedException", "InvalidDefinition"), bad)
 
-    def test_what_has_to_be_new_is_not_changed(self):
-        wish = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "once"}}
-        arn = self.machine("once", task("object:create", Parameters=wish))
+    def test_object_create_fails_if_the_object_exists(self):
+        params = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "once"}}
+        arn = self.machine("once", task("object:create", Parameters=params))
         for status in ("SUCCEEDED", "FAILED"):
             started = self.states.good("StartExecution", stateMachineArn=arn)
             self.assertEqual(self.end(started["executionArn"])["status"], status)

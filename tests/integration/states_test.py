@@ -1,4 +1,4 @@
-"""The Step Functions API of a real server: signatures, rights, and every operation once."""
+"""Tests the Step Functions API of a real server: signatures, permissions and each operation."""
 
 import datetime
 import json
@@ -14,11 +14,11 @@ from finished_test import anonymous_bytes
 from states_server import BINDING, PASS, ROLE, StatesCase, task
 
 
-TURNS = 6300  # of a loop, four events each
+TURNS = 6300  # loop iterations, four events each
 
 
 def stored_bytes(server):
-    """All that lies on its disk."""
+    """Returns the total size of the server's data directory."""
     return sum(
         os.path.getsize(os.path.join(folder, name))
         for folder, _, names in os.walk(server.data_dir)
@@ -27,7 +27,7 @@ def stored_bytes(server):
 
 
 class StatesTest(StatesCase):
-    def test_who_does_not_sign_well_is_refused(self):
+    def test_invalid_signatures_are_rejected(self):
         key_id, secret = self.key
         error = "UnrecognizedClientException"
         self.assertEqual(self.client(key_id, secret + "x").error("ListStateMachines"), error)
@@ -41,16 +41,16 @@ class StatesTest(StatesCase):
             (self.states.headers(target, "{}"), '{"maxResults": 1}'),
             ({**self.states.headers(target, "{}"), "x-amz-target": f"{target}x"}, "{}"),
         ):
-            answer = client.call("POST", "/", body, headers)
-            self.assertEqual((answer.code, answer.json["__type"]), (400, error))
+            response = client.call("POST", "/", body, headers)
+            self.assertEqual((response.code, response.json["__type"]), (400, error))
 
-    def test_rights_are_those_of_the_account(self):
-        stranger = self.client(*self.account("stranger"))
-        self.assertEqual(stranger.error("ListStateMachines"), "AccessDeniedException")
+    def test_access_key_has_its_accounts_permissions(self):
+        unbound = self.client(*self.account("stranger"))
+        self.assertEqual(unbound.error("ListStateMachines"), "AccessDeniedException")
         self.cluster.ctl("delete", "secret", "stranger-key")
-        self.assertEqual(stranger.error("ListStateMachines"), "UnrecognizedClientException")
+        self.assertEqual(unbound.error("ListStateMachines"), "UnrecognizedClientException")
 
-    def test_who_may_not_make_tokens_makes_no_keys(self):
+    def test_creating_a_key_needs_permission_to_create_tokens(self):
         secret = {
             "metadata": {"name": "stolen"}, "type": "tutti.dev/access-key",
             "stringData": {"serviceAccount": "worker", "secretAccessKey": "mine"},
@@ -68,13 +68,13 @@ class StatesTest(StatesCase):
             path = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
             self.assertEqual(admin.call("POST", f"{path}/roles", role).code, 201)
             self.assertEqual(admin.call("POST", f"{path}/rolebindings", binding).code, 201)
-            answer = eve.call("POST", "/api/v1/namespaces/default/secrets", secret)
-            self.assertEqual(answer.code, 403, answer.text)
+            response = eve.call("POST", "/api/v1/namespaces/default/secrets", secret)
+            self.assertEqual(response.code, 403, response.text)
             secret["type"] = "Opaque"
-            answer = eve.call("POST", "/api/v1/namespaces/default/secrets", secret)
-            self.assertEqual(answer.code, 201, answer.text)
+            response = eve.call("POST", "/api/v1/namespaces/default/secrets", secret)
+            self.assertEqual(response.code, 201, response.text)
 
-    def test_a_state_machine_from_its_beginning_to_its_end(self):
+    def test_state_machine_lifecycle(self):
         arn = self.machine("Life")
         self.assertEqual(self.machine("Life"), arn)
         other = {"name": "Life", "definition": PASS + " ", "roleArn": ROLE}
@@ -135,7 +135,7 @@ class StatesTest(StatesCase):
         self.assertEqual(events[1]["stateEnteredEventDetails"]["input"], '{"a":1}')
         again = {"stateMachineArn": arn, "name": "One"}
         self.assertEqual(self.states.error("StartExecution", **again), "ExecutionAlreadyExists")
-        # Another machine's may have the same name.
+        # An execution of another state machine may have the same name.
         other = self.states.good(
             "StartExecution", stateMachineArn=self.machine("Other"), name="One"
         )
@@ -143,7 +143,7 @@ class StatesTest(StatesCase):
         listed = self.states.good("ListExecutions", stateMachineArn=arn, statusFilter="SUCCEEDED")
         self.assertEqual([one["name"] for one in listed["executions"]], ["One"])
 
-    def test_the_history_tells_of_variables_and_of_executions_within(self):
+    def test_history_records_variables_and_nested_executions(self):
         inner = {"StateMachineArn": self.machine("Within")}
         call = {"Type": "Task", "Resource": "arn:aws:states:::states:startExecution.sync:2"}
         states = {
@@ -161,18 +161,18 @@ class StatesTest(StatesCase):
         types = [event["type"] for event in events if event["type"].startswith("Task")]
         steps = ("StateEntered", "Scheduled", "Started", "Submitted", "Succeeded", "StateExited")
         self.assertEqual(types, [f"Task{step}" for step in steps])
-        handed = json.loads(of_type["TaskSubmitted"]["taskSubmittedEventDetails"]["output"])
-        self.assertIn(":execution:Within:", handed["ExecutionArn"])
+        submitted = json.loads(of_type["TaskSubmitted"]["taskSubmittedEventDetails"]["output"])
+        self.assertIn(":execution:Within:", submitted["ExecutionArn"])
 
-    def test_each_answer_has_an_id(self):
+    def test_each_response_has_a_request_id(self):
         ids = set()
         for _ in range(2):
             headers = self.states.headers("AWSStepFunctions.ListActivities", "{}")
-            answer = self.states.client.call("POST", "/", "{}", headers)
-            ids.add(answer.headers["x-amzn-RequestId"])
+            response = self.states.client.call("POST", "/", "{}", headers)
+            ids.add(response.headers["x-amzn-RequestId"])
         self.assertEqual(len(ids - {None}), 2)
 
-    def test_an_input_is_as_large_as_allowed(self):
+    def test_input_size_limit(self):
         arn = self.machine("Inputs")
         largest = "[" + "1," * 131_070 + "11]"
         self.assertEqual(len(largest), 256 << 10)
@@ -182,9 +182,9 @@ class StatesTest(StatesCase):
         start["input"] += " "
         self.assertEqual(self.states.error("StartExecution", **start), "ValidationException")
 
-    def test_times_are_told_to_the_millisecond(self):
+    def test_timestamps_have_millisecond_precision(self):
         arn = self.machine("Times", task("people"))
-        starts, begin = [], time.time_ns() // 10**6 / 1000  # cut off, as servers do; not rounded
+        starts, begin = [], time.time_ns() // 10**6 / 1000  # truncated, as on the server
         for _ in range(4):
             started = self.states.good("StartExecution", stateMachineArn=arn)
             execution = {"executionArn": started["executionArn"]}
@@ -208,11 +208,11 @@ class StatesTest(StatesCase):
             page = self.states.good("ListExecutions", stateMachineArn=arn, maxResults=1, **token)
             found += [one["name"] for one in page["executions"]]
             token = {"nextToken": page.get("nextToken")}
-            # What comes meanwhile is on no later page.
+            # New executions do not appear on later pages.
             self.states.good("StartExecution", stateMachineArn=arn)
         self.assertEqual((found, token), (names[::-1], {"nextToken": None}))
 
-    def test_the_same_start_twice_is_one_and_it_can_be_stopped(self):
+    def test_start_is_idempotent_and_execution_can_be_stopped(self):
         arn = self.machine(
             "Waits", '{"StartAt":"W","States":{"W":{"Type":"Wait","Seconds":999,"End":true}}}'
         )
@@ -225,7 +225,7 @@ class StatesTest(StatesCase):
         found = self.end(first["executionArn"])
         self.assertEqual((found["status"], found["error"], found["cause"]), ("ABORTED", "E", "why"))
 
-    def test_a_worker_polls_and_answers_by_token(self):
+    def test_worker_polls_and_completes_by_token(self):
         activity = self.states.good("CreateActivity", name="Pack")["activityArn"]
         arn = self.machine("Packs", task(activity))
         polled = []
@@ -234,7 +234,7 @@ class StatesTest(StatesCase):
         worker = threading.Thread(
             target=lambda: polled.append(other.good("GetActivityTask", **poll))
         )
-        worker.start()  # before there is anything to do
+        worker.start()  # before any task exists
         started = self.states.good("StartExecution", stateMachineArn=arn, input='{"box": 7}')
         worker.join(10)
         self.assertEqual(polled[0]["input"], '{"box":7}')
@@ -254,23 +254,25 @@ class StatesTest(StatesCase):
             self.states.error("GetActivityTask", activityArn=activity), "ActivityDoesNotExist"
         )
 
-    def test_an_answer_still_says_who_took_the_task(self):
-        """Of a fast worker the execution sees nothing else. These Tasks have none, and so stay."""
+    def test_completed_task_keeps_its_worker_name(self):
+        """With a fast worker, the execution sees only the final status. These Tasks have no
+        execution, so they are not deleted.
+        """
         path = "/apis/workflow.tutti.dev/v1/namespaces/default/tasks"
         activity = self.states.good("CreateActivity", name="Fast")["activityArn"]
-        for name, operation, said in (("good", "SendTaskSuccess", {"output": "1"}),
+        for name, operation, extra in (("good", "SendTaskSuccess", {"output": "1"}),
                                       ("bad", "SendTaskFailure", {})):  # fmt: skip
             spec = {"resource": activity, "execution": "none", "state": "T", "token": f"{name}.1"}
-            wish = {"metadata": {"name": name}, "spec": spec}
-            self.cluster.call("POST", path, wish, codes=(201,))
+            manifest = {"metadata": {"name": name}, "spec": spec}
+            self.cluster.call("POST", path, manifest, codes=(201,))
             polled = self.states.good("GetActivityTask", activityArn=activity, workerName="me")
-            self.states.good(operation, taskToken=polled["taskToken"], **said)
+            self.states.good(operation, taskToken=polled["taskToken"], **extra)
             found = self.cluster.call("GET", f"{path}/{name}")
             self.assertEqual(found["status"].get("worker"), "me")
             self.cluster.call("DELETE", f"{path}/{name}")
 
     def test_the_first_request_may_be_large(self):
-        """Who knows an access key; others say little before they are known."""
+        """Requires a valid access key; unauthenticated requests have a small size limit."""
         definition = json.dumps({"Comment": "x" * 900_000, **json.loads(PASS)})
         params = {"name": "Large", "definition": definition, "roleArn": ROLE}
         self.client(*self.key).good("CreateStateMachine", **params)
@@ -282,15 +284,15 @@ class StatesTest(StatesCase):
         activity = self.states.good("CreateActivity", name="Leave")["activityArn"]
         arn = self.machine("Leaves", task(activity))
         leaver = self.client(*self.account("leaver", BINDING))
-        heard = []
+        errors = []
         worker = threading.Thread(
-            target=lambda: heard.append(leaver.error("GetActivityTask", activityArn=activity))
+            target=lambda: errors.append(leaver.error("GetActivityTask", activityArn=activity))
         )
         worker.start()
         self.cluster.ctl("delete", "secret", "leaver-key")
         self.states.good("StartExecution", stateMachineArn=arn)
         worker.join(10)
-        self.assertEqual(heard, ["UnrecognizedClientException"])
+        self.assertEqual(errors, ["UnrecognizedClientException"])
 
     def test_an_express_execution_is_waited_for(self):
         arn = self.machine("Quick", type="EXPRESS")
@@ -313,7 +315,7 @@ class StatesTest(StatesCase):
         error = self.states.error("StartSyncExecution", stateMachineArn=arn)
         self.assertEqual(error, "StateMachineTypeNotSupported")
 
-    def test_a_program_works(self):
+    def test_cli_worker_runs_a_command(self):
         state = {"Type": "Task", "Resource": "arn:any:double", "End": True}
         self.machine("doubles", json.dumps({"StartAt": "T", "States": {"T": state}}))
         for name, number in (("good", 21), ("bad", 0)):
@@ -324,10 +326,10 @@ class StatesTest(StatesCase):
         self.assertIn('"output":42', self.cluster.ctl("workflow", "show", "good", "--follow"))
         self.assertIn("nothing is there", self.cluster.ctl("workflow", "show", "bad", "--follow"))
 
-    def test_who_has_the_token_ends_what_a_program_began(self):
+    def test_task_token_completes_a_task_started_by_a_cli_worker(self):
         resource = "arn:aws:states:::sqs:sendMessage.waitForTaskToken"
-        asked = {"token.$": "$$.Task.Token"}
-        arn = self.machine("letters", task(resource, Parameters=asked))
+        parameters = {"token.$": "$$.Task.Token"}
+        arn = self.machine("letters", task(resource, Parameters=parameters))
         started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
         program = ("workflow", "worker", resource, "--name", "post", "--count", "1", "--", "cat")
         self.assertIn("begun", self.cluster.ctl(*program))
@@ -338,18 +340,18 @@ class StatesTest(StatesCase):
         self.states.good("SendTaskSuccess", taskToken=token, output='"read"')
         self.assertEqual(self.end(started)["output"], '"read"')
 
-    def test_what_failed_goes_on(self):
+    def test_failed_execution_can_be_redriven(self):
         activity = self.states.good("CreateActivity", name="Frail")["activityArn"]
-        asked = {"redrives.$": "$$.Execution.RedriveCount"}
-        arn = self.machine("Frail", task(activity, Parameters=asked))
+        parameters = {"redrives.$": "$$.Execution.RedriveCount"}
+        arn = self.machine("Frail", task(activity, Parameters=parameters))
         execution = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
         again = {"executionArn": execution}
         self.assertEqual(self.states.error("RedriveExecution", **again), "ExecutionNotRedrivable")
         ends = (("SendTaskFailure", {}), ("SendTaskSuccess", {"output": "5"}))
-        for redrives, (operation, said) in enumerate(ends):
+        for redrives, (operation, extra) in enumerate(ends):
             polled = self.states.good("GetActivityTask", activityArn=activity)
             self.assertEqual(json.loads(polled["input"]), {"redrives": redrives})
-            self.states.good(operation, taskToken=polled["taskToken"], **said)
+            self.states.good(operation, taskToken=polled["taskToken"], **extra)
             found = self.end(execution)
             if found["redriveStatus"] == "REDRIVABLE":
                 self.states.good("RedriveExecution", **again)
@@ -365,9 +367,9 @@ class StatesTest(StatesCase):
             error = self.states.error("ListExecutions", stateMachineArn=arn, **wrong)
             self.assertEqual(error, "ValidationException")
 
-    def test_people_decide_once_under_their_own_name(self):
-        asked = {"title": "Pay?", "assignees": ["ann"]}
-        self.machine("asks", task("approval", Parameters=asked))
+    def test_approval_is_decided_once_and_records_the_user(self):
+        parameters = {"title": "Pay?", "assignees": ["ann"]}
+        self.machine("asks", task("approval", Parameters=parameters))
         self.cluster.ctl("workflow", "start", "asks", "--name", "ask")
         self.cluster.issue("user", "ann", "--groups", "tutti:admins")
         path = "/apis/workflow.tutti.dev/v1/namespaces/default/approvals"
@@ -376,15 +378,15 @@ class StatesTest(StatesCase):
         with server.client() as admin, server.client("ann") as ann:
             found = wait_for("it is asked", lambda: admin.call("GET", path).json["items"], 10)
             status = f"{path}/{found[0]['metadata']['name']}/status"
-            yes = {"status": {"decision": "Approved", "by": "somebody else"}}
+            yes = {"status": {"decision": "Approved", "by": "another user"}}
             self.assertEqual(admin.call("PATCH", status, yes, patch).code, 403)
-            answer = ann.call("PATCH", status, yes, patch)
-            self.assertEqual(answer.json["status"]["by"], "ann", answer.text)
+            response = ann.call("PATCH", status, yes, patch)
+            self.assertEqual(response.json["status"]["by"], "ann", response.text)
             self.assertIn(ann.call("PATCH", status, yes, patch).code, (404, 409))
         shown = self.cluster.ctl("workflow", "show", "ask", "--follow")
         self.assertIn('{"decision":"Approved","by":"ann","comment":""}', shown)
 
-    def test_the_command_line_shows_and_answers(self):
+    def test_cli_shows_and_rejects_an_approval(self):
         self.machine("draws", task("approval"))
         self.cluster.ctl("workflow", "start", "draws", "--name", "draw")
         wait_for("it is asked", lambda: "draw" in self.cluster.ctl("get", "approvals"), 10)
@@ -425,7 +427,7 @@ class StatesTest(StatesCase):
         self.end(started["executionArn"])
         events = aws("get-execution-history", "--execution-arn", started["executionArn"])["events"]
         self.assertEqual(events[-1]["type"], "ExecutionSucceeded")
-        # These two have a host of their own at Amazon.
+        # On AWS, these two operations use a separate host name.
         quick = aws(
             *("create-state-machine", "--name", "CliQuick", "--type", "EXPRESS"),
             *("--definition", PASS, "--role-arn", ROLE),
@@ -442,7 +444,7 @@ class StatesTest(StatesCase):
         self.assertTrue(any("." in str(date).rstrip("0").rstrip(".") for date in dates), dates)
 
     def events(self, execution, **more):
-        """Page by page."""
+        """Yields an execution's history events, fetching them page by page."""
         token = {}
         while token is not None:
             page = self.states.good(
@@ -469,12 +471,12 @@ class StatesTest(StatesCase):
         events = list(self.events(started))
         self.assertEqual([event["id"] for event in events], list(range(1, 4 * TURNS + 5)))
         self.assertGreater(len(events), 25000)
-        for event in events[1:-1]:  # each with what went in or out
+        for event in events[1:-1]:  # each includes its input or output
             self.assertIn("ever again", json.dumps(event))
         newest = next(self.events(started, reverseOrder=True))
         self.assertEqual(newest, events[-1])
         self.assertLess(anonymous_bytes(server) - before, 16 << 20)
-        self.assertLess(stored_bytes(server) - stored, 128 << 20)  # of the log, until it is cut
+        self.assertLess(stored_bytes(server) - stored, 128 << 20)  # the Raft log, until compaction
 
 
 if __name__ == "__main__":

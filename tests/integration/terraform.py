@@ -1,9 +1,10 @@
-"""A cluster with Terraform's providers: HashiCorp's for time (protocol 5), and the fixture for
-files (protocol 6), whose contents make it misbehave.
+"""A test cluster with two Terraform providers: HashiCorp's time provider (protocol 5) and a file
+fixture (protocol 6) that misbehaves depending on a file's content.
 
     class Some(ProvidersTest):
         path = self.make("FixtureFile", "name", {"name": "name", "content": "one"})
         self.wait_ready(path)
+
     run(__doc__)
 """
 import hashlib
@@ -23,22 +24,22 @@ TOKEN = {"argument": "token", "namespace": "default", "secret": "hidden", "key":
 
 
 def tool(*words):
-    """Runs a function of tools/terraform.sh: why that failed, or None."""
+    """Runs a function of tools/terraform.sh and returns its last error line, or None."""
     done = subprocess.run(["bash", "-c", TOOL, "bash", ROOT, *words], capture_output=True,
                           text=True, check=False)  # fmt: skip
     return done.stderr.strip().splitlines()[-1] if done.returncode != 0 else None
 
 
 def processes():
-    """Of providers, but for their guards."""
+    """Returns the PIDs of the provider processes, excluding their guard processes."""
     done = subprocess.run(["pgrep", "-f", f"^{ProvidersTest.dir}/"], capture_output=True, text=True,
                           check=False)  # fmt: skip
     return [int(pid) for pid in done.stdout.split()]
 
 
 class ProvidersTest(unittest.TestCase):
-    dir = None  # of the programs
-    files = None  # what the fixture makes
+    dir = None  # directory of the provider executables
+    files = None  # directory of the fixture's files
 
     @classmethod
     def setUpClass(cls):
@@ -51,7 +52,7 @@ class ProvidersTest(unittest.TestCase):
 
     @classmethod
     def prepare(cls):
-        """The Providers that all tests of a class use."""
+        """Creates the Providers that all tests of a class use."""
         cls.provide("time", ["time_offset"])
         cls.provide("fixture", ["fixture_file", "data.fixture_file", "fixture_shape"],
                     configuration={"folder": cls.files}, secrets=[TOKEN])  # fmt: skip
@@ -88,13 +89,13 @@ class ProvidersTest(unittest.TestCase):
         return f"{path}/{name}"
 
     def plan(self, kind, name, arguments, **spec):
-        """What applying it would do: action and reason."""
+        """Returns the planned action for the object and its reason."""
         provider = "time" if kind.startswith("Time") else "fixture"
-        wish = {"apiVersion": "terraform.tutti.dev/v1", "kind": kind, "metadata": {"name": name},
+        manifest = {"apiVersion": "terraform.tutti.dev/v1", "kind": kind, "metadata": {"name": name},
                 "spec": {"provider": provider, "arguments": arguments, **spec}}  # fmt: skip
-        answer = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [wish]})
-        change = answer["changes"][0]
-        self.assertEqual(answer["summary"][change["action"]], 1)
+        response = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [manifest]})
+        change = response["changes"][0]
+        self.assertEqual(response["summary"][change["action"]], 1)
         return change["action"], change.get("why", "")
 
     def change(self, path, **spec):
@@ -105,13 +106,13 @@ class ProvidersTest(unittest.TestCase):
         return self.call("GET", path).get("status", {})
 
     def ready(self, path):
-        """The condition: status and reason."""
+        """Returns the status and reason of the object's first condition."""
         for condition in self.status(path).get("conditions", []):
             return condition["status"], condition["reason"]
         return None, None
 
-    def wait_ready(self, path, wanted=("True", "Synced")):
-        wait_for(f"{path} is {wanted}", lambda: self.ready(path) == wanted)
+    def wait_ready(self, path, expected=("True", "Synced")):
+        wait_for(f"{path} is {expected}", lambda: self.ready(path) == expected)
 
     def remove(self, path):
         self.call("DELETE", path, codes=(200, 404))
@@ -119,7 +120,7 @@ class ProvidersTest(unittest.TestCase):
             "GET", path, codes=(200, 404))["kind"] == "Status")  # fmt: skip
 
     def read(self, name):
-        """What is in a file of the fixture's; None: there is none."""
+        """Returns the content of a fixture file, or None if it does not exist."""
         try:
             with open(f"{self.files}/{name}", encoding="utf-8") as file:
                 return file.read()
@@ -132,7 +133,7 @@ class ProvidersTest(unittest.TestCase):
 
 
 def run(description, *programs):
-    """The main of a test program: programs are functions of tools/terraform.sh that build them."""
+    """Builds the providers and runs the tests. `programs` are functions of tools/terraform.sh."""
     ProvidersTest.dir = tempfile.mkdtemp(prefix="tutti-terraform-")
     os.chmod(ProvidersTest.dir, 0o755)
     try:

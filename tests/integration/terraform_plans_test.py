@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""What a provider is asked to plan is what terraform asks it, for the same configurations: each
-corner of the type system made, changed, emptied and replaced by both.
+"""Tests that tutti and terraform send a provider the same plan requests.
 
-The fixture writes down, for both, what there is, what is set and what is proposed. Its answers
-follow from that.
+Both create, change, empty and replace resources that cover the whole type system. The fixture
+records the prior state, the configuration and the proposed state of each request, and derives its
+responses from them.
 
 Usage: terraform_plans_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -45,7 +45,7 @@ EMPTY = {"text": "", "number": -1e-7, "lines": [], "sizes": [], "flags": {}, "gr
          "listed": [], "chosen": [], "named": {}, "filled": [], "only": {}, "part": [],
          "group": []}  # fmt: skip
 DISKS = [{"size": 2}, {"size": 1, "path": "/dev/own"}]
-LIVES = {
+LIFECYCLES = {
     "fixture_shape": [FULL, CHANGED, {}, EMPTY, FULL],
     "fixture_file": [{"name": "a", "content": "one", "disk": DISKS},
                      {"name": "a", "content": "more", "disk": DISKS[:1], "groups": ["y", "x"]},
@@ -54,7 +54,8 @@ LIVES = {
 
 
 def plans(folder):
-    """But for deletions, where nothing is proposed: terraform leaves them out of replacements."""
+    """Returns the recorded plan requests except deletions, which terraform omits in replacements.
+    """
     with open(f"{folder}/plans", encoding="utf-8") as file:
         return {line for line in file if line.endswith("\n") and '"proposed":null' not in line}
 
@@ -91,9 +92,9 @@ class Plans(ProvidersTest):
 
     def replace(self, path, arguments):
         def is_written():
-            wish = self.call("GET", path)
-            wish["spec"]["arguments"] = arguments
-            return self.call("PUT", path, wish, (200, 409))["kind"] != "Status"
+            manifest = self.call("GET", path)
+            manifest["spec"]["arguments"] = arguments
+            return self.call("PUT", path, manifest, (200, 409))["kind"] != "Status"
 
         wait_for(f"{path} is changed", is_written)
 
@@ -102,14 +103,14 @@ class Plans(ProvidersTest):
         try:
             wait_for("all of them are planned", lambda: theirs <= plans(self.files))
         except AssertionError:
-            pass  # the difference says more
+            pass  # the diff below is more useful
         ours = plans(self.files)
         self.assertEqual([json.loads(line) for line in sorted(ours - theirs)],
                          [json.loads(line) for line in sorted(theirs - ours)])  # fmt: skip
 
-    def live(self, kind):
+    def run_lifecycle(self, kind):
         path = None
-        for arguments in LIVES[kind]:
+        for arguments in LIFECYCLES[kind]:
             self.configure(kind, arguments)
             if path is None:
                 self.terraform("init")
@@ -118,16 +119,16 @@ class Plans(ProvidersTest):
             else:
                 self.replace(path, arguments)
             self.terraform("apply", "-auto-approve")
-            self.terraform("plan", "-detailed-exitcode")  # nothing is left to do
+            self.terraform("plan", "-detailed-exitcode")  # no changes remain
             self.compare()
             self.wait_ready(path)
         self.remove(path)
 
-    def test_of_every_type(self):
-        self.live("fixture_shape")
+    def test_plans_match_for_every_type(self):
+        self.run_lifecycle("fixture_shape")
 
-    def test_of_what_is_replaced(self):
-        self.live("fixture_file")
+    def test_plans_match_for_replacements(self):
+        self.run_lifecycle("fixture_file")
 
 
 if __name__ == "__main__":

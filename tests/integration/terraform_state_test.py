@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Terraform keeps its state in the cluster: the real program, its locks, who may, what is kept; and
-what it made is taken over.
+"""Tests the Terraform state backend with the real terraform: locks, permissions, history, and the
+import of resources that terraform created.
 
 Usage: terraform_state_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -44,11 +44,11 @@ class Terraform(unittest.TestCase):
             return client.call(method, path, body, headers)
 
     def expect(self, code, method, path, body=None, user="admin"):
-        answer = self.call(method, path, body, user)
-        self.assertEqual(answer.code, code, answer.text[:1000])
-        return answer.json
+        response = self.call(method, path, body, user)
+        self.assertEqual(response.code, code, response.text[:1000])
+        return response.json
 
-    # ---- the program ----
+    # ---- terraform CLI ----
 
     def project(self, name):
         directory = f"{self.cluster.dir}/{name}"
@@ -58,7 +58,7 @@ class Terraform(unittest.TestCase):
         return directory
 
     def terraform(self, directory, *args, code=0):
-        """As docs/guides/infrastructure/terraform.md says, against any server that runs."""
+        """Runs terraform as in docs/guides/infrastructure/terraform.md, against any server."""
         script = 'eval "$(tuttictl terraform env "$0")" && exec terraform "$@" -no-color'
         environment = dict(
             os.environ, CHECKPOINT_DISABLE="1", TF_IN_AUTOMATION="1", TF_CLI_CONFIG_FILE=os.devnull,
@@ -72,7 +72,7 @@ class Terraform(unittest.TestCase):
         return done.stdout + done.stderr
 
     @unittest.skipUnless(shutil.which("terraform"), "terraform is not installed")
-    def test_a_project_lives_through_locks_and_a_dead_leader(self):
+    def test_a_project_survives_locks_and_leader_failover(self):
         web = self.project("web")
         self.terraform(web, "init", "-input=false")
         self.terraform(web, "apply", "-auto-approve")
@@ -95,9 +95,9 @@ class Terraform(unittest.TestCase):
         leader = self.cluster.leader()
         leader.kill()
         self.cluster.leader()
-        shutil.rmtree(f"{web}/.terraform")  # the project, as another machine checks it out
+        shutil.rmtree(f"{web}/.terraform")  # as in a fresh checkout
         self.terraform(web, "init", "-input=false")
-        self.terraform(web, "plan", "-detailed-exitcode")  # 0: nothing to do
+        self.terraform(web, "plan", "-detailed-exitcode")  # 0: no changes
         leader.start(wait=True)
 
         refusal = self.expect(409, "DELETE", f"{OBJECTS}/web")
@@ -108,9 +108,9 @@ class Terraform(unittest.TestCase):
                  lambda: not [r for r in self.expect(200, "GET", REVISIONS)["items"]
                               if r["state"] == "web"])  # fmt: skip
 
-    # ---- taking over ----
+    # ---- import ----
 
-    def test_what_terraform_made_here_is_taken_over_as_it_is(self):
+    def test_terraform_resources_are_imported_unchanged(self):
         maps = "/api/v1/namespaces/default/configmaps"
         page = {"metadata": {"name": "page"}, "data": {"text": "costs ${5}"}}
         live = self.expect(201, "POST", maps, page)
@@ -134,35 +134,37 @@ class Terraform(unittest.TestCase):
         self.assertIn("1 of 3 resources can be taken over", done.stderr)
         self.assertIn("kubernetes_config_map.elsewhere: it lies in another", done.stderr)
         self.assertIn("aws_instance.web: no Provider has aws_instance", done.stderr)
-        self.assertEqual(self.expect(200, "GET", f"{maps}/page"), live)  # only asked
+        self.assertEqual(self.expect(200, "GET", f"{maps}/page"), live)  # import changed nothing
         self.cluster.ctl("apply", "-f", out, "--wait")
         taken = self.expect(200, "GET", f"{maps}/page")
         self.assertEqual((taken["metadata"]["uid"], taken["data"]),
                          (live["metadata"]["uid"], live["data"]))  # fmt: skip
         self.assertEqual(taken["metadata"]["annotations"]["infra.tutti.dev/stack"], "default/taken")
 
-    # ---- the protocol ----
+    # ---- HTTP backend protocol ----
 
     def test_one_of_many_gets_the_lock(self):
         def lock(i):
             return self.call("POST", f"{BACKEND}/contended/lock", {"ID": f"id-{i}", "Who": "w"})
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            answers = list(pool.map(lock, range(8)))
-        winners = [i for i, answer in enumerate(answers) if answer.code == 200]
-        self.assertEqual(len(winners), 1, [a.text for a in answers])
+            responses = list(pool.map(lock, range(8)))
+        winners = [i for i, response in enumerate(responses) if response.code == 200]
+        self.assertEqual(len(winners), 1, [a.text for a in responses])
         mine = f"id-{winners[0]}"
-        for answer in answers:
-            if answer.code != 200:
-                self.assertEqual((answer.code, answer.json["ID"]), (LOCKED, mine))
-        self.expect(200, "POST", f"{BACKEND}/contended/lock", {"ID": mine})  # the answer was lost
+        for response in responses:
+            if response.code != 200:
+                self.assertEqual((response.code, response.json["ID"]), (LOCKED, mine))
+        # retry after a lost response
+        self.expect(200, "POST", f"{BACKEND}/contended/lock", {"ID": mine})
         self.expect(LOCKED, "POST", f"{BACKEND}/contended", state(1))
         self.expect(LOCKED, "POST", f"{BACKEND}/contended?ID=other", state(1))
         self.expect(200, "POST", f"{BACKEND}/contended?ID={mine}", state(1))
         self.expect(LOCKED, "UNLOCK", f"{BACKEND}/contended", {"ID": "other"})
         self.expect(409, "DELETE", f"{BACKEND}/contended")
         self.expect(200, "DELETE", f"{BACKEND}/contended/lock", {"ID": mine})
-        self.expect(200, "UNLOCK", f"{BACKEND}/contended", {"ID": mine})  # likewise
+        # unlocking is idempotent too
+        self.expect(200, "UNLOCK", f"{BACKEND}/contended", {"ID": mine})
 
     def test_large_states_and_their_history_within_limits(self):
         path = f"{BACKEND}/large"
@@ -171,7 +173,7 @@ class Terraform(unittest.TestCase):
             self.expect(200, "POST", path, state(serial))
         large = json.dumps(state(13, "0123456789 " * 1_000_000))
         self.expect(200, "POST", path, large)
-        self.expect(200, "POST", path, large)  # the answer to the first one was lost
+        self.expect(200, "POST", path, large)  # retry after a lost response
         self.assertEqual(self.call("GET", path).text, large)
         kept = self.expect(200, "GET", f"{OBJECTS}/large")["status"]["revisions"]
         self.assertEqual(len(kept), 10)
@@ -183,7 +185,7 @@ class Terraform(unittest.TestCase):
         self.expect(413, "POST", path, json.dumps(state(14)) + " " * (16 << 20))
         self.assertEqual(self.call("GET", path).text, large)
 
-    def test_an_encrypted_one_is_kept_until_it_shows_that_it_is_empty(self):
+    def test_encrypted_state_cannot_be_deleted_until_known_empty(self):
         path = f"{BACKEND}/sealed"
         sealed = {"serial": 1, "lineage": "l", "meta": {}, "encrypted_data": "AAAA",
                   "encryption_version": "v0"}  # fmt: skip
@@ -194,7 +196,7 @@ class Terraform(unittest.TestCase):
         self.expect(200, "POST", path, state(2))
         self.expect(200, "DELETE", f"{OBJECTS}/sealed")
 
-    def test_only_who_may(self):
+    def test_state_access_is_authorized(self):
         self.cluster.issue("user", "bob")
         self.cluster.issue("user", "eve", "--groups", "tutti:readers")
         self.expect(200, "POST", f"{BACKEND}/default/secret", state(1, "s3cret"))
@@ -220,19 +222,19 @@ class Terraform(unittest.TestCase):
         token = self.expect(201, "POST", path, {"spec": {}})["status"]["token"]
         pair = base64.b64encode(f"deployer:{token}".encode()).decode()
         headers = {"Authorization": f"Basic {pair}"}
-        answer = self.call("GET", f"{BACKEND}/secret", user="", headers=headers)
-        self.assertEqual((answer.code, answer.json), (200, state(1, "s3cret")))
-        answer = self.call("LOCK", f"{BACKEND}/secret", {"ID": "x"}, user="", headers=headers)
-        self.assertEqual(answer.code, 403, answer.text)
-        large = state(2, "long " * 100_000)  # on a connection that showed no token yet
-        answer = self.call("POST", f"{BACKEND}/secret", large, user="", headers=headers)
-        self.assertEqual(answer.code, 200, answer.text)
+        response = self.call("GET", f"{BACKEND}/secret", user="", headers=headers)
+        self.assertEqual((response.code, response.json), (200, state(1, "s3cret")))
+        response = self.call("LOCK", f"{BACKEND}/secret", {"ID": "x"}, user="", headers=headers)
+        self.assertEqual(response.code, 403, response.text)
+        large = state(2, "long " * 100_000)  # on a connection that is not yet authenticated
+        response = self.call("POST", f"{BACKEND}/secret", large, user="", headers=headers)
+        self.assertEqual(response.code, 200, response.text)
         headers["Authorization"] = "Basic " + base64.b64encode(b"deployer:guessed").decode()
-        answer = self.call("POST", f"{BACKEND}/secret", large, user="", headers=headers)
-        self.assertEqual(answer.code, 413, answer.text)
-        # Elsewhere a password is none: browsers send them along unasked.
-        answer = self.call("GET", f"{OBJECTS}/secret", user="", headers=headers)
-        self.assertEqual(answer.code, 401, answer.text)
+        response = self.call("POST", f"{BACKEND}/secret", large, user="", headers=headers)
+        self.assertEqual(response.code, 413, response.text)
+        # Other paths reject basic authentication, because browsers send it automatically.
+        response = self.call("GET", f"{OBJECTS}/secret", user="", headers=headers)
+        self.assertEqual(response.code, 401, response.text)
 
 
 if __name__ == "__main__":

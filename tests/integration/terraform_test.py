@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Terraform providers: what they make is made once, repaired and deleted, whatever becomes of them
-or of the server.
+"""Tests that Terraform provider resources are created once, repaired and deleted, even if the
+provider or the server fails.
 
 Usage: terraform_test.py [--seed N] [--long N] [unittest arguments]
 """
@@ -13,7 +13,7 @@ from terraform import SECRET, TOKEN, ProvidersTest, processes, run
 
 
 class Providers(ProvidersTest):
-    def test_a_wrong_name_keeps_no_other_from_being_a_kind(self):
+    def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 
         def message():
@@ -21,7 +21,7 @@ class Providers(ProvidersTest):
             return conditions[0].get("message")
 
         self.provide("time", ["time_statik", "time_static"], "typo")
-        wait_for("it says so", lambda: message() == "the provider has no time_statik")
+        wait_for("the error is reported", lambda: message() == "the provider has no time_statik")
         wait_for("the other is there", lambda: self.call(
             "GET", "timestatics", codes=(200, 404))["kind"] != "Status")  # fmt: skip
         self.cluster.call("PATCH", path, {"spec": {"resources": ["time_static"]}},
@@ -29,7 +29,7 @@ class Providers(ProvidersTest):
         wait_for("all is well", lambda: "accepts" in message())
         self.cluster.call("DELETE", path)
 
-    def test_a_kind_changes_when_the_new_program_has_told_its_schema(self):
+    def test_a_kind_changes_only_after_the_new_provider_returns_its_schema(self):
         path = "/apis/infra.tutti.dev/v1/providers/upgraded"
         kind = ("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"
                 "timesleeps.terraform.tutti.dev")  # fmt: skip
@@ -45,7 +45,7 @@ class Providers(ProvidersTest):
                          before["metadata"]["annotations"])  # fmt: skip
         self.cluster.call("DELETE", path)
 
-    def test_a_resource_is_made_repaired_changed_replaced_and_deleted(self):
+    def test_a_resource_is_created_repaired_changed_replaced_and_deleted(self):
         path = self.make("FixtureFile", "life", {
             "name": "life", "content": "one", "ratio": 0.1, "on": True, "tags": {"a": "b"},
             "groups": ["y", "x"], "extra": {"any": [1, "thing"]}, "owner": {"name": "me"},
@@ -56,10 +56,10 @@ class Providers(ProvidersTest):
             "tags": {"a": "b"}, "groups": ["x", "y"], "extra": {"any": [1, "thing"]},
             "owner": {"name": "me"},
             "disk": [{"path": "/dev/1", "size": 1}, {"path": "/dev/2", "size": 2}]})  # fmt: skip
-        self.write("life", "somebody else's")
+        self.write("life", "changed externally")
         wait_for("it is changed back", lambda: self.read("life") == "one")
         os.unlink(f"{self.files}/life")
-        wait_for("it is made anew", lambda: self.read("life") == "one")
+        wait_for("it is recreated", lambda: self.read("life") == "one")
         self.change(path, driftPolicy="Report")
 
         def is_known():
@@ -67,10 +67,10 @@ class Providers(ProvidersTest):
             return item["status"].get("appliedGeneration") == item["metadata"]["generation"]
 
         wait_for("its policy is known", is_known)
-        self.write("life", "somebody else's")
+        self.write("life", "changed externally")
         self.wait_ready(path, ("False", "Drifted"))
         self.assertEqual(self.cluster.drift()["FixtureFile/life"]["content"], (None, None))
-        self.assertEqual(self.read("life"), "somebody else's")
+        self.assertEqual(self.read("life"), "changed externally")
         self.change(path, arguments={"content": "two"})
         wait_for("it is changed", lambda: self.read("life") == "two")
         data = self.make("DataFixtureFile", "look", {"name": "life"})
@@ -86,7 +86,7 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.assertIsNone(self.read("other"))
 
-    def test_a_plan_says_what_the_provider_would_replace(self):
+    def test_a_plan_reports_replacements(self):
         path = self.make("FixtureFile", "planned", {"name": "planned", "content": "one"})
         self.wait_ready(path)
         renamed = {"name": "renamed", "content": "one"}
@@ -100,13 +100,13 @@ class Providers(ProvidersTest):
         self.assertEqual(self.read("planned"), "one")
         self.remove(path)
 
-    def test_a_plan_says_what_the_provider_does_not_accept(self):
+    def test_a_plan_reports_rejected_arguments(self):
         self.assertEqual(self.plan("TimeOffset", "fine", {"offset_days": 1}), ("create", ""))
         action, why = self.plan("TimeOffset", "wrong", {})
         self.assertEqual(action, "refuse")
         self.assertIn("At least one of these attributes", why)
 
-    def test_a_plan_asks_with_what_is_not_known_yet(self):
+    def test_a_plan_passes_unknown_values(self):
         def part(name, arguments):
             return {"name": name, "object": {
                 "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
@@ -119,15 +119,15 @@ class Providers(ProvidersTest):
                      part("first", {"name": "first", "content": "one"}),
                      part("second", {"name": "second", "content": "${first.status.attributes.id}"}),
                  ]}}  # fmt: skip
-        answer = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [stack]})
-        self.assertEqual([(change["action"], change.get("why")) for change in answer["changes"]],
+        response = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [stack]})
+        self.assertEqual([(change["action"], change.get("why")) for change in response["changes"]],
                          [("create", None)] * 3)  # fmt: skip
         with open(f"{self.files}/plans", encoding="utf-8") as file:
-            asked = {line["config"]["name"]: line["config"] for line in map(json.loads, file)}
+            configs = {line["config"]["name"]: line["config"] for line in map(json.loads, file)}
         os.unlink(f"{self.files}/plans")
-        self.assertEqual(asked["second"]["content"], ["unknown"])
+        self.assertEqual(configs["second"]["content"], ["unknown"])
 
-    def test_what_is_there_is_taken_over_and_left_behind(self):
+    def test_existing_resource_is_imported_and_retained(self):
         self.write("old", "theirs")
         path = self.make("FixtureFile", "old", {"name": "old", "content": "theirs"},
                          **{"import": "old", "deletionPolicy": "Retain"})  # fmt: skip
@@ -136,7 +136,7 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.assertEqual(self.read("old"), "theirs")
 
-    def test_what_was_taken_over_can_be_replaced(self):
+    def test_imported_resource_can_be_replaced(self):
         self.write("before", "theirs")
         path = self.make("FixtureFile", "after", {"name": "after", "content": "ours"},
                          **{"import": "before", "replace": "WhenNeeded"})  # fmt: skip
@@ -144,7 +144,7 @@ class Providers(ProvidersTest):
         self.assertEqual((self.read("before"), self.read("after")), (None, "ours"))
         self.remove(path)
 
-    def test_so_is_what_terraform_knows(self):
+    def test_resource_is_imported_from_terraform_attributes(self):
         self.write("known", "theirs")
         attributes = {"id": "known", "name": "known", "content": "theirs", "length": 6}
         self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
@@ -159,7 +159,7 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.assertIsNone(self.read("known"))
 
-    def test_a_project_is_taken_over_without_a_change(self):
+    def test_a_project_is_imported_without_changes(self):
         self.write("page", "costs ${5}")
         before = os.stat(f"{self.files}/page").st_mtime_ns
         attributes = {"id": "page", "name": "page", "content": "costs ${5}", "length": 10,
@@ -183,7 +183,7 @@ class Providers(ProvidersTest):
         self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/namespaces/default/stacks/project")
         wait_for("it goes with its stack", lambda: self.read("page") is None)
 
-    def test_a_provider_touches_nothing_of_another_one(self):
+    def test_a_provider_does_not_touch_another_providers_resources(self):
         path = self.make("FixtureFile", "mine", {"name": "mine", "content": "mine"})
         self.wait_ready(path)
         with tempfile.TemporaryDirectory(prefix="tutti-files-") as folder:
@@ -202,7 +202,7 @@ class Providers(ProvidersTest):
                 self.assertEqual(file.read(), "theirs")
         self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/theirs")
 
-    def test_secrets_come_from_secrets_and_are_shown_to_nobody(self):
+    def test_secret_arguments_are_never_exposed(self):
         path = self.make("FixtureFile", "secret", {"name": "secret", "content": "open"},
                          argumentSecrets=[{"argument": "secret", "secret": "hidden",
                                            "key": "word"}])  # fmt: skip
@@ -214,7 +214,7 @@ class Providers(ProvidersTest):
                     self.assertNotIn(SECRET.encode(), stored.read(), name)
         self.remove(path)
 
-    def test_what_needed_a_secret_is_deleted_without_it(self):
+    def test_resource_is_deleted_after_its_secret(self):
         secrets = "/api/v1/namespaces/default/secrets"
         self.cluster.call("POST", secrets, {
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "brief"},
@@ -227,25 +227,25 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.assertIsNone(self.read("brief"))
 
-    def test_what_cannot_be_remembered_is_not_made(self):
+    def test_resource_with_oversized_state_is_not_created(self):
         path = self.make("FixtureFile", "large", {"name": "large", "content": "x" * 150000})
         self.wait_ready(path, ("False", "Failed"))
         self.assertIsNone(self.read("large.made"))
         self.remove(path)
 
-    def test_a_failure_is_told_in_the_providers_words(self):
+    def test_a_failure_is_reported_with_the_providers_message(self):
         path = self.make("TimeOffset", "wrong", {})
         self.wait_ready(path, ("False", "Failed"))
         self.assertIn("At least one of these attributes", str(self.status(path)["conditions"]))
         self.remove(path)
         half = self.make("FixtureFile", "half", {"name": "half", "content": "half"})
-        wait_for("it says so", lambda: "Half done" in str(self.status(half)))
-        self.remove(half)  # what was made in part is known, and goes
+        wait_for("the error is reported", lambda: "Half done" in str(self.status(half)))
+        self.remove(half)  # a partially created resource is tracked and deleted
         self.assertIsNone(self.read("half"))
 
-    def test_what_was_made_in_part_is_not_taken_for_well(self):
+    def test_partially_created_resource_is_not_ready(self):
         path = self.make("FixtureFile", "part", {"name": "part", "content": "half"})
-        wait_for("it says so", lambda: "Half done" in str(self.status(path)))
+        wait_for("the error is reported", lambda: "Half done" in str(self.status(path)))
         self.change(path, arguments={"content": "whole"})
         self.wait_ready(path, ("False", "NeedsReplacement"))
         self.assertIn("Half done", str(self.status(path)["conditions"]))
@@ -254,13 +254,13 @@ class Providers(ProvidersTest):
         self.assertEqual((self.read("part"), self.read("part.made")), ("whole", "made\nmade\n"))
         self.remove(path)
         path = self.make("FixtureFile", "well", {"name": "well", "content": "half"})
-        wait_for("it says so", lambda: "Half done" in str(self.status(path)))
+        wait_for("the error is reported", lambda: "Half done" in str(self.status(path)))
         self.change(path, **{"import": "well"})
         self.wait_ready(path)
         self.assertEqual(self.read("well.made"), "made\n")
         self.remove(path)
 
-    def test_one_that_is_too_large_ends_no_provider(self):
+    def test_oversized_response_does_not_kill_the_provider(self):
         self.write("small", "small")
         path = self.make("DataFixtureFile", "sizes", {"name": "small"})
         self.wait_ready(path)
@@ -271,10 +271,10 @@ class Providers(ProvidersTest):
         self.assertLessEqual(set(before), set(processes()))
         self.remove(path)
 
-    def says(self, path, words):
-        wait_for(f'{path} says "{words}"', lambda: words in str(self.status(path)))
+    def wait_message(self, path, words):
+        wait_for(f'{path} reports "{words}"', lambda: words in str(self.status(path)))
 
-    def test_one_that_hangs_is_given_up_and_started_anew(self):
+    def test_hung_provider_times_out_and_is_restarted(self):
         others = set(processes())
         self.provide("fixture", [], "impatient", timeoutSeconds=2, secrets=[TOKEN],
                      configuration={"folder": f"{self.files}/."})  # fmt: skip
@@ -283,7 +283,7 @@ class Providers(ProvidersTest):
         self.wait_ready(path)
         before = set(processes()) - others
         self.write("hung", "hang")
-        self.says(path, "the provider did not answer in time")
+        self.wait_message(path, "the provider did not answer in time")
         wait_for("its process has ended", lambda: not before & set(processes()))
         self.write("hung", "mended")
         self.change(path, arguments={"content": "better"})
@@ -292,40 +292,40 @@ class Providers(ProvidersTest):
         self.remove(path)
         self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/impatient")
 
-    def test_one_that_eats_memory_ends_before_the_machine_does(self):
+    def test_provider_memory_is_limited(self):
         path = self.make("FixtureFile", "fat", {"name": "fat", "content": "well"})
         self.wait_ready(path)
         self.write("fat", "greedy")
-        self.says(path, "out of memory")
+        self.wait_message(path, "out of memory")
         self.write("fat", "mended")
         self.change(path, arguments={"content": "better"})
         self.wait_ready(path)
         self.remove(path)
 
-    def test_nonsense_is_told_and_changes_nothing(self):
+    def test_malformed_response_is_reported_and_changes_nothing(self):
         path = self.make("FixtureFile", "odd", {"name": "odd", "content": "well"})
         self.wait_ready(path)
         self.write("odd", "garbled")
-        self.says(path, "a value that does not fit its schema")
+        self.wait_message(path, "a value that does not fit its schema")
         self.assertEqual(self.read("odd"), "garbled")
         self.write("odd", "mended")
         self.change(path, arguments={"content": "better"})
         self.wait_ready(path)
         self.remove(path)
-        self.in_doubt("odder", "garbled", lambda: None)
+        self.check_interrupted_creation("odder", "garbled", lambda: None)
 
-    def test_a_program_that_is_no_provider_is_told_apart(self):
+    def test_an_executable_that_is_not_a_provider_is_reported(self):
         with open(f"{self.dir}/terraform-provider-none", "w", encoding="ascii") as program:
             program.write("#!/bin/sh\necho 1,2,3\nexec sleep 600\n")
         os.chmod(program.name, 0o755)
         self.provide("none", ["none_at_all"])
         path = "/apis/infra.tutti.dev/v1/providers/none"
-        wait_for("it says so", lambda: "the program is no Terraform provider" in str(
+        wait_for("the error is reported", lambda: "the program is no Terraform provider" in str(
             self.cluster.call("GET", path)["status"]))  # fmt: skip
         self.cluster.call("DELETE", path)
 
-    def in_doubt(self, name, content, disturb):
-        """It ends while something is made: that is not made again until somebody says so."""
+    def check_interrupted_creation(self, name, content, disturb):
+        """Interrupts a creation and checks that it is not repeated until the user allows it."""
         path = self.make("FixtureFile", name, {"name": name, "content": content})
         wait_for("it is being made", lambda: self.read(f"{name}.made"))
         disturb()
@@ -336,10 +336,10 @@ class Providers(ProvidersTest):
         self.assertEqual(self.read(f"{name}.made"), "made\nmade\n")
         self.remove(path)
 
-    def test_a_provider_that_crashes_leaves_a_doubt_and_not_two_things(self):
-        self.in_doubt("crashed", "crash", lambda: None)
+    def test_a_provider_crash_does_not_create_a_duplicate(self):
+        self.check_interrupted_creation("crashed", "crash", lambda: None)
 
-    def test_so_does_a_server_and_it_remembers_what_there_was(self):
+    def test_server_crash_creates_no_duplicate_and_keeps_state(self):
         kept = self.make("TimeOffset", "kept", {"offset_days": 1})
         self.wait_ready(kept)
         before = self.status(kept)["attributes"]["id"]
@@ -350,7 +350,7 @@ class Providers(ProvidersTest):
             wait_for("its providers end with it", lambda: not processes())
             server.start(wait=True)
 
-        self.in_doubt("cut", "slow", restart)
+        self.check_interrupted_creation("cut", "slow", restart)
         self.change(kept, arguments={"offset_days": 2})
         wait_for("it is changed", lambda: self.status(kept)["attributes"]["offset_days"] == 2)
         self.assertEqual(self.status(kept)["attributes"]["id"], before)

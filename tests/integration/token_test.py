@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tokens of ServiceAccounts against the API: made, used, reviewed, and dead when they should be.
+"""Tests ServiceAccount tokens against the API: creation, use, review and invalidation.
 
 Usage: token_test.py --server PATH-OF-api_testd [unittest arguments]
 """
@@ -35,22 +35,22 @@ def tearDownModule():
     assert code == 0, f"api_testd ended with {code}: {log}"
 
 
-def make_account(name):
-    answer = server.call("POST", ACCOUNTS, {"metadata": {"name": name}})
-    assert answer.code == 201, answer.text
-    return answer.json
+def create_account(name):
+    response = server.call("POST", ACCOUNTS, {"metadata": {"name": name}})
+    assert response.code == 201, response.text
+    return response.json
 
 
-def make_pod(name, account, node="n1", volumes=None):
+def create_pod(name, account, node="n1", volumes=None):
     spec = {
         "serviceAccountName": account,
         "nodeName": node,
         "containers": [{"name": "a", "image": "a"}],
         "volumes": volumes or [],
     }
-    answer = server.call("POST", NS + "/pods", {"metadata": {"name": name}, "spec": spec})
-    assert answer.code == 201, answer.text
-    return answer.json
+    response = server.call("POST", NS + "/pods", {"metadata": {"name": name}, "spec": spec})
+    assert response.code == 201, response.text
+    return response.json
 
 
 def request_token(account, user="admin", **spec):
@@ -58,9 +58,9 @@ def request_token(account, user="admin", **spec):
 
 
 def token_of(account, **spec):
-    answer = request_token(account, **spec)
-    assert answer.code == 201, answer.text
-    return answer.json["status"]["token"]
+    response = request_token(account, **spec)
+    assert response.code == 201, response.text
+    return response.json["status"]["token"]
 
 
 def claims(token):
@@ -79,27 +79,27 @@ def bound(pod):
 
 def delete_pod(name):
     body = {"gracePeriodSeconds": 0}
-    answer = server.call("DELETE", f"{NS}/pods/{name}", body)
-    assert answer.code == 200, answer.text
+    response = server.call("DELETE", f"{NS}/pods/{name}", body)
+    assert response.code == 200, response.text
 
 
 class Tokens(unittest.TestCase):
-    def test_a_token_is_its_account(self):
-        account = make_account("plain")
-        answer = with_token("POST", SELF, token_of("plain"), {})
-        self.assertEqual(201, answer.code, answer.text)
-        user = answer.json["status"]["userInfo"]
+    def test_token_authenticates_as_its_account(self):
+        account = create_account("plain")
+        response = with_token("POST", SELF, token_of("plain"), {})
+        self.assertEqual(201, response.code, response.text)
+        user = response.json["status"]["userInfo"]
         self.assertEqual("system:serviceaccount:default:plain", user["username"])
         self.assertEqual(account["metadata"]["uid"], user["uid"])
         self.assertEqual(
             ["system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated"],
             user["groups"],
         )
-        # Known, but without a right that nobody gave it.
+        # The token authenticates, but grants no permissions by itself.
         self.assertEqual(403, with_token("GET", NS + "/secrets", token_of("plain")).code)
 
-    def test_what_does_not_count_is_refused_and_never_anonymous(self):
-        make_account("refused")
+    def test_invalid_tokens_are_rejected_and_never_anonymous(self):
+        create_account("refused")
         token = token_of("refused")
         head, body, signature = token.split(".")
         none = base64.urlsafe_b64encode(b'{"alg":"none"}').decode().rstrip("=")
@@ -110,44 +110,44 @@ class Tokens(unittest.TestCase):
         ]
         for text in forged:
             for path in ("/version", "/healthz", NS + "/pods"):
-                answer = with_token("GET", path, text)
-                self.assertEqual(401, answer.code, (text[:20], path, answer.text))
-                self.assertNotIn(text[:200], answer.text)
+                response = with_token("GET", path, text)
+                self.assertEqual(401, response.code, (text[:20], path, response.text))
+                self.assertNotIn(text[:200], response.text)
         self.assertEqual(200, with_token("GET", "/version", token).code)
         basic = server.call("GET", "/healthz", user=None, headers={"Authorization": "Basic YTpi"})
         self.assertEqual(401, basic.code)
 
-    def test_a_certificate_counts_more_than_a_token_and_says_so(self):
-        make_account("both")
+    def test_certificate_overrides_a_token_with_a_warning(self):
+        create_account("both")
         headers = {"Authorization": "Bearer " + token_of("both")}
-        answer = server.call("POST", SELF, {}, headers=headers)
-        self.assertEqual("admin", answer.json["status"]["userInfo"]["username"])
-        self.assertIn("the token was not looked at", answer.headers["Warning"])
+        response = server.call("POST", SELF, {}, headers=headers)
+        self.assertEqual("admin", response.json["status"]["userInfo"]["username"])
+        self.assertIn("the token was not looked at", response.headers["Warning"])
 
-    def test_a_token_dies_with_its_pod(self):
-        make_account("bound")
-        pod = make_pod("short", "bound")
+    def test_deleting_the_bound_pod_invalidates_a_token(self):
+        create_account("bound")
+        pod = create_pod("short", "bound")
         token = token_of("bound", boundObjectRef=bound(pod))
         own = claims(token)["kubernetes.io"]
         self.assertEqual(pod["metadata"]["uid"], own["pod"]["uid"])
         self.assertEqual(200, with_token("GET", "/version", token).code)
         delete_pod("short")
-        make_pod("short", "bound")  # the same name, but not the same pod
-        answer = with_token("GET", "/version", token)
-        self.assertEqual(401, answer.code, answer.text)
-        self.assertIn("Pod is gone", answer.text)
+        create_pod("short", "bound")  # same name, different UID
+        response = with_token("GET", "/version", token)
+        self.assertEqual(401, response.code, response.text)
+        self.assertIn("Pod is gone", response.text)
 
-    def test_a_token_dies_with_its_account(self):
-        make_account("gone")
+    def test_deleting_the_account_invalidates_a_token(self):
+        create_account("gone")
         token = token_of("gone")
         self.assertEqual(200, with_token("GET", "/version", token).code)
         self.assertEqual(200, server.call("DELETE", ACCOUNTS + "/gone").code)
         self.assertEqual(401, with_token("GET", "/version", token).code)
-        make_account("gone")
+        create_account("gone")
         self.assertEqual(401, with_token("GET", "/version", token).code)
 
-    def test_a_token_dies_with_its_secret(self):
-        make_account("sealed")
+    def test_deleting_the_bound_secret_invalidates_a_token(self):
+        create_account("sealed")
         secret = server.call("POST", NS + "/secrets", {"metadata": {"name": "holder"}}).json
         reference = {"kind": "Secret", "apiVersion": "v1", "name": "holder"}
         token = token_of("sealed", boundObjectRef=reference)
@@ -158,22 +158,22 @@ class Tokens(unittest.TestCase):
         server.call("DELETE", NS + "/secrets/holder")
         self.assertEqual(401, with_token("GET", "/version", token).code)
 
-    def test_what_a_request_may_wish(self):
-        make_account("wishes")
-        make_account("default")  # no reconciler runs here
-        pod = make_pod("wishful", "default")
+    def test_token_request_validation(self):
+        create_account("wishes")
+        create_account("default")  # no controller runs here
+        pod = create_pod("wishful", "default")
         cases = [
             ({"expirationSeconds": 599}, 422),
             ({"expirationSeconds": 600}, 201),
             ({"expirationSeconds": 2**33}, 422),
             ({"boundObjectRef": {"kind": "ConfigMap", "name": "x"}}, 422),
             ({"boundObjectRef": {"kind": "Pod", "name": "absent"}}, 404),
-            ({"boundObjectRef": bound(pod)}, 400),  # it runs as another account
+            ({"boundObjectRef": bound(pod)}, 400),  # the pod uses another account
             ({"audiences": ["a"] * 17}, 422),
         ]
         for spec, code in cases:
-            answer = request_token("wishes", **spec)
-            self.assertEqual(code, answer.code, (spec, answer.text))
+            response = request_token("wishes", **spec)
+            self.assertEqual(code, response.code, (spec, response.text))
         other = dict(bound(pod), uid="00000000-0000-4000-8000-000000000000")
         self.assertEqual(409, request_token("default", boundObjectRef=other).code)
         self.assertEqual(404, request_token("nobody").code)
@@ -184,27 +184,27 @@ class Tokens(unittest.TestCase):
         self.assertEqual(365 * 24 * 3600, century["spec"]["expirationSeconds"])
 
     def test_a_node_gets_tokens_of_its_own_pods_only(self):
-        make_account("noded")
+        create_account("noded")
         source = {"serviceAccountToken": {"path": "t", "audience": "vault"}}
         volume = {"name": "v", "projected": {"sources": [source]}}
-        own = make_pod("own", "noded", "n1", [volume])
-        other = make_pod("other", "noded", "n2")
+        own = create_pod("own", "noded", "n1", [volume])
+        other = create_pod("other", "noded", "n2")
         agent = "agent-n1"
         cases = [
             ({"boundObjectRef": bound(own)}, 201),
             ({"boundObjectRef": bound(own), "audiences": ["vault"]}, 201),
             ({"boundObjectRef": bound(own), "audiences": ["bank"]}, 403),
             ({"boundObjectRef": bound(other)}, 403),
-            ({"boundObjectRef": {"kind": "Pod", "name": "own"}}, 403),  # without its uid
+            ({"boundObjectRef": {"kind": "Pod", "name": "own"}}, 403),  # without its UID
             ({}, 403),
         ]
         for spec, code in cases:
-            answer = request_token("noded", agent, **spec)
-            self.assertEqual(code, answer.code, (spec, answer.text))
+            response = request_token("noded", agent, **spec)
+            self.assertEqual(code, response.code, (spec, response.text))
         self.assertEqual(403, request_token("noded", "reader").code)
 
-    def test_reviews_say_whose_a_token_is(self):
-        make_account("reviewed")
+    def test_review_identifies_the_tokens_user(self):
+        create_account("reviewed")
         token = token_of("reviewed", audiences=["vault", "bank"])
         review = {"spec": {"token": token, "audiences": ["bank", "shop"]}}
         status = server.call("POST", REVIEWS, review).json["status"]
@@ -212,13 +212,13 @@ class Tokens(unittest.TestCase):
         self.assertEqual(["bank"], status["audiences"])
         self.assertEqual("system:serviceaccount:default:reviewed", status["user"]["username"])
         for spec in ({"token": token}, {"token": token, "audiences": ["shop"]}, {"token": "x"}):
-            answer = server.call("POST", REVIEWS, {"spec": spec})
-            self.assertEqual(201, answer.code, answer.text)
-            self.assertFalse(answer.json["status"].get("authenticated", False))
-            self.assertTrue(answer.json["status"]["error"])
+            response = server.call("POST", REVIEWS, {"spec": spec})
+            self.assertEqual(201, response.code, response.text)
+            self.assertFalse(response.json["status"].get("authenticated", False))
+            self.assertTrue(response.json["status"]["error"])
 
     def test_others_can_check_tokens_by_the_published_keys(self):
-        make_account("published")
+        create_account("published")
         token = token_of("published")
         document = with_token("GET", "/.well-known/openid-configuration", token).json
         self.assertEqual(ISSUER, document["issuer"])
@@ -232,7 +232,7 @@ class Tokens(unittest.TestCase):
 
 
 class Keys(unittest.TestCase):
-    """Runs on a server of its own: it changes the keys."""
+    """Uses a separate server, because it changes the signing keys."""
 
     def setUp(self):
         self.before = server
@@ -243,7 +243,7 @@ class Keys(unittest.TestCase):
         globals()["server"] = self.before
 
     def test_keys_rotate_and_can_be_distrusted(self):
-        make_account("rotated")
+        create_account("rotated")
         first = token_of("rotated")
         self.assertEqual(403, server.call("POST", "/tutti/v1/token-keys", {}, "reader").code)
         changed = server.call("POST", "/tutti/v1/token-keys", {"issuer": "https://tokens.example"})
@@ -282,13 +282,13 @@ class Pods(unittest.TestCase):
             self.assertTrue(mount["readOnly"])
         sources = volume["projected"]["sources"]
         self.assertEqual("token", sources[0]["serviceAccountToken"]["path"])
-        # Exported and created again it keeps its one volume.
+        # A pod that is exported and created again still has one volume.
         body = {"metadata": {"name": "again"}, "spec": spec}
         again = server.call("POST", NS + "/pods", body)
         self.assertEqual(201, again.code, again.text)
         self.assertEqual(1, len(again.json["spec"]["volumes"]))
 
-    def test_the_pod_decides_then_the_account(self):
+    def test_pod_automount_setting_overrides_the_accounts(self):
         quiet = {"metadata": {"name": "quiet"}, "automountServiceAccountToken": False}
         self.assertEqual(201, server.call("POST", ACCOUNTS, quiet).code)
         container = {"containers": [{"name": "a", "image": "a"}]}
@@ -298,21 +298,21 @@ class Pods(unittest.TestCase):
             if own is not None:
                 spec["automountServiceAccountToken"] = own
             body = {"metadata": {"name": f"auto-{index}"}, "spec": spec}
-            answer = server.call("POST", NS + "/pods", body).json["spec"]
-            self.assertEqual(mounted, "volumes" in answer, (account, own))
+            response = server.call("POST", NS + "/pods", body).json["spec"]
+            self.assertEqual(mounted, "volumes" in response, (account, own))
 
     def test_a_pod_needs_the_account_it_names(self):
         spec = {"serviceAccountName": "absent", "containers": [{"name": "a", "image": "a"}]}
-        answer = server.call("POST", NS + "/pods", {"metadata": {"name": "lost"}, "spec": spec})
-        self.assertEqual(403, answer.code, answer.text)
+        response = server.call("POST", NS + "/pods", {"metadata": {"name": "lost"}, "spec": spec})
+        self.assertEqual(403, response.code, response.text)
         expected = 'pods "lost" is forbidden: error looking up service account default/absent'
-        self.assertIn(expected, answer.json["message"])
+        self.assertIn(expected, response.json["message"])
 
 
 @unittest.skipUnless(shutil.which("kubectl"), "no kubectl on PATH")
 class Kubectl(unittest.TestCase):
     def kubectl(self, *args):
-        """With the administrator's kubeconfig, as a person would."""
+        """Runs kubectl with the administrator's kubeconfig."""
         return subprocess.run(
             ["kubectl", "--cache-dir", server.path("cache"), *args],
             capture_output=True, text=True, timeout=60,
@@ -321,17 +321,17 @@ class Kubectl(unittest.TestCase):
 
     def test_a_kubeconfig_with_a_token_works(self):
         self.assertEqual(0, self.kubectl("create", "serviceaccount", "robot").returncode)
-        pod = make_pod("robotic", "robot")
-        made = self.kubectl(
+        pod = create_pod("robotic", "robot")
+        created = self.kubectl(
             "create", "token", "robot", "--duration=20m", "--audience", ISSUER,
             "--bound-object-kind=Pod", "--bound-object-name=robotic",
             "--bound-object-uid=" + pod["metadata"]["uid"],
         )
-        self.assertEqual(0, made.returncode, made.stderr)
-        token = made.stdout.strip()
-        said = claims(token)
-        self.assertEqual(1200, said["exp"] - said["nbf"])
-        self.assertEqual("robotic", said["kubernetes.io"]["pod"]["name"])
+        self.assertEqual(0, created.returncode, created.stderr)
+        token = created.stdout.strip()
+        payload = claims(token)
+        self.assertEqual(1200, payload["exp"] - payload["nbf"])
+        self.assertEqual("robotic", payload["kubernetes.io"]["pod"]["name"])
         config = server.path("robot.kubeconfig")
         for args in (
             ("set-cluster", "t", f"--server=https://127.0.0.1:{server.port}",

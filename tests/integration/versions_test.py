@@ -1,4 +1,4 @@
-"""Versions and aliases of state machines, and the log of what executions do, on three servers."""
+"""Tests state machine versions, aliases and execution logging on three servers."""
 
 import json
 import os
@@ -27,11 +27,11 @@ spec: {stateMachine: MACHINE, routes: [{version: 1, weight: 100}]}
 """
 
 
-def says(result, asks=False):
-    """A definition that gives this result, after a person was asked."""
-    say = {"Type": "Pass", "Result": result, "End": True}
-    ask = {"Type": "Task", "Resource": "people", "Next": "Say"}
-    states = {"Ask": ask, "Say": say} if asks else {"Say": say}
+def returning(result, with_task=False):
+    """Returns a definition that outputs `result`, after a worker task if `with_task` is set."""
+    finish = {"Type": "Pass", "Result": result, "End": True}
+    worker_task = {"Type": "Task", "Resource": "people", "Next": "Say"}
+    states = {"Ask": worker_task, "Say": finish} if with_task else {"Say": finish}
     return json.dumps({"StartAt": next(iter(states)), "States": states})
 
 
@@ -61,21 +61,21 @@ class VersionsTest(unittest.TestCase):
         return self.states.good(operation, **params)
 
     def machine(self, name, definition, **more):
-        made = self.good(
+        response = self.good(
             "CreateStateMachine", name=name, definition=definition, roleArn="r", **more
         )
-        return made["stateMachineArn"]
+        return response["stateMachineArn"]
 
     def publish(self, arn, definition):
-        made = self.good(
+        response = self.good(
             "UpdateStateMachine", stateMachineArn=arn, definition=definition, publish=True
         )
-        return made["stateMachineVersionArn"]
+        return response["stateMachineVersionArn"]
 
     def alias(self, name, *routes):
         routing = [{"stateMachineVersionArn": arn, "weight": weight} for arn, weight in routes]
-        made = self.good("CreateStateMachineAlias", name=name, routingConfiguration=routing)
-        return made["stateMachineAliasArn"]
+        response = self.good("CreateStateMachineAlias", name=name, routingConfiguration=routing)
+        return response["stateMachineAliasArn"]
 
     def versions(self, arn):
         found = self.good("ListStateMachineVersions", stateMachineArn=arn)
@@ -91,11 +91,11 @@ class VersionsTest(unittest.TestCase):
     def start(self, arn, **more):
         return self.good("StartExecution", stateMachineArn=arn, **more)["executionArn"]
 
-    def test_what_was_published_outlives_its_machine_and_its_leader(self):
-        arn = self.machine("Life", says("old", asks=True), publish=True)
+    def test_versions_survive_updates_and_failover(self):
+        arn = self.machine("Life", returning("old", with_task=True), publish=True)
         alias = self.alias("prod", (f"{arn}:1", 100))
         waits = self.start(alias, name="waits")
-        self.assertEqual(self.publish(arn, says("new")), f"{arn}:2")
+        self.assertEqual(self.publish(arn, returning("new")), f"{arn}:2")
         leader = self.cluster.leader()
         leader.kill()
         self.connect(next(server.name for server in self.cluster.running()))
@@ -105,7 +105,7 @@ class VersionsTest(unittest.TestCase):
         route = {"stateMachineVersionArn": f"{arn}:2", "weight": 100}
         found = self.good("DescribeStateMachineAlias", stateMachineAliasArn=alias)
         self.assertEqual(found["routingConfiguration"][0]["stateMachineVersionArn"], f"{arn}:1")
-        # What runs keeps its version, even when that is deleted.
+        # A running execution keeps its version, even if the version is deleted.
         version = {"stateMachineVersionArn": f"{arn}:1"}
         self.assertEqual(
             self.states.error("DeleteStateMachineVersion", **version), "ConflictException"
@@ -126,12 +126,12 @@ class VersionsTest(unittest.TestCase):
         self.assertEqual(found["output"], '"old"')
         self.assertEqual(found["stateMachineVersionArn"], f"{arn}:1")
         self.assertEqual(found["stateMachineAliasArn"], alias)
-        # All ends with the machine, and the next one begins anew.
+        # Deleting the state machine deletes its versions and aliases; numbering then restarts.
         self.assertEqual(
             self.states.error("DeleteStateMachine", stateMachineArn=alias), "ValidationException"
         )
         self.good("DeleteStateMachine", stateMachineArn=arn)
-        self.assertEqual(self.machine("Life", says("third"), publish=True), arn)
+        self.assertEqual(self.machine("Life", returning("third"), publish=True), arn)
         self.assertEqual(self.versions(arn), [f"{arn}:1"])
         self.assertEqual(
             self.states.error("DescribeStateMachineAlias", stateMachineAliasArn=alias),
@@ -139,9 +139,9 @@ class VersionsTest(unittest.TestCase):
         )
         self.assertEqual(self.end(self.start(f"{arn}:1"))["output"], '"third"')
 
-    def test_an_alias_shares_out_what_is_started(self):
-        arn = self.machine("Share", says(1), publish=True)
-        self.publish(arn, says(2))
+    def test_alias_distributes_executions_by_weight(self):
+        arn = self.machine("Share", returning(1), publish=True)
+        self.publish(arn, returning(2))
         alias = self.alias("Both_1", (f"{arn}:1", 50), (f"{arn}:2", 50))
         outputs = {self.end(self.start(alias))["output"] for _ in range(60)}
         self.assertEqual(outputs, {"1", "2"})
@@ -165,51 +165,51 @@ class VersionsTest(unittest.TestCase):
                 "ResourceNotFound" if missing else "ValidationException",
             )
 
-    def test_they_are_objects_for_everybody_else(self):
-        self.machine("plain", says("a"))
+    def test_versions_and_aliases_are_api_objects(self):
+        self.machine("plain", returning("a"))
         ctl = self.cluster.ctl
         path = f"{self.cluster.dir}/alias.yaml"
-        told = ctl("workflow", "publish", "plain", "--description", "1st")
-        self.assertIn("plain.1 created", told)
+        output = ctl("workflow", "publish", "plain", "--description", "1st")
+        self.assertIn("plain.1 created", output)
         self.assertIn("1st", ctl("get", "statemachineversions"))
         with open(path, "w", encoding="ascii") as handle:
             handle.write(ALIAS.replace("MACHINE", "plain"))
         ctl("apply", "-f", path)
         with open(path, encoding="ascii") as handle:
             body = handle.read()
-        # As kubectl replace sends it: without the owner.
+        # As kubectl replace sends it, without the owner reference.
         headers = {"Content-Type": "application/yaml"}
         self.cluster.call("PUT", f"{API}/statemachinealiases/plain.beta", body, headers)
         self.assertIn("1=100", ctl("get", "statemachinealiases"))
         with self.assertRaisesRegex(RuntimeError, r"must not be referenced.*\[beta\]"):
             ctl("delete", "statemachineversion", "plain.1")
         ctl("workflow", "start", "plain:beta", "--name", "by-alias")
-        made = self.cluster.call("GET", f"{API}/executions/by-alias")
-        self.assertEqual((made["spec"]["version"], made["status"]["output"]), (1, "a"))
+        response = self.cluster.call("GET", f"{API}/executions/by-alias")
+        self.assertEqual((response["spec"]["version"], response["status"]["output"]), (1, "a"))
         ctl("workflow", "start", "plain", "--name", "unversioned")
         with self.assertRaisesRegex(RuntimeError, "not changed since its version 1"):
             ctl("workflow", "publish", "plain")
         ctl("delete", "statemachinealias", "plain.beta")
         ctl("delete", "statemachineversion", "plain.1")
         self.assertIn("plain.2 created", ctl("workflow", "publish", "plain"))
-        # It began with the state machine, which does the same since.
+        # This execution started from the state machine itself, whose definition has not changed.
         begun = self.cluster.call("GET", f"{API}/executions/unversioned/machine")
-        self.assertEqual(begun["spec"]["definition"], says("a"))
+        self.assertEqual(begun["spec"]["definition"], returning("a"))
         ctl("delete", "statemachine", "plain")
 
-        def gone():
+        def are_deleted():
             kinds = ("statemachineversions", "statemachinealiases")
             lists = [self.cluster.call("GET", f"{API}/{kind}")["items"] for kind in kinds]
             return not any(one["spec"]["stateMachine"] == "plain" for each in lists for one in each)
 
-        wait_for("they end with it", gone, 20)
+        wait_for("they end with it", are_deleted, 20)
 
-    def test_tags_and_names_are_about_the_machine(self):
-        arn = self.machine("Tags", says(1, asks=True), publish=True)
+    def test_tags_and_execution_names_belong_to_the_state_machine(self):
+        arn = self.machine("Tags", returning(1, with_task=True), publish=True)
         self.good("TagResource", resourceArn=arn, tags=[{"key": "a", "value": "b"}])
         again = self.good("PublishStateMachineVersion", stateMachineArn=arn)
         self.assertEqual(again["stateMachineVersionArn"], f"{arn}:1")
-        self.assertEqual(self.publish(arn, says(2, asks=True)), f"{arn}:2")
+        self.assertEqual(self.publish(arn, returning(2, with_task=True)), f"{arn}:2")
         first = self.start(f"{arn}:1", name="one")
         self.assertEqual(self.start(f"{arn}:1", name="one"), first)
         for other in (f"{arn}:2", arn):
@@ -219,7 +219,7 @@ class VersionsTest(unittest.TestCase):
             )
         self.good("StopExecution", executionArn=first)
 
-    def test_what_executions_do_is_logged(self):
+    def test_executions_are_logged(self):
         group = "arn:aws:logs:us-east-1:111111111111:log-group:orders:*"
         destinations = [{"cloudWatchLogsLogGroup": {"logGroupArn": group}}]
         fail = json.dumps({"StartAt": "F", "States": {"F": {"Type": "Fail", "Error": "No"}}})

@@ -1,5 +1,6 @@
-"""Volumes that outlive pods, on a real node: the data of a StatefulSet stays with its claims and
-goes with them; what was there before stays."""
+"""Tests persistent volumes on a real node. A StatefulSet's data lives as long as its claims, and
+the data of a static volume is retained.
+"""
 import glob
 import json
 import os
@@ -11,10 +12,10 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
-from nodes import Nodes, why_not  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
 
 IMAGE = "tutti.local/sys:busybox"
-EXAMPLE = f"{ROOT}/docs/examples/workloads/volumes.yaml"  # a pod notes-0 that writes its starts
+EXAMPLE = f"{ROOT}/docs/examples/workloads/volumes.yaml"  # pod notes-0 logs each of its starts
 
 
 def pod_spec(script, **more):
@@ -24,7 +25,7 @@ def pod_spec(script, **more):
     return {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [main], **more}
 
 
-def by_hand(path):
+def static_volume(path):
     spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "",
             "resources": {"requests": {"storage": "1Mi"}}}  # fmt: skip
     used = [{"name": "data", "persistentVolumeClaim": {"claimName": "own"}}]
@@ -48,7 +49,7 @@ def text_of(path):
 
 
 class VolumesTest(unittest.TestCase):
-    """One cluster for all."""
+    """All tests share one cluster."""
 
     @classmethod
     def setUpClass(cls):
@@ -62,7 +63,7 @@ class VolumesTest(unittest.TestCase):
         failed = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failed:
-            type(self).cluster.keep = True  # shows the ends of the logs
+            type(self).cluster.keep = True  # prints the log tails
 
     def apply(self, *objects):
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
@@ -71,7 +72,7 @@ class VolumesTest(unittest.TestCase):
     def directories(self):
         return glob.glob(f"{self.cluster.dir}/**/volumes/pvc-*", recursive=True)
 
-    def test_data_stays_with_the_claim_and_goes_with_it(self):
+    def test_data_lives_as_long_as_the_claim(self):
         def starts():
             return sum(len(text_of(f"{path}/starts").splitlines()) for path in self.directories())
 
@@ -87,15 +88,15 @@ class VolumesTest(unittest.TestCase):
         wait_for("the end of the directory", lambda: not self.directories(), 10)
         wait_for("the end of the volume", lambda: "pvc-" not in self.ctl.ok("get", "pv"), 10)
 
-    def test_a_volume_made_by_hand_is_kept(self):
+    def test_a_static_volume_is_retained(self):
         path = f"{self.cluster.dir}/by-hand"
-        self.apply(*by_hand(path))
+        self.apply(*static_volume(path))
         wait_for("the pod to write", lambda: text_of(f"{path}/word") == "hello\n", 20)
         self.ctl.ok("delete", "pod/own", "pvc/own")
         wait_for("the end of the claim", lambda: "Released" in self.ctl.ok("get", "pv"), 20)
         self.assertEqual(text_of(f"{path}/word"), "hello\n")
 
-    def test_a_pod_that_waits_for_a_volume_for_long_says_so(self):
+    def test_a_pod_waiting_for_a_volume_reports_it(self):
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
         used = [{"name": "data", "persistentVolumeClaim": {"claimName": "early"}}]
         self.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
@@ -108,7 +109,7 @@ class VolumesTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = why_not()
+    reason = skip_reason()
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

@@ -1,8 +1,10 @@
-"""Are watch streams ordered, unique and gapless, and does history hold every acknowledged write?
+"""Checks that watch streams are ordered, unique and gapless, and that the history contains every
+acknowledged write.
 
-The whole history is what a watch from the first revision shows at the end of a test, when every
-server shows the same. A stream that was followed meanwhile, over reconnections that resumed where
-it stood, must be a prefix of what history has behind its start."""
+The history is what a watch from the first revision returns at the end of a test, when all servers
+agree. A stream that was followed during the test, resuming after each reconnection, must be a
+prefix of the history after its start revision.
+"""
 import dataclasses
 
 from lincheck import Violation
@@ -11,13 +13,13 @@ from lincheck import Violation
 @dataclasses.dataclass(frozen=True)
 class Event:
     revision: int
-    kind: str  # ADDED MODIFIED DELETED BOOKMARK
+    kind: str  # ADDED, MODIFIED, DELETED or BOOKMARK
     key: str = ""
     value: str | None = None
 
 
 def check_history(events):
-    """Raises Violation unless the events can follow each other; returns the objects left."""
+    """Raises Violation unless the event sequence is consistent. Returns the remaining objects."""
     objects = {}
     last = 0
     for event in events:
@@ -34,9 +36,10 @@ def check_history(events):
 
 
 def check_stream(stream, history, start):
-    """Raises Violation unless the stream is what history has behind start, without a gap.
+    """Raises Violation unless the stream is a gapless prefix of the history after `start`.
 
-    A BOOKMARK says that everything up to its revision was sent."""
+    A BOOKMARK asserts that every event up to its revision was sent.
+    """
     expected = [event for event in history if event.revision > start]
     position = 0
     for event in stream:
@@ -45,15 +48,15 @@ def check_stream(stream, history, start):
             if due is not None and due <= event.revision:
                 raise Violation(f"bookmark {event.revision} came before {expected[position]}")
         elif position == len(expected) or event != expected[position]:
-            wanted = expected[position] if position < len(expected) else "nothing more"
-            raise Violation(f"event {position} of a watch from {start} is {event}, not {wanted}")
+            next_event = expected[position] if position < len(expected) else "nothing more"
+            raise Violation(f"event {position} of a watch from {start} is {event}, not {next_event}")
         else:
             position += 1
     return position
 
 
 def check_acknowledged(ops, history):
-    """Raises Violation unless every acknowledged write is in history as it was answered."""
+    """Raises Violation unless the history contains every write as it was acknowledged."""
     at = {event.revision: event for event in history}
     checked = 0
     for op in ops:

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Webhooks of admission: asked by every way that writes, heard in what they say, and no way to hold
-the cluster up with one.
+"""Tests admission webhooks: every write path calls them, their responses take effect, and a webhook
+cannot block the cluster.
 
-The webhook is a server of this test, called by its URL. That Services are reached through the
-agents of their pods is tried with real containers (sessions_test.py has the same way).
+The webhook is a server in this test and is called by URL. The path to Services through node agents
+is tested with real containers in sessions_test.py.
 
 Usage: webhooks_test.py [--seed N] [unittest arguments]
 """
@@ -25,10 +25,10 @@ HANG_S = 20
 
 
 class Webhook:
-    """Answers by path; keeps what it was asked."""
+    """A webhook server that responds according to the path and records its requests."""
 
     def __init__(self, port):
-        self.asked = []
+        self.received = []
         self.port = port
         with tempfile.TemporaryDirectory(prefix="tutti-webhook-") as scratch:
             subprocess.run(
@@ -46,7 +46,7 @@ class Webhook:
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["content-length"])))
                 path = self.path.split("?")[0]
-                hook.asked.append((path, body["request"]))
+                hook.received.append((path, body["request"]))
                 answer = json.dumps({**body, "response": hook.answer(path, body["request"])})
                 self.send_response(200)
                 self.send_header("content-length", str(len(answer)))
@@ -66,26 +66,26 @@ class Webhook:
             made = [self.convert(item, request["desiredAPIVersion"]) for item in request["objects"]]
             return {"uid": request["uid"], "result": {"status": "Success"},
                     "convertedObjects": made}  # fmt: skip
-        said = {"uid": request["uid"], "allowed": True}
+        verdict = {"uid": request["uid"], "allowed": True}
         if path == "/hang":
             time.sleep(HANG_S)
         if path == "/label" and request["object"]:
             labels = request["object"]["metadata"].get("labels") or {}
             patch = [{"op": "add", "path": "/metadata/labels", "value": {**labels, "seen": "yes"}}]
-            said["patchType"] = "JSONPatch"
-            said["patch"] = base64.b64encode(json.dumps(patch).encode()).decode()
+            verdict["patchType"] = "JSONPatch"
+            verdict["patch"] = base64.b64encode(json.dumps(patch).encode()).decode()
         if path == "/never":
-            said["allowed"] = False
-            said["status"] = {"code": 403, "message": "nobody connects"}
-        judged = request["object"] or request["oldObject"]
-        if path == "/judge" and judged.get("metadata", {}).get("labels", {}).get("verdict") == "no":
-            said["allowed"] = False
-            said["status"] = {"code": 403, "message": "the label says no"}
-        return said
+            verdict["allowed"] = False
+            verdict["status"] = {"code": 403, "message": "connections are denied"}
+        reviewed = request["object"] or request["oldObject"]
+        if path == "/judge" and reviewed.get("metadata", {}).get("labels", {}).get("verdict") == "no":
+            verdict["allowed"] = False
+            verdict["status"] = {"code": 403, "message": "the verdict label is no"}
+        return verdict
 
     @staticmethod
     def convert(item, version):
-        """v1 has host and port in one word, v2 has two."""
+        """Converts between v1, which has one hostPort field, and v2, which has host and port."""
         made = {"kind": item["kind"], "apiVersion": version, "metadata": item["metadata"]}
         if version.endswith("/v2"):
             made["host"], made["port"] = item["hostPort"].split(":")
@@ -93,8 +93,8 @@ class Webhook:
             made["hostPort"] = f"{item['host']}:{item['port']}"
         return made
 
-    def about(self, path):
-        return [request for at, request in self.asked if at == path]
+    def requests_to(self, path):
+        return [request for at, request in self.received if at == path]
 
 
 class Webhooks(unittest.TestCase):
@@ -107,7 +107,7 @@ class Webhooks(unittest.TestCase):
         )
 
     def register(self, kind, path, resources, operations=("CREATE", "UPDATE"), **more):
-        """A webhook of its own configuration, removed at the end of the test."""
+        """Registers a webhook in its own configuration, which is deleted after the test."""
         name = path.strip("/")
         hook = {
             "name": f"{name}.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
@@ -123,25 +123,25 @@ class Webhooks(unittest.TestCase):
         with self.cluster.client(timeout_s=30) as client:
             return client.call(method, path, body, headers)
 
-    def test_what_webhooks_say_counts(self):
+    def test_webhook_responses_take_effect(self):
         self.register("mutating", "/label", ["configmaps"])
         self.register("validating", "/judge", ["configmaps"], ["CREATE", "UPDATE", "DELETE"])
         made = self.call("POST", MAPS, {"metadata": {"name": "good"}, "data": {"a": "b"}})
         self.assertEqual((made.code, made.json["metadata"]["labels"]), (201, {"seen": "yes"}))
-        (judged,) = [one for one in self.webhook.about("/judge") if one["name"] == "good"]
-        self.assertEqual(judged["object"]["metadata"]["labels"], {"seen": "yes"})
-        self.assertEqual((judged["userInfo"]["username"], judged["name"]), ("admin", "good"))
+        (reviewed,) = [one for one in self.webhook.requests_to("/judge") if one["name"] == "good"]
+        self.assertEqual(reviewed["object"]["metadata"]["labels"], {"seen": "yes"})
+        self.assertEqual((reviewed["userInfo"]["username"], reviewed["name"]), ("admin", "good"))
         no = {"metadata": {"name": "bad", "labels": {"verdict": "no"}}}
-        refused = self.call("POST", MAPS, no)
-        self.assertEqual(refused.code, 403)
-        self.assertIn('webhook "judge.example.com" denied the request: the label says no',
-                      refused.json["message"])  # fmt: skip
+        denied = self.call("POST", MAPS, no)
+        self.assertEqual(denied.code, 403)
+        self.assertIn('webhook "judge.example.com" denied the request: the verdict label is no',
+                      denied.json["message"])  # fmt: skip
         patched = self.call("PATCH", f"{MAPS}/good", {"metadata": {"labels": {"verdict": "no"}}},
                             {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual(patched.code, 403, patched.text)
         self.assertEqual(self.call("GET", f"{MAPS}/bad").code, 404)
 
-    def test_deletions_are_judged_also_of_many(self):
+    def test_single_and_collection_deletions_are_admitted(self):
         body = {"metadata": {"generateName": "keep-", "labels": {"verdict": "no"}}}
         names = [self.call("POST", MAPS, body).json["metadata"]["name"] for _ in range(3)]
         self.register("validating", "/judge", ["configmaps"], ["DELETE"])
@@ -150,8 +150,8 @@ class Webhooks(unittest.TestCase):
         for name in names:
             self.assertEqual(self.call("GET", f"{MAPS}/{name}").code, 200)
 
-    def test_who_connects_to_something_is_judged(self):
-        """Pods and sites; before anybody looks whether they can be reached."""
+    def test_connect_requests_are_admitted(self):
+        """Covers pods and sites. Admission runs before their reachability is checked."""
         sites = "/apis/site.tutti.dev/v1/sites"
         self.cluster.call("POST", sites, {"metadata": {"name": "far"}}, codes=[201])
         self.register("validating", "/never", ["pods/exec", "pods/proxy", "sites/proxy"],
@@ -163,19 +163,19 @@ class Webhooks(unittest.TestCase):
             (f"{pod}/proxy/x", None, "PodProxyOptions", "v1"),
             (f"{sites}/far/proxy/x", None, "SiteProxyOptions", "site.tutti.dev/v1"),
         ):
-            refused = self.call("GET", path, headers=headers)
-            self.assertEqual(refused.code, 403, refused.text)
-            self.assertIn("denied the request: nobody connects", refused.json["message"])
-            asked = self.webhook.about("/never")[-1]
-            self.assertEqual((asked["operation"], asked["name"]), ("CONNECT", "far"))
-            told = asked["object"]
-            self.assertEqual((told["kind"], told["apiVersion"]), (kind, version))
+            denied = self.call("GET", path, headers=headers)
+            self.assertEqual(denied.code, 403, denied.text)
+            self.assertIn("denied the request: connections are denied", denied.json["message"])
+            received = self.webhook.requests_to("/never")[-1]
+            self.assertEqual((received["operation"], received["name"]), ("CONNECT", "far"))
+            options = received["object"]
+            self.assertEqual((options["kind"], options["apiVersion"]), (kind, version))
 
-    def test_pods_of_workloads_are_judged_like_all_others(self):
+    def test_pods_created_by_controllers_are_admitted(self):
         self.register("mutating", "/label", ["pods"], ["CREATE"])
         container = {"name": "c", "image": "example.com/none"}
         template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [container]}}
-        count = 80  # more than are asked about at a time
+        count = 80  # more than the limit on concurrent webhook calls
         selector = {"matchLabels": {"app": "web"}}
         spec = {"replicas": count, "selector": selector, "template": template}
         self.cluster.call("POST", "/apis/apps/v1/namespaces/default/replicasets",
@@ -186,10 +186,10 @@ class Webhooks(unittest.TestCase):
             return len(self.cluster.call("GET", path)["items"]) == count
 
         wait_for("pods that the webhook has changed", pods)
-        everybody = "/api/v1/namespaces/default/pods?labelSelector=app%3Dweb"
-        self.assertEqual(len(self.cluster.call("GET", everybody)["items"]), count)
+        all_pods = "/api/v1/namespaces/default/pods?labelSelector=app%3Dweb"
+        self.assertEqual(len(self.cluster.call("GET", all_pods)["items"]), count)
 
-    def test_one_that_hangs_holds_up_only_what_it_is_asked_about(self):
+    def test_hung_webhook_blocks_only_matching_requests(self):
         self.register("validating", "/hang", ["secrets"], timeoutSeconds=5)
         waiting = []
         secret = {"metadata": {"generateName": "s-"}}
@@ -198,7 +198,7 @@ class Webhooks(unittest.TestCase):
             for _ in range(10)]  # fmt: skip
         for thread in threads:
             thread.start()
-        wait_for("the webhook to be asked", lambda: len(self.webhook.about("/hang")) == 10)
+        wait_for("the webhook to be asked", lambda: len(self.webhook.requests_to("/hang")) == 10)
         made = self.call("POST", MAPS, {"metadata": {"generateName": "m-"}})
         self.assertEqual((made.code, waiting), (201, []))
         for thread in threads:
@@ -206,7 +206,7 @@ class Webhooks(unittest.TestCase):
         self.assertEqual({answer.code for answer in waiting}, {500})
         self.assertIn("/hang?timeout=5s\": context deadline exceeded", waiting[0].json["message"])
 
-    def test_versions_are_made_of_each_other_when_they_are_written(self):
+    def test_versions_are_converted_on_write(self):
         def version(name, *fields):
             properties = {field: {"type": "string"} for field in fields}
             schema = {"type": "object", "properties": properties}
@@ -227,25 +227,25 @@ class Webhooks(unittest.TestCase):
         old, new = (f"/apis/example.com/{v}/namespaces/default/doors" for v in ("v1", "v2"))
         made = self.call("POST", old, {"metadata": {"name": "a"}, "hostPort": "x:1"})
         self.assertEqual((made.code, made.json["hostPort"]), (201, "x:1"), made.text)
-        asked = len(self.webhook.about("/convert"))
+        received = len(self.webhook.requests_to("/convert"))
         read = self.call("GET", f"{new}/a").json
         self.assertEqual(read["apiVersion"], "example.com/v2")
         self.assertEqual((read["host"], read["port"]), ("x", "1"))
         self.assertNotIn("hostPort", read)
-        self.assertEqual(len(self.webhook.about("/convert")), asked, "reading asks nobody")
+        self.assertEqual(len(self.webhook.requests_to("/convert")), received, "reads call no webhook")
         patched = self.call("PATCH", f"{new}/a", {"host": "y"},
                             {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual((patched.code, patched.json["host"]), (200, "y"), patched.text)
         (listed,) = self.call("GET", old).json["items"]
         self.assertEqual(set(listed), {"kind", "apiVersion", "metadata", "hostPort"})
         self.assertEqual(listed["hostPort"], "y:1")
-        for wanted, count in (("y%3A1", 1), ("x%3A1", 0)):  # it was written as the other version
-            chosen = self.call("GET", f"{old}?fieldSelector=hostPort%3D{wanted}").json["items"]
+        for value, count in (("y%3A1", 1), ("x%3A1", 0)):  # it was written as the other version
+            chosen = self.call("GET", f"{old}?fieldSelector=hostPort%3D{value}").json["items"]
             self.assertEqual(len(chosen), count)
         self.check_stack(new)
 
     def check_stack(self, new):
-        """What a Stack writes is converted like what anybody writes."""
+        """Checks that objects written by a Stack are converted like any others."""
         stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
         for method, host in (("POST", "s"), ("PUT", "t")):
             door = {"apiVersion": "example.com/v1", "kind": "Door", "hostPort": f"{host}:2"}
@@ -262,9 +262,9 @@ class Webhooks(unittest.TestCase):
     def test_a_configuration_can_always_be_removed(self):
         self.register("validating", "/judge", ["*/*"], ["*"],
                       clientConfig={"url": "https://192.0.2.1/nobody"})  # fmt: skip
-        refused = self.call("POST", MAPS, {"metadata": {"name": "never"}})
-        self.assertEqual(refused.code, 500)
-        self.assertIn("--egress", refused.json["message"])
+        denied = self.call("POST", MAPS, {"metadata": {"name": "never"}})
+        self.assertEqual(denied.code, 500)
+        self.assertIn("--egress", denied.json["message"])
         at = f"{API}/validatingwebhookconfigurations"
         self.assertEqual(self.call("DELETE", f"{at}/judge").code, 200)
         made = self.call("POST", MAPS, {"metadata": {"name": "now"}})

@@ -1,13 +1,13 @@
-"""Clients that use a cluster and write down what they saw, and the verdict over it.
+"""Clients that load a cluster and record their operations, and the checks of that record.
 
     load = Workload(cluster, seed)
-    load.start(); …break things…; load.stop()
-    load.verify()     # after the cluster is whole again
+    load.start(); ...inject faults...; load.stop()
+    load.verify()     # once the cluster is healthy again
 
-Happy path: each client thread creates, reads, compares-and-sets, deletes and lists a handful of
-ConfigMaps through all servers in turn; each watcher follows them and resumes where it stood when
-its stream ends. Answers that do not tell whether a write happened are of unknown outcome.
-verify() reads the final state on every server and runs all checks of lincheck and watchcheck.
+Each client thread creates, reads, compares-and-sets, deletes and lists a few ConfigMaps through
+random servers. Each watcher follows them and resumes from its last revision when its stream ends. A
+response that does not show whether a write happened counts as an unknown outcome. verify() reads
+the final state on every server and runs all checks of lincheck and watchcheck.
 """
 import collections
 import concurrent.futures
@@ -24,8 +24,8 @@ from lincheck import Op, Violation
 from watchcheck import Event
 
 PATH = "/api/v1/namespaces/default/configmaps"
-WATCH_IDLE_S = 3  # bookmarks come each second: a stream without any is given up
-HANG_S = 30  # of what must be answered, at the end
+WATCH_IDLE_S = 3  # bookmarks arrive every second, so a stream idle for this long is abandoned
+HANG_S = 30  # timeout for the final requests, which must succeed
 
 
 def configmap(name, value, revision=None):
@@ -36,14 +36,14 @@ def configmap(name, value, revision=None):
 
 
 class LoadClient(threading.Thread):
-    """One sequential client: at most one operation is out at a time."""
+    """A sequential client with at most one operation in flight."""
 
     def __init__(self, load, number):
         super().__init__(name=f"client-{number}", daemon=True)
         self.load = load
         self.number = number
         self.rng = random.Random(f"{load.seed}/{number}")
-        self.known = {}  # key -> (value, revision) seen last
+        self.known = {}  # key -> last seen (value, revision)
         self.writes = 0
         self.connections = {}
 
@@ -68,81 +68,81 @@ class LoadClient(threading.Thread):
         if kind in ("create", "cas"):
             self.writes += 1
             op.value = f"{self.number}-{self.writes}"
-        # A server that is down costs a pause, or the history is nothing but refused connections.
+        # Back off after a failure, or refused connections would dominate the history.
         if not getattr(self, "do_" + kind)(op):
             self.load.ended.wait(0.02)
 
     def send(self, op, method, path, body=None):
-        """The Answer, or None when the outcome is unknown or the operation was surely refused."""
+        """Returns the Response, or None if the outcome is unknown or the request was throttled."""
         client = self.connections.get(op.server)
         if client is None:
             client = self.load.cluster.client(op.server, timeout_s=self.load.timeout_s)
             self.connections[op.server] = client
         op.start = time.monotonic()
         try:
-            answer = client.try_call(method, path, body)
+            reply = client.try_call(method, path, body)
         except Unknown as error:
             self.load.unknown[str(error)[:160]] += 1
             if op.kind not in ("read", "list"):
                 self.load.ops.append(op)
             return None
-        if answer.code == 429:
+        if reply.code == 429:
             self.load.unknown["429"] += 1
             return None
         op.end = time.monotonic()
-        return answer
+        return reply
 
-    def record(self, op, answer, outcomes):
-        op.outcome = outcomes.get(answer.code)
+    def record(self, op, reply, outcomes):
+        op.outcome = outcomes.get(reply.code)
         if op.outcome is None:
-            raise Violation(f"{op}: unexpected answer {answer.code} {answer.text}")
+            raise Violation(f"{op}: unexpected answer {reply.code} {reply.text}")
         if op.outcome == "ok" and op.kind != "delete":
-            op.revision = answer.revision
+            op.revision = reply.revision
             if op.kind == "read":
-                op.value = answer.json["data"]["v"]
-            elif answer.json["data"]["v"] != op.value:
-                raise Violation(f"{op}: answered {answer.text}")
+                op.value = reply.json["data"]["v"]
+            elif reply.json["data"]["v"] != op.value:
+                raise Violation(f"{op}: answered {reply.text}")
             self.known[op.key] = (op.value, op.revision)
         self.load.ops.append(op)
         return True
 
     def do_read(self, op):
-        answer = self.send(op, "GET", f"{PATH}/{op.key}")
-        if answer is None:
+        reply = self.send(op, "GET", f"{PATH}/{op.key}")
+        if reply is None:
             return False
-        if answer.code == 404:
+        if reply.code == 404:
             op.outcome = "ok"
             self.known.pop(op.key, None)
             self.load.ops.append(op)
             return True
-        return self.record(op, answer, {200: "ok"})
+        return self.record(op, reply, {200: "ok"})
 
     def do_cas(self, op):
         op.expected, revision = self.known[op.key]
-        answer = self.send(op, "PUT", f"{PATH}/{op.key}", configmap(op.key, op.value, revision))
-        if answer is None:
+        reply = self.send(op, "PUT", f"{PATH}/{op.key}", configmap(op.key, op.value, revision))
+        if reply is None:
             return False
-        if answer.code != 200:
+        if reply.code != 200:
             self.known.pop(op.key, None)
-        return self.record(op, answer, {200: "ok", 409: "conflict", 404: "missing"})
+        return self.record(op, reply, {200: "ok", 409: "conflict", 404: "missing"})
 
     def do_create(self, op):
-        answer = self.send(op, "POST", PATH, configmap(op.key, op.value))
-        return answer and self.record(op, answer, {201: "ok", 409: "exists"})
+        reply = self.send(op, "POST", PATH, configmap(op.key, op.value))
+        return reply and self.record(op, reply, {201: "ok", 409: "exists"})
 
     def do_delete(self, op):
-        answer = self.send(op, "DELETE", f"{PATH}/{op.key}")
-        return answer and self.record(op, answer, {200: "ok", 404: "missing"})
+        reply = self.send(op, "DELETE", f"{PATH}/{op.key}")
+        return reply and self.record(op, reply, {200: "ok", 404: "missing"})
 
     def do_list(self, op):
-        """A list is one read of every key at one revision."""
-        answer = self.send(op, "GET", f"{PATH}?labelSelector=of%3Dload")
-        if answer is None:
+        """Records a list as one read of every key at the same revision."""
+        reply = self.send(op, "GET", f"{PATH}?labelSelector=of%3Dload")
+        if reply is None:
             return False
-        if answer.code != 200:
-            raise Violation(f"{op}: unexpected answer {answer.code} {answer.text}")
-        revision = answer.revision
-        items = {i["metadata"]["name"]: i for i in answer.json["items"]}
+        if reply.code != 200:
+            raise Violation(f"{op}: unexpected answer {reply.code} {reply.text}")
+        revision = reply.revision
+        items = {i["metadata"]["name"]: i for i in reply.json["items"]}
         for key in self.load.keys:
             seen = Op("read", key, op.start, op.end, None, None, "ok", 0, op.client, op.server)
             if key in items:
@@ -156,7 +156,7 @@ class LoadClient(threading.Thread):
 
 
 class Watcher(threading.Thread):
-    """Follows all keys from the first revision; resumes on any server where it stood."""
+    """Watches all keys from the first revision and resumes on any server."""
 
     def __init__(self, load, number):
         super().__init__(name=f"watcher-{number}", daemon=True)
@@ -189,7 +189,7 @@ class Watcher(threading.Thread):
 
 
 def watch(cluster, server, revision, ended, idle_s=WATCH_IDLE_S):
-    """Events of a watch behind revision, until the stream or the test ends."""
+    """Yields the watch events after `revision` until the stream or the test ends."""
     query = f"watch=1&allowWatchBookmarks=true&labelSelector=of%3Dload&resourceVersion={revision}"
     client = cluster.client(server, timeout_s=idle_s)
     connection = client.open()
@@ -217,19 +217,19 @@ def parse_event(line):
 
 
 class Workload:
-    """The clients, what they saw, and the verdict."""
+    """The clients, their recorded operations, and the checks."""
 
     def __init__(self, cluster, seed, clients=8, keys=5, watchers=3, timeout_s=3):
         self.cluster = cluster
         self.seed = seed
         self.keys = [f"k{i}" for i in range(keys)]
         self.timeout_s = timeout_s
-        self.ops = []  # appended to by all clients; append is atomic
+        self.ops = []  # shared by all clients; append is atomic
         self.lists = []
         self.errors = []
         self.unknown = collections.Counter()
         self.ended = threading.Event()
-        self.allowed = None  # server names that clients use; None: all
+        self.allowed = None  # names of the servers that clients use; None for all
         self.first_revision = self.list_revision()
         self.clients = [LoadClient(self, i) for i in range(clients)]
         self.watchers = [Watcher(self, i) for i in range(watchers)]
@@ -238,7 +238,7 @@ class Workload:
         return self.allowed or list(self.cluster.servers)
 
     def list_revision(self):
-        """The present revision, read linearizably."""
+        """Returns the current revision from a linearizable read."""
 
         def read():
             try:
@@ -257,14 +257,14 @@ class Workload:
         return sum(1 for op in self.ops if op.outcome == "ok" and op.kind not in ("read", "list"))
 
     def stop(self):
-        """Ends the clients; watchers go on until verify() has seen them catch up."""
+        """Stops the clients. The watchers continue until verify() has seen them catch up."""
         self.ended.set()
         for thread in self.clients:
             thread.join(self.timeout_s + 30)
             assert not thread.is_alive(), f"{thread.name} hangs"
 
     def final_history(self, server, revision):
-        """All events of one server up to revision."""
+        """Returns all events of one server up to `revision`."""
         events = []
         ended = threading.Event()
         for event in watch(self.cluster, server, self.first_revision, ended, HANG_S):
@@ -276,7 +276,7 @@ class Workload:
         raise Violation(f"the watch on {server} ended before revision {revision}")
 
     def verify(self):
-        """Every check; raises Violation. Prints what was checked."""
+        """Runs every check, raising Violation on failure, and prints a summary."""
         try:
             self.check_all()
         finally:
@@ -334,10 +334,10 @@ class Workload:
             items = client.call("GET", f"{PATH}?labelSelector=of%3Dload").json["items"]
         listed = {i["metadata"]["name"]: i["data"]["v"] for i in items}
         if listed != objects:
-            raise Violation(f"{server} lists {listed}, history says {objects}")
+            raise Violation(f"{server} lists {listed}, but the history has {objects}")
 
     def check_lists(self):
-        """A list must not be older than a write that was acknowledged before it began."""
+        """Checks that no list is older than a write acknowledged before the list began."""
         writes = sorted((op.end, op.revision) for op in self.ops
                         if op.outcome == "ok" and op.kind != "read")
         position, newest = 0, 0

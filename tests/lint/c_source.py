@@ -1,4 +1,4 @@
-"""A small reader of C sources: enough to find functions, includes and calls, not a compiler."""
+"""A minimal C source reader that finds functions, includes and calls."""
 import re
 
 KEYWORDS = frozenset("if for while switch do else return sizeof _Alignof case default goto".split())
@@ -13,7 +13,7 @@ DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n\\]|\\\n|\\.)*", re.M)
 
 
 def blank(match):
-    """Keeps the line breaks, so that line numbers stay true."""
+    """Blanks a comment or literal but keeps its line breaks, so that line numbers stay correct."""
     text = match.group(0)
     if text[0] == '"':
         return '""' + "\n" * text.count("\n")
@@ -28,7 +28,7 @@ def code_of(text):
 
 
 class Token:
-    """One word of the source and its line."""
+    """A source token and its line number."""
 
     __slots__ = ("text", "line")
 
@@ -38,7 +38,7 @@ class Token:
 
 
 class Function:
-    """A function definition: what the limits are about."""
+    """A function definition with the metrics that the lint limits apply to."""
 
     def __init__(self, name, line):
         self.name = name
@@ -52,7 +52,7 @@ class Function:
 
 
 def tokens_of(text):
-    """Tokens without comments, literals and directives."""
+    """Returns the tokens of `text`, without comments, literals and directives."""
     plain = code_of(text)
     plain = DIRECTIVE.sub(lambda match: "\n" * match.group(0).count("\n"), plain)
     tokens = []
@@ -66,7 +66,7 @@ def tokens_of(text):
 
 
 def closing(tokens, start, pair):
-    """Index of the token that closes the bracket at start."""
+    """Returns the index of the token that closes the bracket at `start`."""
     depth = 0
     for index in range(start, len(tokens)):
         if tokens[index].text == pair[0]:
@@ -79,7 +79,7 @@ def closing(tokens, start, pair):
 
 
 def opening(tokens, end):
-    """Index of the parenthesis that the one at end closes."""
+    """Returns the index of the parenthesis that the one at `end` closes."""
     depth = 0
     for index in range(end, -1, -1):
         if tokens[index].text == ")":
@@ -92,7 +92,7 @@ def opening(tokens, end):
 
 
 def parameters_of(tokens, start, end):
-    """Number of parameters between the parentheses at start and end."""
+    """Returns the number of parameters between the parentheses at `start` and `end`."""
     inner = tokens[start + 1 : end]
     if not inner or (len(inner) == 1 and inner[0].text == "void"):
         return 0
@@ -109,12 +109,12 @@ def parameters_of(tokens, start, end):
 
 
 def is_stacked_case(tokens, index):
-    """True for a case label right after another one: both are one way through."""
+    """Reports whether a case label directly follows another, so that both are one path."""
     return tokens[index].text == "case" and tokens[index - 1].text == ":"
 
 
 def is_block(tokens, brace):
-    """True when this brace opens a statement block and not an initialiser."""
+    """Reports whether this brace opens a statement block rather than an initialiser."""
     before = tokens[brace - 1].text
     if before in ("else", "do", ";", "{", "}", ":"):
         return True
@@ -125,7 +125,7 @@ def is_block(tokens, brace):
 
 
 def measure(function, tokens, start, end):
-    """Complexity, nesting and jumps of the body between the braces at start and end."""
+    """Records the complexity, nesting, labels and gotos of the body between two braces."""
     stack = []
     for index in range(start + 1, end):
         word = tokens[index].text
@@ -148,7 +148,8 @@ def measure(function, tokens, start, end):
 
 
 def find_parameters(tokens, brace):
-    """(name, open, close) indexes of the definition whose body begins at brace, or None."""
+    """Returns the (name, open, close) indexes of the definition whose body is at `brace`, or None.
+    """
     index = brace - 1
     while index > 0 and tokens[index].text not in (";", "}"):
         if tokens[index].text == "=":
@@ -166,7 +167,7 @@ def find_parameters(tokens, brace):
 
 
 def functions_of(tokens):
-    """All function definitions, and the tokens outside of them."""
+    """Returns all function definitions and the tokens outside them."""
     functions = []
     outside = []
     index = 0

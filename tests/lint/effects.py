@@ -55,7 +55,7 @@ ACCESSORS = {
 # Lists whose items have the same fields as those of another list that is already checked.
 SAME_AS = {"PodSpec.initContainers", "PodSpec.ephemeralContainers"}
 # Data that is stored for external clients and users to read. Whole kinds come first.
-FOR_OTHERS = {
+FOR_CLIENTS = {
     "Event": "informational, for users",
     "APIService": "a part of the API that another server has; programs look for it",
     "CertificateSigningRequest": "signers, programs of users', read what is asked for",
@@ -83,7 +83,7 @@ FOR_OTHERS = {
     "Node.spec.providerID": "for the cloud provider's controllers",
 }
 # Fields that are satisfied without any code acting on them.
-HOLDS_ANYWAY = {
+SATISFIED = {
     "MutatingWebhookConfiguration.webhooks.sideEffects": "only what a dry run may ask is allowed",
     "ValidatingWebhookConfiguration.webhooks.sideEffects": "likewise",
     "ValidatingAdmissionPolicyBinding.spec.paramRef.selector": "a rule refuses it",
@@ -123,7 +123,7 @@ HOLDS_ANYWAY = {
     "fieldRef.apiVersion": "there is one version of a pod's fields",
 }
 # Fields that have a warning although the code reads them, or reads another field of the same name.
-READ_IN_VAIN = {
+READ_WITHOUT_EFFECT = {
     "PodSpec.securityContext.seLinuxOptions.level": "held to where the node has SELinux",
     "PodSpec.containers.securityContext.seLinuxOptions.level": "likewise",
     "PodSpec.affinity": "read only to match ResourceQuota scopes",
@@ -135,10 +135,10 @@ READ_IN_VAIN = {
 }
 # The user guide, and the heading after which it lists the fields that produce a warning.
 PAGE = "docs/guides/containers/containers.md"
-PAGE_FROM = "## Fields that are stored but have no effect"
+PAGE_HEADING = "## Fields that are stored but have no effect"
 KINDS_PAGE = "docs/reference/api.md"
-NOTHING_TO_DO = SAME_AS | FOR_OTHERS.keys() | HOLDS_ANYWAY.keys()
-OF_ALL_KINDS = {"kind", "apiVersion", "metadata", "status"}
+EXEMPT = SAME_AS | FOR_CLIENTS.keys() | SATISFIED.keys()
+COMMON_FIELDS = {"kind", "apiVersion", "metadata", "status"}
 WARNINGS_TABLE = re.compile(r"struct tt_field_warning (\w+)(?:\[\])? = (\{.*?\});", re.S)
 WARNINGS_ROW = re.compile(r'\{"([\w.-]+)",\s*(NULL|"[^"]*"),')
 KIND_ROW = re.compile(r'TT_KIND\("[^"]*",\s*"(\w+)",(?:(?!TT_KIND).)*?\.warnings =\s*(\w+)', re.S)
@@ -192,72 +192,72 @@ class Effects:
                 self.types[name.rpartition(".")[2]] = fields["fields"]
             if "kind" in schema:
                 self.kinds[schema["kind"]] = next(iter(schema["types"])).rpartition(".")[2]
-        self.advice = warnings_of(root)
+        self.warnings = warnings_of(root)
         with open(f"{root}/{PAGE}", encoding="utf-8") as handle:
-            self.page = handle.read().partition(PAGE_FROM)[2]
+            self.page = handle.read().partition(PAGE_HEADING)[2]
         self.words = {
-            who: [words_of(path) for folder in folders
+            group: [words_of(path) for folder in folders
                   for path in sources_of(root, folder)]
-            for who, folders in READERS.items()
+            for group, folders in READERS.items()
         }  # fmt: skip
 
-    def look(self, who, type_name, parent, path):
+    def check_type(self, group, type_name, parent, path):
         """Records a finding for each field of a type that has no effect, recursively."""
         for name, field in self.types[type_name].items():
             here = f"{path}.{name}"
             short = f"{parent}.{name}"
-            said = self.advice.get(here)
-            if said == "NULL" or name in OF_ALL_KINDS or {here, short} & NOTHING_TO_DO:
+            warned = self.warnings.get(here)
+            if warned == "NULL" or name in COMMON_FIELDS or {here, short} & EXEMPT:
                 continue
-            readers = [words for words in self.words[who] if name in words
+            readers = [words for words in self.words[group] if name in words
                        and (parent in words or "." not in path.removesuffix(".spec"))]  # fmt: skip
             if not readers:
                 self.missing.append(f"{here}: nothing reads it")
                 continue
-            values = [value for value in field.get("enum", []) if value != said
+            values = [value for value in field.get("enum", []) if value != warned
                       and not any(value in words for words in readers)]  # fmt: skip
             if len(values) > 1:
                 self.missing.append(f"{here}: no code distinguishes {', '.join(values)}")
             below = re.sub(r"^(\[\]|map\[)+|\]$", "", field["type"]).rpartition(".")[2]
             if below in self.types and below != "PodSpec" and "meta." not in field["type"]:
-                self.look(who, below, name, here)
+                self.check_type(group, below, name, here)
 
     def all(self):
-        self.look("PodSpec", "PodSpec", "", "PodSpec")
+        self.check_type("PodSpec", "PodSpec", "", "PodSpec")
         for kind, type_name in self.kinds.items():
-            if kind in FOR_OTHERS:
+            if kind in FOR_CLIENTS:
                 continue
-            self.look("", type_name, "", kind)
-        return self.missing + self.outdated() + self.untold()
+            self.check_type("", type_name, "", kind)
+        return self.missing + self.outdated() + self.undocumented()
 
     def outdated(self):
         """Returns a finding for each warning about a PodSpec field that the code reads."""
         found = []
-        for path, value in self.advice.items():
+        for path, value in self.warnings.items():
             parent, name = path.split(".")[-2:]
-            if value == "NULL" and path.startswith("PodSpec.") and path not in READ_IN_VAIN and any(
+            if value == "NULL" and path.startswith("PodSpec.") and path not in READ_WITHOUT_EFFECT and any(
                 name in words and (parent in words or parent == "PodSpec")
                 for words in self.words["PodSpec"]
             ):  # fmt: skip
                 found.append(f"{path}: something reads it")
         return found
 
-    def untold(self):
+    def undocumented(self):
         """Returns a finding for each undocumented warning or kind, and for each field that the
         guide lists although it has no warning.
         """
-        told = set(re.split(r"[^\w-]+", " ".join(re.findall(r"`([^`]+)`", self.page))))
+        documented = set(re.split(r"[^\w-]+", " ".join(re.findall(r"`([^`]+)`", self.page))))
         found, with_row = [], set()
-        for path, value in self.advice.items():
+        for path, value in self.warnings.items():
             kind, *parts = path.split(".")
             with_row.update(parts)
-            if parts[0] != "volumes" and not told & {kind, parts[-1], value}:
+            if parts[0] != "volumes" and not documented & {kind, parts[-1], value}:
                 found.append(f"{path}: {PAGE} does not name it")
         fields = {name for type_fields in self.types.values() for name in type_fields}
         with open(f"{self.root}/{KINDS_PAGE}", encoding="utf-8") as handle:
             listed = set(re.findall(r"\w+", handle.read().partition("## Kinds")[2]))
         found += [f"{kind}: {KINDS_PAGE} does not name it" for kind in self.kinds.keys() - listed]
-        return found + [f"{name}: {PAGE} names it" for name in sorted((told & fields) - with_row)]
+        return found + [f"{name}: {PAGE} names it" for name in sorted((documented & fields) - with_row)]
 
 
 def main():

@@ -35,38 +35,38 @@ class EffectsTest(unittest.TestCase):
         with open(f"{self.root}/{path}", "w", encoding="utf-8") as handle:
             handle.write(text.replace(old, new))
 
-    def test_a_new_field_that_nothing_reads(self):
+    def test_reports_unread_field(self):
         with open(f"{self.root}/model/kinds/core/pod.json", encoding="utf-8") as handle:
             schema = json.load(handle)
         fields = schema["types"]["io.k8s.api.core.v1.SecurityContext"]["fields"]
         fields["neverSeen"] = {"type": "bool"}
         with open(f"{self.root}/model/kinds/core/pod.json", "w", encoding="utf-8") as handle:
             json.dump(schema, handle)
-        wanted = ["PodSpec.containers.securityContext.neverSeen: nothing reads it"]
-        self.assertEqual(self.found(), wanted)
+        expected = ["PodSpec.containers.securityContext.neverSeen: nothing reads it"]
+        self.assertEqual(self.found(), expected)
 
-    def test_a_row_that_is_missing(self):
+    def test_reports_missing_warning(self):
         row = '{"schedulingGates", NULL, TT_WARN_NO_EFFECT},'
         self.change("model/object/warnings.c", row, "")
-        wanted = ["PodSpec.schedulingGates: nothing reads it",
+        expected = ["PodSpec.schedulingGates: nothing reads it",
                   f"schedulingGates: {effects.PAGE} names it"]  # fmt: skip
-        self.assertEqual(self.found(), wanted)
+        self.assertEqual(self.found(), expected)
 
-    def test_a_page_that_lacks_a_row_or_names_what_works(self):
+    def test_reports_outdated_guide(self):
         self.change(effects.PAGE, "`schedulingGates`", "`hostAliases`")
-        wanted = [f"PodSpec.schedulingGates: {effects.PAGE} does not name it",
+        expected = [f"PodSpec.schedulingGates: {effects.PAGE} does not name it",
                   f"hostAliases: {effects.PAGE} names it"]  # fmt: skip
-        self.assertEqual(self.found(), wanted)
+        self.assertEqual(self.found(), expected)
 
-    def test_a_row_for_what_works_by_now(self):
+    def test_reports_warning_for_supported_field(self):
         self.change("agent/pod/guards.c", '"runAsNonRoot"', '"runAsNonRoot.resourceClaims"')
         self.assertEqual(self.found(), ["PodSpec.resourceClaims: something reads it"])
 
-    def test_code_that_reads_no_more(self):
+    def test_reports_field_that_is_no_longer_read(self):
         self.change("agent/pod/guards.c", '"runAsNonRoot"', '"runAsUser"')
-        wanted = [f"PodSpec.{where}securityContext.runAsNonRoot: nothing reads it"
+        expected = [f"PodSpec.{where}securityContext.runAsNonRoot: nothing reads it"
                   for where in ("containers.", "")]  # fmt: skip
-        self.assertEqual(self.found(), wanted)
+        self.assertEqual(self.found(), expected)
 
 
 if __name__ == "__main__":

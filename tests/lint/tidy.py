@@ -85,7 +85,7 @@ def check(tool, path, flags):
     return result.returncode == 0, result.stdout + ("" if result.returncode == 0 else result.stderr)
 
 
-def forget_old(cache_dir, days_max=14):
+def prune_cache(cache_dir, days_max=14):
     """Bounds the cache by deleting the entries that have not been used for days_max days."""
     oldest = time.time() - days_max * 86400
     for name in os.listdir(cache_dir):
@@ -108,24 +108,24 @@ def main():
     work = []
     for path in paths:
         own = flags.get(path, generic)
-        mark = os.path.join(cache_dir, key_of(stamp, own, contents.closure(path)))
-        if os.path.exists(mark):
-            os.utime(mark)
+        marker = os.path.join(cache_dir, key_of(stamp, own, contents.closure(path)))
+        if os.path.exists(marker):
+            os.utime(marker)
         else:
-            work.append((path, own, mark))
+            work.append((path, own, marker))
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        runs = {pool.submit(check, tool, path, own): (path, mark) for path, own, mark in work}
+        runs = {pool.submit(check, tool, path, own): (path, marker) for path, own, marker in work}
         for run in concurrent.futures.as_completed(runs):
             clean, text = run.result()
-            path, mark = runs[run]
+            path, marker = runs[run]
             if clean:
-                with open(mark, "w", encoding="utf-8") as handle:
+                with open(marker, "w", encoding="utf-8") as handle:
                     handle.write(path + "\n")
             else:
                 failed += 1
                 print(text.rstrip(), flush=True)
-    forget_old(cache_dir)
+    prune_cache(cache_dir)
     print(f"tidy: {len(paths)} files, {len(work)} checked, {failed} with findings")
     return 1 if failed else 0
 

@@ -34,7 +34,7 @@ int tt_g(void)
 }
 """
 BAD_FORMAT = "int   tt_h( void );\n"
-BAD_PLAY = """---
+BAD_PLAYBOOK = """---
 - name: Do something
   hosts: all
   tasks:
@@ -67,12 +67,12 @@ class ToolsTest(unittest.TestCase):
     def test_tidy_passes_good_code(self):
         self.assertEqual(self.tidy(GOOD).returncode, 0)
 
-    def test_tidy_finds_a_name_out_of_style(self):
+    def test_tidy_detects_naming_violation(self):
         result = self.tidy(BAD_NAME)
         self.assertNotEqual(result.returncode, 0)
         self.assertIn("readability-identifier-naming", result.stdout)
 
-    def test_tidy_follows_paths_to_a_null_pointer(self):
+    def test_tidy_detects_null_dereference(self):
         result = self.tidy(NULL_USE)
         self.assertNotEqual(result.returncode, 0)
         self.assertIn("clang-analyzer-core.NullDereference", result.stdout)
@@ -90,7 +90,7 @@ class ToolsTest(unittest.TestCase):
         with tempfile.TemporaryDirectory(prefix="tutti-lint-") as folder:
             path = os.path.join(folder, "x.yml")
             with open(path, "w", encoding="utf-8") as handle:
-                handle.write(BAD_PLAY)
+                handle.write(BAD_PLAYBOOK)
             result = subprocess.run(
                 ["ansible-lint", "-q", "--nocolor", "-f", "pep8", "-c", config, path],
                 cwd=folder, capture_output=True, text=True, check=False,
@@ -98,7 +98,7 @@ class ToolsTest(unittest.TestCase):
         self.assertNotEqual(result.returncode, 0)
         self.assertIn("no-changed-when", result.stdout)
 
-    def test_format_finds_a_line_out_of_style(self):
+    def test_format_detects_misformatted_line(self):
         tool = "clang-format-14"
         if subprocess.run(["which", tool], capture_output=True, check=False).returncode != 0:
             self.skipTest(f"{tool} is not packaged here")

@@ -70,10 +70,10 @@ struct sim_server {
     char name[TT_NAME_SIZE];
     bool used;
     bool running;
-    bool removed;                      /* left the cluster; never restarted */
-    uint32_t incarnation;              /* incremented by each start and stop */
+    bool removed;                        /* left the cluster; never restarted */
+    uint32_t incarnation;                /* incremented by each start and stop */
     const struct tt_membership *initial; /* initial membership, during creation only */
-    struct tt_node *node;              /* same as core.node */
+    struct tt_node *node;                /* same as core.node */
     struct tt_clock clock;
     uint64_t clock_offset_ms;
     uint64_t timer_us; /* UINT64_MAX if no timer is set */
@@ -99,18 +99,18 @@ struct sim_server {
     struct tt_fsm fsm;                  /* production callbacks into the store */
     struct tt_node_snapshots snapshots; /* production snapshot callbacks */
     struct tt_leadership_listener leadership;
-    uint64_t reported_term;     /* term reported to the listener, or 0 */
+    uint64_t reported_term; /* term reported to the listener, or 0 */
     uint64_t installs_seen; /* snapshots installed by this incarnation */
 
-    size_t applied_position; /* index into sim.applied */
-    uint64_t rolling;        /* hash of all applied commands */
-    uint64_t state;          /* expected store hash; 0 if unknown */
-    uint64_t checked_revision;        /* last revision checked against the history */
+    size_t applied_position;   /* index into sim.applied */
+    uint64_t rolling;          /* hash of all applied commands */
+    uint64_t state;            /* expected store hash; 0 if unknown */
+    uint64_t checked_revision; /* last revision checked against the history */
     uint64_t commit_checked;
-    bool fault_expected;  /* a disk failure was injected */
-    bool corrupted;          /* disk damaged since the last start */
-    bool quarantined;         /* detected the damage; never restarted */
-    struct sim_copy copy; /* earlier copy of its disk */
+    bool fault_expected;       /* a disk failure was injected */
+    bool corrupted;            /* disk damaged since the last start */
+    bool quarantined;          /* detected the damage; never restarted */
+    struct sim_copy copy;      /* earlier copy of its disk */
     uint32_t leaderless_count; /* consecutive housekeeping runs with no leader */
 };
 
@@ -158,7 +158,9 @@ struct sim {
 
     struct sim_server servers[SIM_SERVERS_MAX];
     size_t voter_count; /* initial number of voters */
-    bool has_bit_rot;          /* Enables bit rot, on one disk at a time. The membership then changes only to replace damaged members. */
+    /* Enables bit rot, on one disk at a time. The membership then changes only to replace damaged
+     * members. */
+    bool has_bit_rot;
     uint64_t quarantined_count;
     uint64_t intact_count; /* damaged members that started with all data */
     uint64_t next_id;
@@ -225,7 +227,8 @@ void sim_env_close(struct sim_server *server); /* after a crash; delivers no res
 
 /* sim_rot.c */
 void sim_rot_step(struct sim *sim); /* damages a disk or continues a replacement */
-const struct tt_membership *sim_rot_healthy_members(struct sim *sim); /* NULL unless all members are caught up */
+/* NULL unless all members are caught up. */
+const struct tt_membership *sim_rot_healthy_members(struct sim *sim);
 void sim_rot_heal(struct sim *sim);
 void sim_rot_record_start(struct sim_server *server, bool refused);
 

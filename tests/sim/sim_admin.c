@@ -162,7 +162,7 @@ void sim_admin_change(struct sim *sim)
     memset(&admin->change, 0, sizeof admin->change);
     struct tt_membership members = server->node->membership;
     bool chosen = sim->has_bit_rot ? choose_repair(sim, &members, &admin->change)
-                            : choose(sim, &members, &admin->change);
+                                   : choose(sim, &members, &admin->change);
     if (!chosen) {
         return;
     }

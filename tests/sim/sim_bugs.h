@@ -25,9 +25,10 @@ struct sim_bug {
     bool forget_vote;      /* the term is written without the vote */
     bool early_ack;        /* entries are acknowledged before the sync */
     bool drop_watch_event; /* a server's history omits a change */
-    bool needs_long_run;       /* appears late, so runs are not shortened */
-    uint64_t detected_by;        /* SIM_BY mask; one of these must detect the bug */
-    uint64_t unseen;    /* SIM_BY mask of invariants that are disabled in order to exercise another one */
+    bool needs_long_run;   /* appears late, so runs are not shortened */
+    uint64_t detected_by;  /* SIM_BY mask; one of these must detect the bug */
+    /* SIM_BY mask of invariants that are disabled in order to exercise another one. */
+    uint64_t unseen;
     uint64_t seeds_max; /* must be detected within this many seeds */
 };
 

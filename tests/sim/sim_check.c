@@ -85,7 +85,8 @@ static void check_entry(struct sim_server *server, const struct tt_wal_entry *en
         map->count++;
     } else if (slot->hash != hash) {
         sim_fail(sim, SIM_LOG_MATCHING,
-                 "log matching: the entry of %s at index %" PRIu64 ", term %" PRIu64 " differs from another server's",
+                 "log matching: the entry of %s at index %" PRIu64 ", term %" PRIu64
+                 " differs from another server's",
                  server->name, entry->index, entry->term);
     }
 }
@@ -310,8 +311,8 @@ static void check_core(struct sim_server *server)
     bool idle = !server->log_busy && !server->log_first;
     if (idle && stored < server->durable.last_index) {
         sim_fail(server->sim, SIM_STORED_KNOWN,
-                 "%s considers %" PRIu64 " the last durable index, expected %" PRIu64,
-                 server->name, stored, server->durable.last_index);
+                 "%s considers %" PRIu64 " the last durable index, expected %" PRIu64, server->name,
+                 stored, server->durable.last_index);
     }
     if (stored > server->durable.snapshot_index &&
         (stored > server->memory_log.last_index ||
@@ -389,8 +390,8 @@ static void decode_varints(struct tt_str body, uint64_t values[4])
     }
 }
 
-static bool is_sent_early(const struct sim_shadow *durable, uint64_t field, const uint64_t values[4],
-                         uint64_t to_id)
+static bool is_sent_early(const struct sim_shadow *durable, uint64_t field,
+                          const uint64_t values[4], uint64_t to_id)
 {
     if (field != RESULT) {
         return durable->term < values[1];
@@ -401,7 +402,7 @@ static bool is_sent_early(const struct sim_shadow *durable, uint64_t field, cons
 }
 
 static void record_election_frame(struct sim_server *from, uint64_t to_id, uint64_t field,
-                           const uint64_t values[4])
+                                  const uint64_t values[4])
 {
     const struct sim_server *to = sim_by_id(from->sim, to_id);
     if (to && field == RESULT && values[2] != 0 && values[3] != 0) {
@@ -427,8 +428,8 @@ void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_by
     record_election_frame(from, to_id, field, values);
     if (is_sent_early(&from->durable, field, values, to_id)) {
         sim_fail(from->sim, SIM_SPEAKS_LATE,
-                 "%s sends term %" PRIu64 " before it is durable (durable term %" PRIu64 ")", from->name,
-                 values[1], from->durable.term);
+                 "%s sends term %" PRIu64 " before it is durable (durable term %" PRIu64 ")",
+                 from->name, values[1], from->durable.term);
     }
 }
 
@@ -445,8 +446,8 @@ static void check_entries(struct sim_server *server, const struct tt_node_disk *
             return; /* a truncation or install was in progress */
         }
         bool present = i <= disk->snapshot.index ||
-                     (i <= last && i >= disk->first_index &&
-                      disk->entries[i - disk->first_index].term == durable->terms[i]);
+                       (i <= last && i >= disk->first_index &&
+                        disk->entries[i - disk->first_index].term == durable->terms[i]);
         if (!present) {
             sim_fail(server->sim, SIM_KEPT, "%s lost the durable entry %" PRIu64 ", term %" PRIu64,
                      server->name, i, durable->terms[i]);

@@ -19,7 +19,7 @@ struct sim_op {
     struct tt_read_op read;
     enum op_use use;
     int server;              /* slot that is handling it, or -1 */
-    uint64_t submitted_us;       /* time of submission */
+    uint64_t submitted_us;   /* time of submission */
     int client;              /* -1 if part of a burst */
     uint64_t floor_revision; /* highest acknowledged when it began */
     uint64_t value;          /* sequence number of its unique value */
@@ -49,7 +49,7 @@ static void next_step(struct sim *sim, int client, uint64_t delay_us)
 static uint64_t think_us(struct sim *sim)
 {
     return sim->clients->throttled ? sim_between(sim, 100, 400) * SIM_MS
-                              : sim_between(sim, 0, sim->clients->think_ms) * SIM_MS;
+                                   : sim_between(sim, 0, sim->clients->think_ms) * SIM_MS;
 }
 
 static struct tt_bytes *encode(struct sim *sim, const struct sim_op *op)
@@ -203,7 +203,8 @@ static void check_written(struct sim *sim, const struct sim_op *op)
                  propose->revision_last);
     } else if (propose->revision_first <= op->floor_revision && op->tries == 1) {
         sim_fail(sim, SIM_REAL_TIME,
-                 "a write got revision %" PRIu64 ", but %" PRIu64 " was acknowledged before it began",
+                 "a write got revision %" PRIu64 ", but %" PRIu64
+                 " was acknowledged before it began",
                  propose->revision_first, op->floor_revision);
     }
     if (!op->deletes) {
@@ -287,7 +288,8 @@ static void read_done(struct tt_read_op *read)
     }
     if (revision < op->floor_revision) {
         sim_fail(sim, SIM_FRESH,
-                 "%s served a stale read: revision %" PRIu64 ", but %" PRIu64 " was acknowledged before it began",
+                 "%s served a stale read: revision %" PRIu64 ", but %" PRIu64
+                 " was acknowledged before it began",
                  server->name, revision, op->floor_revision);
     }
     complete(sim, revision);

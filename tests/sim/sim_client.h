@@ -14,11 +14,12 @@
 
 void sim_clients_init(struct sim *sim);
 void sim_clients_fini(struct sim *sim);
-void sim_clients_throttle(struct sim *sim);                 /* reduces the load for the healing phase */
+void sim_clients_throttle(struct sim *sim);             /* reduces the load for the healing phase */
 void sim_client_server_down(struct sim_server *server); /* abandons its pending operations */
 void sim_client_burst(struct sim *sim, struct sim_server *server);
 void sim_client_compact(struct sim *sim, struct sim_server *server);
-bool sim_client_write_through(struct sim *sim, struct sim_server *server); /* starts a write; the next function reports success */
+/* Starts a write; the next function reports success. */
+bool sim_client_write_through(struct sim *sim, struct sim_server *server);
 bool sim_client_write_through_ok(const struct sim *sim, const struct sim_server *server);
 
 void sim_admin_init(struct sim *sim);

@@ -12,9 +12,9 @@
 #include <inttypes.h>
 
 struct candidate {
-    uint64_t id;                      /* server ID, because slots are reused */
-    uint64_t candidacy_term;              /* term of its current candidacy, or 0 */
-    uint64_t transfer_term;             /* newest term whose leader transferred to it */
+    uint64_t id;                         /* server ID, because slots are reused */
+    uint64_t candidacy_term;             /* term of its current candidacy, or 0 */
+    uint64_t transfer_term;              /* newest term whose leader transferred to it */
     uint64_t pre_votes[SIM_SERVERS_MAX]; /* by slot: newest term with a granted pre-vote */
 };
 struct sim_conduct {
@@ -53,7 +53,7 @@ static bool may_start_term(struct sim_server *server, uint64_t term)
     for (size_t i = 0; i < members->count; i++) {
         const struct sim_server *voter = sim_by_id(server->sim, members->members[i].id);
         granted += members->members[i].role == TT_ROLE_VOTER && voter &&
-                  (voter == server || candidate->pre_votes[voter->slot] + 1 >= term);
+                   (voter == server || candidate->pre_votes[voter->slot] + 1 >= term);
     }
     return candidate->transfer_term + 1 >= term || 2 * granted > tt_membership_voter_count(members);
 }
@@ -129,7 +129,8 @@ void sim_conduct_snapshot(struct sim_server *server, const struct tt_node_snapsh
     uint64_t newest = newest_change(server);
     if (newest > meta->config_index || meta->config_index > meta->index) {
         sim_fail(server->sim, SIM_SNAPSHOT_SETTLED,
-                 "%s takes a snapshot at %" PRIu64 " with configuration %" PRIu64 ", but the log's newest is %" PRIu64,
+                 "%s takes a snapshot at %" PRIu64 " with configuration %" PRIu64
+                 ", but the log's newest is %" PRIu64,
                  server->name, meta->index, meta->config_index, newest);
     }
 }

@@ -12,13 +12,15 @@
 struct sim_copy {
     struct tt_disk_memory *disk; /* owned; NULL = none */
     struct tt_mark mark;         /* upper bound of the copy's progress */
-    bool just_restored;               /* restored, and not yet started */
-    bool is_stale;              /* restored, whether or not started since */
-    uint64_t acked_index; /* last durable index before the restore; acknowledgements may still be in flight */
+    bool just_restored;          /* restored, and not yet started */
+    bool is_stale;               /* restored, whether or not started since */
+    /* Last durable index before the restore; acknowledgements may still be in flight. */
+    uint64_t acked_index;
 };
 
 struct sim;
 void sim_copy_step(struct sim *sim);
-bool sim_copy_is_undetected(const struct sim *sim); /* a member with a stale disk is still undetected */
+/* A member with a stale disk is still undetected. */
+bool sim_copy_is_undetected(const struct sim *sim);
 
 #endif

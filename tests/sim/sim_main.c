@@ -47,7 +47,8 @@ static int run_many(const struct sim_options *options, struct sim_span span, siz
     bool enough = sim_simulated_days(&total) >= (double)floor->days &&
                   sim_fault_count(&total) >= floor->faults;
     if (!enough) {
-        printf("insufficient coverage: at least %" PRIu64 " days and %" PRIu64 " faults are required\n",
+        printf("insufficient coverage: at least %" PRIu64 " days and %" PRIu64
+               " faults are required\n",
                floor->days, floor->faults);
     }
     return total.failed > 0 || !enough ? 1 : 0;

@@ -15,7 +15,13 @@
 #include "tests/sim/sim_nemesis.h"
 #include "tests/sim/sim_run.h"
 
-enum { FILL_STEPS = 24, FILL_STEP_MS = 400, CATCH_UP_STEPS = 40, FILES_MAX = 64, SEEDS_PER_CELL = 6 };
+enum {
+    FILL_STEPS = 24,
+    FILL_STEP_MS = 400,
+    CATCH_UP_STEPS = 40,
+    FILES_MAX = 64,
+    SEEDS_PER_CELL = 6
+};
 
 enum file_kind {
     FILE_SEGMENT_FIRST,

@@ -309,7 +309,8 @@ static void trace_streams(struct sim *sim, const struct tt_node *node)
         const struct node_peer *peer = &node->peers[i];
         if (peer->stream.state != STREAM_IDLE) {
             sim_trace(sim,
-                      "  stream to %" PRIu64 ": state %d, snapshot %" PRIu64 ", offset %" PRIu64 " of %" PRIu64 ", last active %" PRIu64 " ms ago",
+                      "  stream to %" PRIu64 ": state %d, snapshot %" PRIu64 ", offset %" PRIu64
+                      " of %" PRIu64 ", last active %" PRIu64 " ms ago",
                       peer->id, (int)peer->stream.state, peer->stream.snapshot->index,
                       peer->stream.offset, peer->stream.snapshot->file_size,
                       node->now_ms - peer->stream.active_ms);

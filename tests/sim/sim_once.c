@@ -7,7 +7,7 @@
 
 struct sim_write {
     uint64_t revision; /* in the history; 0 if not applied */
-    bool rejected;      /* rejected, so it must never be applied */
+    bool rejected;     /* rejected, so it must never be applied */
 };
 struct sim_once {
     struct sim_write *writes; /* indexed by value number */
@@ -50,7 +50,8 @@ void sim_once_changed(struct sim *sim, const struct tt_change *change)
     struct sim_write *write = write_of(sim, value);
     if (write->revision != 0) {
         sim_fail(sim, SIM_ONCE,
-                 "a write was applied twice: value %" PRIu64 " at revisions %" PRIu64 " and %" PRIu64,
+                 "a write was applied twice: value %" PRIu64 " at revisions %" PRIu64
+                 " and %" PRIu64,
                  value, write->revision, change->revision);
     } else if (write->rejected) {
         sim_fail(sim, SIM_REFUSED,
@@ -76,7 +77,8 @@ void sim_once_confirmed(struct sim *sim, uint64_t value, uint64_t revision)
     const struct sim_write *write = write_of(sim, value);
     if (write->revision != revision) {
         sim_fail(sim, SIM_CONFIRMED,
-                 "value %" PRIu64 " was acknowledged at revision %" PRIu64 " but written at %" PRIu64,
+                 "value %" PRIu64 " was acknowledged at revision %" PRIu64
+                 " but written at %" PRIu64,
                  value, revision, write->revision);
     }
 }

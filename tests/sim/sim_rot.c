@@ -62,8 +62,7 @@ static bool damage(struct sim *sim, struct sim_server *server)
     }
     size_t at = (size_t)tt_rng_below(&sim->rng, size);
     if (tt_rng_chance(&sim->rng, 0.5)) {
-        at =
-            (size_t)tt_rng_below(&sim->rng, tt_size_min(size, 8192)); /* the part that is in use */
+        at = (size_t)tt_rng_below(&sim->rng, tt_size_min(size, 8192)); /* the part that is in use */
     }
     size_t count = tt_rng_chance(&sim->rng, 0.5) ? 1 : (size_t)sim_between(sim, 2, 700);
     for (size_t i = at; i < at + count && i < size; i++) {

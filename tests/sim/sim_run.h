@@ -17,9 +17,9 @@ struct sim_report {
     uint64_t unknown_count;
     uint64_t read_count;
     uint64_t trace_hash;
-    uint64_t installed_count; /* snapshots installed */
-    uint64_t quarantined_count;   /* members that detected disk damage */
-    uint64_t intact_count;    /* damaged disks that lost no data */
+    uint64_t installed_count;   /* snapshots installed */
+    uint64_t quarantined_count; /* members that detected disk damage */
+    uint64_t intact_count;      /* damaged disks that lost no data */
     uint64_t faults[SIM_FAULT_COUNT];
 };
 /* Creates and starts a cluster, without the nemesis. */

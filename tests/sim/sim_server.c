@@ -66,7 +66,8 @@ static int fsm_apply(void *ctx, uint64_t index, uint32_t position, struct tt_str
     sim_check_installed(server);
     sim_check_apply(server, index, position, command);
     if (server->sim->failed) {
-        return TT_FAIL(err, TT_ECORRUPT, "the simulation has already failed"); /* applying it could crash the store */
+        /* Applying it could crash the store. */
+        return TT_FAIL(err, TT_ECORRUPT, "the simulation has already failed");
     }
     int r = server->fsm.apply(server->fsm.ctx, index, position, command, ret, err);
     if (r == 0) {
@@ -136,7 +137,8 @@ static void on_leadership_gained(struct tt_leadership_listener *listener, uint64
     sim_trace(server->sim, "%s leading %" PRIu64, server->name, term);
     if (server->reported_term != 0) {
         sim_fail(server->sim, SIM_END_TOLD,
-                 "%s reports leadership in term %" PRIu64 " without reporting the end of term %" PRIu64,
+                 "%s reports leadership in term %" PRIu64
+                 " without reporting the end of term %" PRIu64,
                  server->name, term, server->reported_term);
     }
     server->reported_term = term;
@@ -186,7 +188,8 @@ static void init_core(struct sim_server *server)
         .initial_count = server->initial ? server->initial->count : 0,
     };
     replica_core_init(&server->core, &config, &env);
-    server->leadership = (struct tt_leadership_listener){.gained = on_leadership_gained, .lost = on_leadership_lost};
+    server->leadership =
+        (struct tt_leadership_listener){.gained = on_leadership_gained, .lost = on_leadership_lost};
     server->core.cluster.listen(&server->core.cluster, &server->leadership);
     server->reported_term = 0;
     server->installs_seen = 0;
@@ -315,9 +318,8 @@ void sim_server_stop(struct sim_server *server, uint64_t restart_after_ms)
     sim_trace(server->sim, "%s stops", server->name);
     replica_core_stop(&server->core);
     if (server->reported_term != 0) {
-        sim_fail(server->sim, SIM_END_TOLD,
-                 "%s stops without reporting the end of term %" PRIu64, server->name,
-                 server->reported_term);
+        sim_fail(server->sim, SIM_END_TOLD, "%s stops without reporting the end of term %" PRIu64,
+                 server->name, server->reported_term);
     }
     (void)tt_mailbox_drain(server->api_box);
     drop(server);
@@ -335,7 +337,8 @@ static void check_status(struct sim_server *server)
     tt_node_view(server->node, &view);
     if (status.leader_id != view.leader_id || status.term != view.term) {
         sim_fail(server->sim, SIM_STATUS,
-                 "the status of %s reports leader %" PRIu64 " in term %" PRIu64 ", expected %" PRIu64 " in %" PRIu64,
+                 "the status of %s reports leader %" PRIu64 " in term %" PRIu64
+                 ", expected %" PRIu64 " in %" PRIu64,
                  server->name, status.leader_id, status.term, view.leader_id, view.term);
     }
 }

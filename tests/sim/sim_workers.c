@@ -73,8 +73,12 @@ void sim_print_total(const struct sim_total *total, uint64_t elapsed_ms)
 {
     uint64_t faults = sim_fault_count(total);
     double seconds = (double)elapsed_ms / 1000 + 0.001;
-    printf("%" PRIu64 " seeds in %.1f s (%.1f/s), %" PRIu64 " violations; simulated %.2f days (x%.0f), %" PRIu64 " events, %" PRIu64 " writes, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " snapshots installed, %" PRIu64 " damaged members quarantined, %" PRIu64 " intact, %" PRIu64 " faults:\n"
-" ",
+    printf("%" PRIu64 " seeds in %.1f s (%.1f/s), %" PRIu64
+           " violations; simulated %.2f days (x%.0f), %" PRIu64 " events, %" PRIu64
+           " writes, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64
+           " snapshots installed, %" PRIu64 " damaged members quarantined, %" PRIu64
+           " intact, %" PRIu64 " faults:\n"
+           " ",
            total->seeds, seconds, (double)total->seeds / seconds, total->failed,
            sim_simulated_days(total), (double)total->sum.simulated_ms / 1000 / seconds,
            total->sum.event_count, total->sum.acked_count, total->sum.unknown_count,
@@ -142,7 +146,8 @@ static bool worker_report(struct worker *worker, struct sim_report *ret)
     return true;
 }
 
-static bool worker_assign(struct worker *worker, struct sim_span *span, const struct sim_total *total)
+static bool worker_assign(struct worker *worker, struct sim_span *span,
+                          const struct sim_total *total)
 {
     if (span->next > span->last || (span->stop_at_first && total->failed > 0)) {
         worker->seed = 0;

@@ -22,11 +22,11 @@ static struct tt_str decode(struct tt_arena *arena, struct tt_str encoded)
 static bool may_act_as(struct tt_admission *admission, struct tt_str ns, struct tt_str account)
 {
     const struct tt_rbac_request request = {.verb = TT_STR("create"),
-                                             .group = TT_STR(""),
-                                             .resource = TT_STR("serviceaccounts"),
-                                             .subresource = TT_STR("token"),
-                                             .ns = ns,
-                                             .name = account};
+                                            .group = TT_STR(""),
+                                            .resource = TT_STR("serviceaccounts"),
+                                            .subresource = TT_STR("token"),
+                                            .ns = ns,
+                                            .name = account};
     return admission->subject && tt_admission_allows(admission, &request);
 }
 
@@ -55,10 +55,10 @@ static int secret_create(struct tt_admission *admission, struct tt_object *secre
     struct tt_str account =
         decode(admission->arena, tt_json_mut_get_str(secret->root, "data.serviceAccount"));
     if (account.len == 0 || !may_act_as(admission, ns, account)) {
-        return TT_FAIL(
-            err, TT_EFORBIDDEN,
-            "secrets \"%.*s\" is forbidden: an access key requires a serviceAccount and permission to create serviceaccounts/token for it",
-            TT_STR_ARG(tt_object_name(secret)));
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "secrets \"%.*s\" is forbidden: an access key requires a serviceAccount and "
+                       "permission to create serviceaccounts/token for it",
+                       TT_STR_ARG(tt_object_name(secret)));
     }
     int r = tt_token_find(&source, "serviceaccounts", ns, account, &object, err);
     if (r == TT_OK && !object) {

@@ -32,7 +32,7 @@ static int reject(const struct tt_object *alias, struct tt_err *err, const char 
 /* Validates the alias's name and sets spec.title, which defaults to the part of the name after the
  * StateMachine's name. */
 static int resolve_name(struct tt_admission *admission, const struct tt_object *alias,
-                       struct tt_str machine, struct tt_err *err)
+                        struct tt_str machine, struct tt_err *err)
 {
     struct tt_str name = tt_object_name(alias);
     struct tt_str title = tt_json_mut_get_str(alias->root, "spec.title");
@@ -42,11 +42,12 @@ static int resolve_name(struct tt_admission *admission, const struct tt_object *
     struct tt_str expected = tt_workflow_alias_name(admission->arena, machine, title);
     if (!tt_workflow_is_alias(title)) {
         return reject(alias, err,
-                      "the part after the state machine's name and a dot may contain only letters, digits, '-', '_' and '.', and must not be a number");
+                      "the part after the state machine's name and a dot may contain only letters, "
+                      "digits, '-', '_' and '.', and must not be a number");
     }
     if (!tt_str_eq(name, expected)) {
-        return TT_FAIL(err, TT_EINVALID, "alias %.*s of %.*s must be named %.*s",
-                       TT_STR_ARG(title), TT_STR_ARG(machine), TT_STR_ARG(expected));
+        return TT_FAIL(err, TT_EINVALID, "alias %.*s of %.*s must be named %.*s", TT_STR_ARG(title),
+                       TT_STR_ARG(machine), TT_STR_ARG(expected));
     }
     return tt_json_set_str(alias->doc, alias->root, "spec.title", title) ? TT_OK : too_large(err);
 }
@@ -82,7 +83,8 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
                            (long long)version);
         }
         if (version == before || weight < 0 || weight > WEIGHT_TOTAL) {
-            return reject(alias, err, "spec.routes: versions must differ and have weights from 0 to 100");
+            return reject(alias, err,
+                          "spec.routes: versions must differ and have weights from 0 to 100");
         }
         sum += weight;
         before = version;
@@ -94,10 +96,10 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
 }
 
 static int record_change(struct tt_admission *admission, const struct tt_object *alias,
-                       struct tt_err *err)
+                         struct tt_err *err)
 {
     struct tt_txn_op put = {.kind = TT_OP_PUT,
-                             .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+                            .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
     char now[TT_TIME_TEXT_SIZE];
     size_t size = tt_time_format(admission->now_ms, now);
     if (!tt_json_set_str(alias->doc, alias->root, "status.updateTime", tt_str(now, size))) {

@@ -22,7 +22,8 @@ static int approval_status(struct tt_admission *admission, struct tt_object *app
     struct tt_str decision = tt_json_mut_get_str(approval->root, "status.decision");
     struct tt_str name = tt_object_name(old);
     if (decided.len > 0) {
-        return TT_FAIL(err, TT_ECONFLICT, "approvals \"%.*s\" has already been decided: %.*s by %.*s",
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "approvals \"%.*s\" has already been decided: %.*s by %.*s",
                        TT_STR_ARG(name), TT_STR_ARG(decided),
                        TT_STR_ARG(tt_json_mut_get_str(old->root, "status.by")));
     }

@@ -16,7 +16,7 @@ static int delivery_status(struct tt_admission *admission, struct tt_object *del
     (void)tt_json_remove_path(delivery->root, REPORTED); /* may be absent */
     bool ok = before.len == 0 || tt_json_set_str(doc, delivery->root, REPORTED, before);
     bool is_changed = !tt_json_equal(yyjson_mut_obj_get(delivery->root, "status"),
-                                  yyjson_mut_obj_get(old->root, "status"));
+                                     yyjson_mut_obj_get(old->root, "status"));
     return ok && (!is_changed || tt_json_set_str(doc, delivery->root, REPORTED, now))
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");

@@ -28,18 +28,19 @@ static const struct tt_item *find_machine(const struct tt_admission *admission,
                                           const struct tt_object *execution)
 {
     int64_t version = tt_json_mut_get_i64(execution->root, "spec.version", 0);
-    bool is_unresolved =
-        version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0; /* the alias does not exist */
-    return is_unresolved ? NULL
-                   : admission_machine(admission, tt_object_namespace(execution),
-                                       tt_json_mut_get_str(execution->root, "spec.stateMachine"),
-                                       version);
+    /* The alias does not exist. */
+    bool is_unresolved = version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0;
+    return is_unresolved
+               ? NULL
+               : admission_machine(admission, tt_object_namespace(execution),
+                                   tt_json_mut_get_str(execution->root, "spec.stateMachine"),
+                                   version);
 }
 
 /* Randomness is seeded from the object's random uid, so admission stays pure. */
 static bool run_first_step(const struct tt_object *execution, yyjson_val *machine,
-                            const struct tt_asl_machine *definition, struct tt_arena *scratch,
-                            uint64_t now_ms, struct tt_asl_outcome *ret)
+                           const struct tt_asl_machine *definition, struct tt_arena *scratch,
+                           uint64_t now_ms, struct tt_asl_outcome *ret)
 {
     struct tt_asl_limits limits = tt_journal_limits(machine);
     limits.transitions_max = TRANSITIONS_MAX;
@@ -83,7 +84,7 @@ static int add_row(struct tt_admission *admission, const char *table, struct tt_
 
 /* Stores a snapshot of the StateMachine, unless another execution has already stored this one. */
 static int snapshot_machine(struct tt_admission *admission, const struct tt_object *execution,
-                        const struct tt_item *machine, struct tt_err *err)
+                            const struct tt_item *machine, struct tt_err *err)
 {
     struct tt_str id = tt_journal_machine_id(execution);
     TT_AUTO_BUF struct tt_buf key;
@@ -100,13 +101,12 @@ static int write_step(struct tt_admission *admission, struct tt_object *executio
 {
     struct tt_journal journal;
     tt_journal_open(&journal, execution, admission->now_ms);
-    bool ok = tt_journal_start(&journal, machine->mod_revision) &&
-                   tt_journal_step(&journal, now) && tt_journal_phase(&journal, now) &&
-                   tt_journal_set_idle(execution, now, true) && tt_journal_set_finalizer(execution, true) &&
-                   tt_buf_ok(tt_journal_row(&journal));
+    bool ok = tt_journal_start(&journal, machine->mod_revision) && tt_journal_step(&journal, now) &&
+              tt_journal_phase(&journal, now) && tt_journal_set_idle(execution, now, true) &&
+              tt_journal_set_finalizer(execution, true) && tt_buf_ok(tt_journal_row(&journal));
     int r = ok ? add_row(admission, TT_HISTORY_TABLE, tt_journal_row_id(&journal),
-                              tt_buf_view(&journal.history), err)
-                    : too_large(err);
+                         tt_buf_view(&journal.history), err)
+               : too_large(err);
     tt_journal_close(&journal);
     if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* waiting: save what the next step needs */
         r = add_row(admission, TT_EXECUTION_TABLE, tt_journal_part_id(execution, "state"),
@@ -155,14 +155,14 @@ static int execution_update(struct tt_admission *admission, struct tt_object *ex
     bool ok = true;
     (void)admission;
     for (size_t i = 0; is_redriven && i < sizeof stops / sizeof stops[0]; i++) {
-        (void)tt_json_remove_path(execution->root, stops[i]); /* a later stop applies to the new run */
+        /* A later stop applies to the new run. */
+        (void)tt_json_remove_path(execution->root, stops[i]);
     }
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_mut_val *before = tt_json_mut_get(old->root, fields[i]);
-        ok =
-            ok && (before == NULL || tt_json_mut_get(execution->root, fields[i]) != NULL ||
-                        tt_json_set(execution->doc, execution->root, fields[i],
-                                    tt_json_copy(execution->doc, before)));
+        ok = ok && (before == NULL || tt_json_mut_get(execution->root, fields[i]) != NULL ||
+                    tt_json_set(execution->doc, execution->root, fields[i],
+                                tt_json_copy(execution->doc, before)));
     }
     return ok ? TT_OK : too_large(err);
 }
@@ -175,7 +175,8 @@ static int admit_machine(struct tt_admission *admission, const struct tt_object 
     return tt_json_mut_get(execution->root, "spec.variables") == NULL &&
                    tt_json_mut_get(execution->root, "spec.roleArn") == NULL
                ? admission_rely_on_machine(admission, execution, err)
-               : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn require spec.definition");
+               : TT_FAIL(err, TT_EINVALID,
+                         "spec.variables and spec.roleArn require spec.definition");
 }
 
 /* Limits the size of the inline JSON, which is part of every write of the execution. */
@@ -199,12 +200,12 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
                             struct tt_err *err)
 {
     const struct tt_rbac_request request = {.verb = TT_STR("create"),
-                                             .group = TT_STR("workflow.tutti.dev"),
-                                             .resource = TT_STR("statemachines"),
-                                             .subresource = TT_STR(""),
-                                             .ns = tt_object_namespace(execution),
-                                             .name = TT_STR(""),
-                                             .every_name = true};
+                                            .group = TT_STR("workflow.tutti.dev"),
+                                            .resource = TT_STR("statemachines"),
+                                            .subresource = TT_STR(""),
+                                            .ns = tt_object_namespace(execution),
+                                            .name = TT_STR(""),
+                                            .every_name = true};
     yyjson_mut_val *variables = tt_json_mut_get(execution->root, "spec.variables");
     bool is_chosen = tt_json_mut_get_i64(execution->root, "spec.version", 0) > 0 ||
                      tt_json_mut_get_str(execution->root, "spec.alias").len > 0;
@@ -214,11 +215,13 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
     if (is_chosen || !tt_str_eq(tt_json_mut_get_str(execution->root, "spec.stateMachine"),
                                 tt_object_name(execution))) {
         return TT_FAIL(err, TT_EINVALID,
-                       "with spec.definition, spec.stateMachine must be the execution's own name, without a version or alias");
+                       "with spec.definition, spec.stateMachine must be the execution's own name, "
+                       "without a version or alias");
     }
     if (!is_small(execution)) {
         return TT_FAIL(err, TT_EINVALID,
-                       "spec.definition and spec.variables must not exceed %d KiB in total: create a StateMachine instead",
+                       "spec.definition and spec.variables must not exceed %d KiB in total: create "
+                       "a StateMachine instead",
                        TT_JOURNAL_INLINE_SIZE_MAX >> 10);
     }
     if (find_machine(admission, execution) != NULL) {
@@ -227,7 +230,8 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
     }
     if (admission->subject == NULL || !tt_admission_allows(admission, &request)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "executions.workflow.tutti.dev: spec.definition requires permission to create statemachines");
+                       "executions.workflow.tutti.dev: spec.definition requires permission to "
+                       "create statemachines");
     }
     int r = admission_state_machine_plugin.on_create(admission, execution, err);
     return r == TT_OK ? admission_rely_on_machine(admission, execution, err) : r;
@@ -251,7 +255,7 @@ static int execution_create(struct tt_admission *admission, struct tt_object *ex
         return too_large(err);
     }
     int r = is_inline ? admit_definition(admission, execution, err)
-                   : admit_machine(admission, execution, err);
+                      : admit_machine(admission, execution, err);
     if (r != TT_OK || admission->subject == NULL || !is_read) {
         return r; /* a child execution is run together with its parent */
     }

@@ -8,7 +8,7 @@ static int ingress_create(struct tt_admission *admission, struct tt_object *ingr
                                           .resource = TT_STR("ingressclasses")};
     struct tt_str name = TT_STR("");
     bool has_legacy_class = tt_json_member(tt_json_mut_get(ingress->root, "metadata.annotations"),
-                                         TT_STR("kubernetes.io/ingress.class")) != NULL;
+                                           TT_STR("kubernetes.io/ingress.class")) != NULL;
     if (has_legacy_class || tt_json_mut_get(ingress->root, "spec.ingressClassName") != NULL) {
         return TT_OK;
     }

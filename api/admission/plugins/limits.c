@@ -14,7 +14,7 @@ struct limits {
     struct tt_admission *admission; /* borrowed */
     struct tt_object *pod;          /* borrowed */
     bool is_changed;                /* a default was applied */
-    yyjson_val *spec; /* defaulted pod spec; NULL until needed */
+    yyjson_val *spec;               /* defaulted pod spec; NULL until needed */
 };
 
 /* ---- defaults ---- */
@@ -78,9 +78,9 @@ static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *e
 /* The request and limit of one resource in a container or pod, and the bound to check them
  * against. */
 struct usage {
-    const char *type;                  /* "Container" or "Pod" */
-    struct tt_str name;                /* resource name */
-    struct tt_str text;                /* the bound as written */
+    const char *type;   /* "Container" or "Pod" */
+    struct tt_str name; /* resource name */
+    struct tt_str text; /* the bound as written */
     struct tt_quantity bound;
     struct tt_quantity request, limit; /* 0 if unspecified */
     bool has_request, has_limit;
@@ -107,8 +107,8 @@ static int reject(const struct limits *limits, const struct usage *usage, const 
 static int check_min(const struct limits *limits, const struct usage *usage, struct tt_err *err)
 {
     if (!usage->has_request || tt_quantity_cmp(&usage->request, &usage->bound) < 0) {
-        return reject(limits, usage, "minimum", "request", usage->has_request ? &usage->request : NULL,
-                      err);
+        return reject(limits, usage, "minimum", "request",
+                      usage->has_request ? &usage->request : NULL, err);
     }
     return usage->has_limit && tt_quantity_cmp(&usage->limit, &usage->bound) < 0
                ? reject(limits, usage, "minimum", "limit", &usage->limit, err)
@@ -118,7 +118,8 @@ static int check_min(const struct limits *limits, const struct usage *usage, str
 static int check_max(const struct limits *limits, const struct usage *usage, struct tt_err *err)
 {
     if (!usage->has_limit || tt_quantity_cmp(&usage->limit, &usage->bound) > 0) {
-        return reject(limits, usage, "maximum", "limit", usage->has_limit ? &usage->limit : NULL, err);
+        return reject(limits, usage, "maximum", "limit", usage->has_limit ? &usage->limit : NULL,
+                      err);
     }
     return usage->has_request && tt_quantity_cmp(&usage->request, &usage->bound) > 0
                ? reject(limits, usage, "maximum", "request", &usage->request, err)
@@ -224,7 +225,8 @@ static int limits_create(struct tt_admission *admission, struct tt_object *pod, 
     struct limits limits = {.admission = admission, .pod = pod};
     int r = admission_each(admission, &ranges, fill_defaults, &limits, err);
     if (r == TT_OK && limits.is_changed) {
-        (void)tt_json_remove_path(pod->root, "status.qosClass"); /* recomputed from the new amounts */
+        /* Recomputed from the new amounts. */
+        (void)tt_json_remove_path(pod->root, "status.qosClass");
         r = tt_object_default(pod, err);
     }
     return r == TT_OK ? admission_each(admission, &ranges, check_bounds, &limits, err) : r;

@@ -35,7 +35,7 @@ static int namespace_update(struct tt_admission *admission, struct tt_object *ns
                             const struct tt_object *old, struct tt_err *err)
 {
     (void)admission;
-    (void)old;       /* the label is always reset to the name */
+    (void)old; /* the label is always reset to the name */
     return set_name_label(ns) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
@@ -44,7 +44,7 @@ enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 16 << 20 };
 enum { CONTENT_COMPARES_MAX = TT_ADMISSION_COMPARES_MAX / 2 };
 
 struct ns_content {
-    struct tt_admission *admission;       /* borrowed */
+    struct tt_admission *admission;     /* borrowed */
     const struct tt_strategy *strategy; /* of the kind being checked */
 };
 

@@ -63,7 +63,8 @@ static bool may_label(struct tt_str key)
             return true;
         }
     }
-    return is_in_domain(domain, "node.kubernetes.io") || is_in_domain(domain, "kubelet.kubernetes.io");
+    return is_in_domain(domain, "node.kubernetes.io") ||
+           is_in_domain(domain, "kubelet.kubernetes.io");
 }
 
 static int node_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
@@ -75,8 +76,8 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
     size_t count;
     yyjson_mut_val *key;
     yyjson_mut_val *value;
-    if (tt_json_mut_get(object->root, "spec.podCIDR") !=
-        NULL) { /* it could attract other nodes' pod traffic */
+    /* It could attract other nodes' pod traffic. */
+    if (tt_json_mut_get(object->root, "spec.podCIDR") != NULL) {
         return forbid(object, "set spec.podCIDR", err);
     }
     yyjson_mut_obj_foreach(tt_json_mut_get(object->root, "metadata.labels"), index, count, key,
@@ -85,8 +86,8 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
         struct tt_str name = tt_json_mut_str_of(key);
         if (!may_label(name)) {
             char what[KEYS_SHOWN_MAX];
-            (void)snprintf(what, sizeof what, "set the following labels: %.*s", /* truncation is harmless */
-                           TT_STR_ARG(name));
+            /* Truncation is harmless. */
+            (void)snprintf(what, sizeof what, "set the following labels: %.*s", TT_STR_ARG(name));
             return forbid(object, what, err);
         }
     }

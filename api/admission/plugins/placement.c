@@ -38,7 +38,7 @@ static bool may_place(struct tt_admission *admission, struct tt_str site)
 }
 
 static int authorize_names(struct tt_admission *admission, const struct tt_object *placement,
-                       yyjson_mut_val *names, struct tt_err *err)
+                           yyjson_mut_val *names, struct tt_err *err)
 {
     const char *listed = "";
     yyjson_mut_val *name;
@@ -49,19 +49,20 @@ static int authorize_names(struct tt_admission *admission, const struct tt_objec
         if (denied < LISTED_MAX && !may_place(admission, site)) {
             denied++;
             listed = listed != NULL
-                       ? tt_arena_printf(admission->arena, "%s %.*s", listed, TT_STR_ARG(site))
-                       : NULL;
+                         ? tt_arena_printf(admission->arena, "%s %.*s", listed, TT_STR_ARG(site))
+                         : NULL;
         }
     }
-    return denied == 0
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: the user needs permission to place on sites.site.tutti.dev%s",
-                         admission_title(placement, admission->arena), listed != NULL ? listed : "");
+    return denied == 0 ? TT_OK
+                       : TT_FAIL(err, TT_EFORBIDDEN,
+                                 "%s is forbidden: the user needs permission to place on "
+                                 "sites.site.tutti.dev%s",
+                                 admission_title(placement, admission->arena),
+                                 listed != NULL ? listed : "");
 }
 
 static int authorize_sites(struct tt_admission *admission, const struct tt_object *placement,
-                       struct tt_err *err)
+                           struct tt_err *err)
 {
     yyjson_mut_val *names = tt_json_mut_get(placement->root, "spec.siteNames");
     bool are_named = yyjson_mut_arr_size(names) > 0;
@@ -71,19 +72,21 @@ static int authorize_sites(struct tt_admission *admission, const struct tt_objec
     return are_named && yyjson_mut_arr_size(names) <= TT_PLACED_SITES_MAX
                ? authorize_names(admission, placement, names, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: the user needs permission to place on all sites.site.tutti.dev, or must list permitted sites in spec.siteNames",
+                         "%s is forbidden: the user needs permission to place on all "
+                         "sites.site.tutti.dev, or must list permitted sites in spec.siteNames",
                          admission_title(placement, admission->arena));
 }
 
 /* Authorizes an update or delete against the sites targeted so far, because removing a workload
  * affects a site as much as adding one. */
 static int authorize_old_sites(struct tt_admission *admission, const struct tt_object *old,
-                         struct tt_err *err)
+                               struct tt_err *err)
 {
     return old == NULL || authorize_sites(admission, old, NULL) == TT_OK
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: it currently targets other sites, and changing or deleting it requires permission to place on those too",
+                         "%s is forbidden: it currently targets other sites, and changing or "
+                         "deleting it requires permission to place on those too",
                          admission_title(old, admission->arena));
 }
 
@@ -133,7 +136,8 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
                    (!has_stacks(placement) || tt_admission_allows(admission, &stacks))
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: the user needs permission to get secrets in the namespace, and to get stacks in order to place them",
+                         "%s is forbidden: the user needs permission to get secrets in the "
+                         "namespace, and to get stacks in order to place them",
                          admission_title(placement, admission->arena));
 }
 

@@ -76,7 +76,7 @@ static bool has_pods(const struct tt_object *object)
 }
 
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
-                                         const struct tt_object *object)
+                                             const struct tt_object *object)
 {
     yyjson_val *labels = NULL;
     if (!has_pods(object) ||

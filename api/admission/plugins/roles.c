@@ -19,7 +19,7 @@ struct checker {
     struct tt_admission *admission; /* borrowed */
     const struct tt_object *object; /* the object being written, for messages */
     struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
-    unsigned check_count;             /* permissions checked so far */
+    unsigned check_count;           /* permissions checked so far */
     int code;                       /* result for the bound role's parts */
     struct tt_err *err;             /* reports the first missing permission */
 };
@@ -34,11 +34,11 @@ static bool may_do(struct tt_admission *admission, const char *verb, const char 
                    struct tt_str ns, struct tt_str name)
 {
     const struct tt_rbac_request request = {.verb = tt_str_c(verb),
-                                             .group = TT_STR(TT_RBAC_GROUP),
-                                             .resource = tt_str_c(resource),
-                                             .subresource = TT_STR(""),
-                                             .ns = ns,
-                                             .name = name};
+                                            .group = TT_STR(TT_RBAC_GROUP),
+                                            .resource = tt_str_c(resource),
+                                            .subresource = TT_STR(""),
+                                            .ns = ns,
+                                            .name = name};
     return tt_admission_allows(admission, &request);
 }
 
@@ -68,11 +68,13 @@ static int missing(struct checker *checker, yyjson_val *rule)
     return forbid(checker->object, text.ptr, checker->err);
 }
 
-static int check_permission(struct checker *checker, yyjson_val *rule, const struct tt_rbac_request *request)
+static int check_permission(struct checker *checker, yyjson_val *rule,
+                            const struct tt_rbac_request *request)
 {
     if (++checker->check_count > CHECKS_MAX) {
         return forbid(checker->object,
-                      "its rules expand to too many permissions to check: split the role, or obtain the verb escalate",
+                      "its rules expand to too many permissions to check: split the role, or "
+                      "obtain the verb escalate",
                       checker->err);
     }
     return tt_admission_allows(checker->admission, request) ? TT_OK : missing(checker, rule);
@@ -154,8 +156,9 @@ static int admit_role(struct checker *checker, const struct tt_object *object)
     }
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, rules);
-    int r = tt_buf_ok(&text) ? tt_json_read(admission->arena, tt_buf_view(&text), &doc, checker->err)
-                             : TT_FAIL(checker->err, TT_ETOOLARGE, "the request is too large");
+    int r = tt_buf_ok(&text)
+                ? tt_json_read(admission->arena, tt_buf_view(&text), &doc, checker->err)
+                : TT_FAIL(checker->err, TT_ETOOLARGE, "the request is too large");
     return r ? r : check_rules(checker, yyjson_doc_get_root(doc));
 }
 
@@ -168,10 +171,11 @@ static bool check_part(void *ctx, const struct tt_rbac_grant *grant)
     yyjson_doc *doc = NULL;
     if (!admission_rely_on_grant(checker->admission, grant)) {
         checker->code =
-            forbid(checker->object, "its role aggregates too many roles: obtain the verb bind on it",
-                   checker->err);
+            forbid(checker->object,
+                   "its role aggregates too many roles: obtain the verb bind on it", checker->err);
     } else {
-        checker->code = tt_json_read(checker->admission->arena, part->value.bytes, &doc, checker->err);
+        checker->code =
+            tt_json_read(checker->admission->arena, part->value.bytes, &doc, checker->err);
     }
     if (checker->code == TT_OK) {
         checker->code = check_rules(checker, yyjson_obj_get(yyjson_doc_get_root(doc), "rules"));
@@ -197,15 +201,15 @@ static int admit_binding(struct checker *checker, const struct tt_object *object
     if (r) {
         return r;
     }
-    if (!admission->rbac || !tt_rbac_parts(admission->rbac, tt_buf_view(&key), check_part, checker)) {
+    if (!admission->rbac ||
+        !tt_rbac_parts(admission->rbac, tt_buf_view(&key), check_part, checker)) {
         return TT_FAIL(checker->err, TT_ENOTFOUND, "%s." TT_RBAC_GROUP " \"%.*s\" not found",
                        resource, TT_STR_ARG(name));
     }
     return checker->code;
 }
 
-static int rbac_create(struct tt_admission *admission, struct tt_object *object,
-                         struct tt_err *err)
+static int rbac_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
     if (!admission->subject) {
         return TT_OK; /* built-in roles are created without a subject */
@@ -219,7 +223,7 @@ static int rbac_create(struct tt_admission *admission, struct tt_object *object,
 }
 
 static int rbac_update(struct tt_admission *admission, struct tt_object *object,
-                         const struct tt_object *old, struct tt_err *err)
+                       const struct tt_object *old, struct tt_err *err)
 {
     (void)old; /* the writer grants all rules, including existing ones */
     return rbac_create(admission, object, err);

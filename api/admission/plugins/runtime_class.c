@@ -23,7 +23,8 @@ static int merge_selector(const struct tt_admission *admission, struct tt_object
                            "%s is forbidden: conflict: runtimeClass.scheduling.nodeSelector[%.*s] "
                            "= %.*s; pod.spec.nodeSelector[%.*s] = %.*s",
                            admission_title(pod, admission->arena), TT_STR_ARG(name),
-                           TT_STR_ARG(tt_json_str_of(value)), TT_STR_ARG(name), TT_STR_ARG(existing));
+                           TT_STR_ARG(tt_json_str_of(value)), TT_STR_ARG(name),
+                           TT_STR_ARG(existing));
         }
         if (!tt_json_put_str(pod->doc, merged, name, tt_json_str_of(value))) {
             return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");

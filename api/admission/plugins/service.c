@@ -73,7 +73,7 @@ static void mark_allocated(const struct allocated *allocated, struct tt_str json
 /* State of one scan over all Services. */
 struct scan_ctx {
     const struct allocated *allocated; /* borrowed; filled by the scan */
-    struct tt_str own_key;     /* key of the Service being written */
+    struct tt_str own_key;             /* key of the Service being written */
 };
 
 static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -117,7 +117,7 @@ static int check_address(const struct allocated *allocated, struct tt_str text, 
 /* Finds a free slot, starting at an offset derived from the Service's uid, so that a released
  * address is not reused immediately. */
 static int find_free(const uint8_t *bits, uint32_t count, uint32_t first, uint64_t start,
-                  uint32_t *ret_slot)
+                     uint32_t *ret_slot)
 {
     for (uint32_t i = 0; i < count - first; i++) {
         uint32_t slot = first + (uint32_t)((start + i) % (count - first));
@@ -129,8 +129,8 @@ static int find_free(const uint8_t *bits, uint32_t count, uint32_t first, uint64
     return TT_EBUSY;
 }
 
-static int allocate_address(const struct allocated *allocated, struct tt_object *object, uint64_t start,
-                        struct tt_err *err)
+static int allocate_address(const struct allocated *allocated, struct tt_object *object,
+                            uint64_t start, struct tt_err *err)
 {
     char text[TT_IPV4_TEXT_SIZE];
     uint32_t slot = 0;
@@ -143,7 +143,8 @@ static int allocate_address(const struct allocated *allocated, struct tt_object 
         if (r != TT_OK) {
             return r;
         }
-    } else if (find_free(allocated->addresses, ADDRESSES - 1, ADDRESSES_RESERVED, start, &slot) != TT_OK) {
+    } else if (find_free(allocated->addresses, ADDRESSES - 1, ADDRESSES_RESERVED, start, &slot) !=
+               TT_OK) {
         return TT_FAIL(err, TT_EBUSY, "all addresses in " TT_SERVICE_RANGE_TEXT " are allocated");
     } else {
         tt_ipv4_format(TT_SERVICE_RANGE_FIRST + slot, text);
@@ -180,8 +181,8 @@ static int set_families(struct tt_object *object, struct tt_err *err)
 
 /* ---- node ports ---- */
 
-static int allocate_port(const struct allocated *allocated, struct tt_object *object, yyjson_mut_val *port,
-                     uint64_t start, struct tt_err *err)
+static int allocate_port(const struct allocated *allocated, struct tt_object *object,
+                         yyjson_mut_val *port, uint64_t start, struct tt_err *err)
 {
     int64_t requested = tt_json_mut_get_i64(port, "nodePort", 0);
     uint32_t slot = 0;
@@ -208,8 +209,8 @@ static int allocate_port(const struct allocated *allocated, struct tt_object *ob
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-static int allocate_ports(const struct allocated *allocated, struct tt_object *object, uint64_t start,
-                      struct tt_err *err)
+static int allocate_ports(const struct allocated *allocated, struct tt_object *object,
+                          uint64_t start, struct tt_err *err)
 {
     struct tt_str type = tt_json_mut_get_str(object->root, "spec.type");
     bool needs_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
@@ -284,8 +285,8 @@ static int serialize_allocations(struct tt_admission *admission, struct tt_err *
         return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                   .key = tt_str(copy, key.len),
-                                   .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+                                  .key = tt_str(copy, key.len),
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
     return tt_admission_add_op(admission, &put, err);
 }
 
@@ -305,7 +306,7 @@ static bool is_unchanged(const struct tt_object *object, const struct tt_object 
 static int admit(struct tt_admission *admission, struct tt_object *service, struct tt_err *err)
 {
     struct allocated allocated = {tt_arena_alloc(admission->arena, ADDRESSES / 8),
-                          tt_arena_alloc(admission->arena, PORTS / 8 + 1)};
+                                  tt_arena_alloc(admission->arena, PORTS / 8 + 1)};
     TT_AUTO_BUF struct tt_buf key = {0};
     if (allocated.addresses == NULL || allocated.ports == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");

@@ -67,11 +67,11 @@ static bool is_allowed(struct tt_admission *admission, const char *verb, struct 
 {
     struct tt_str rest = signer, domain;
     struct tt_rbac_request attributes = {.verb = tt_str_c(verb),
-                                       .group = TT_STR("certificates.k8s.io"),
-                                       .resource = TT_STR("signers"),
-                                       .subresource = TT_STR(""),
-                                       .ns = TT_STR(""),
-                                       .name = signer};
+                                         .group = TT_STR("certificates.k8s.io"),
+                                         .resource = TT_STR("signers"),
+                                         .subresource = TT_STR(""),
+                                         .ns = TT_STR(""),
+                                         .name = signer};
     if (admission->subject == NULL || tt_admission_allows(admission, &attributes)) {
         return true;
     }
@@ -98,7 +98,7 @@ static int signing_status(struct tt_admission *admission, struct tt_object *requ
                             tt_json_mut_get_str(old->root, certificate));
     const char *verb = decides && !is_allowed(admission, "approve", signer) ? "approve"
                        : signs && !is_allowed(admission, "sign", signer)    ? "sign"
-                                                                     : NULL;
+                                                                            : NULL;
     return verb == NULL
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,

@@ -23,37 +23,39 @@ struct checker {
     struct tt_admission *admission; /* borrowed */
     struct tt_arena *scratch;       /* borrowed */
     struct tt_graph graph;
-    const struct tt_stack_resource *part;     /* current resource; NULL for spec.outputs */
-    struct tt_err *err;             /* may be NULL */
+    const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
+    struct tt_err *err;                   /* may be NULL */
 };
 
-static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
-                       yyjson_val *spec, struct tt_err *err);
+static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch,
+                           struct tt_str ns, yyjson_val *spec, struct tt_err *err);
 
 static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
-                   struct tt_err *err)
+                  struct tt_err *err)
 {
     struct tt_str name = ref->name.len > 0 ? ref->name : TT_STR("*");
     bool is_part = checker->part != NULL;
     return TT_FAIL(err, TT_EFORBIDDEN,
-                   "stacks." TT_STACK_GROUP ": its %s%.*s requires permission to %s %.*s%s%.*s \"%.*s\"%s%.*s",
+                   "stacks." TT_STACK_GROUP
+                   ": its %s%.*s requires permission to %s %.*s%s%.*s \"%.*s\"%s%.*s",
                    is_part ? "resource " : "spec.outputs",
                    TT_STR_ARG(is_part ? checker->part->name : TT_STR("")), verb,
                    TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
                    TT_STR_ARG(name), ref->ns.len > 0 ? " in " : "", TT_STR_ARG(ref->ns));
 }
 
-static int authorize_verb(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
-               struct tt_err *err)
+static int authorize_verb(const struct checker *checker, const char *verb,
+                          const struct tt_object_ref *ref, struct tt_err *err)
 {
     bool is_create = strcmp(verb, "create") == 0;
     const struct tt_rbac_request request = {.verb = tt_str_c(verb),
-                                             .group = ref->group,
-                                             .resource = ref->resource,
-                                             .subresource = TT_STR(""),
-                                             .ns = ref->ns,
-                                             .name = is_create ? TT_STR("") : ref->name};
-    return tt_admission_allows(checker->admission, &request) ? TT_OK : forbid(checker, verb, ref, err);
+                                            .group = ref->group,
+                                            .resource = ref->resource,
+                                            .subresource = TT_STR(""),
+                                            .ns = ref->ns,
+                                            .name = is_create ? TT_STR("") : ref->name};
+    return tt_admission_allows(checker->admission, &request) ? TT_OK
+                                                             : forbid(checker, verb, ref, err);
 }
 
 /* A reference to an object outside the stack requires permission to read that object. */
@@ -66,8 +68,9 @@ static int authorize_reference(void *ctx, struct tt_str text, const struct tt_fi
         return TT_OK;
     }
     const struct tt_kind *kind = tt_graph_kind(&checker->graph, reference.type);
-    const struct tt_object_ref ref = {
-        kind->group, kind->plural, kind->namespaced ? checker->graph.ns : TT_STR(""), reference.name};
+    const struct tt_object_ref ref = {kind->group, kind->plural,
+                                      kind->namespaced ? checker->graph.ns : TT_STR(""),
+                                      reference.name};
     return authorize_verb(checker, "get", &ref, checker->err);
 }
 
@@ -88,7 +91,9 @@ static int check_literal(const struct checker *checker, const char *field, struc
                    tt_references_each(NULL, yyjson_obj_get(spec, field), NULL, &visit) == 0
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP ": spec.%s of resource %.*s must be literal, without references, so that it can be authorized",
+                         "stacks." TT_STACK_GROUP
+                         ": spec.%s of resource %.*s must be literal, without references, so that "
+                         "it can be authorized",
                          field, TT_STR_ARG(checker->part->name));
 }
 
@@ -144,15 +149,19 @@ static int check_specified(const struct checker *checker, struct tt_err *err)
     yyjson_val *granted = field != NULL ? tt_json_get(part->object, field) : NULL;
     bool is_specified = granted != NULL && !yyjson_is_null(granted);
     bool is_adopted = part->may_adopt && tt_kind_is_stack(part->kind);
-    if (field == NULL || (is_specified && !is_adopted) || admission_is_superuser(checker->admission)) {
+    if (field == NULL || (is_specified && !is_adopted) ||
+        admission_is_superuser(checker->admission)) {
         return TT_OK;
     }
-    return is_adopted ? TT_FAIL(err, TT_EFORBIDDEN,
-                              "stacks." TT_STACK_GROUP ": resource %.*s adopts a stack, which requires all permissions",
-                              TT_STR_ARG(part->name))
-                    : TT_FAIL(err, TT_EFORBIDDEN,
-                              "stacks." TT_STACK_GROUP ": resource %.*s must specify %s, even if it is empty, so that it can be authorized",
-                              TT_STR_ARG(part->name), field);
+    return is_adopted
+               ? TT_FAIL(err, TT_EFORBIDDEN,
+                         "stacks." TT_STACK_GROUP
+                         ": resource %.*s adopts a stack, which requires all permissions",
+                         TT_STR_ARG(part->name))
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "stacks." TT_STACK_GROUP ": resource %.*s must specify %s, even if it is "
+                         "empty, so that it can be authorized",
+                         TT_STR_ARG(part->name), field);
 }
 
 /* Checks that the fields through which the resource grants access are literal. */
@@ -178,7 +187,8 @@ static int check_literal_grants(const struct checker *checker, struct tt_err *er
     return r;
 }
 
-static int authorize_content(const struct checker *checker, struct tt_object *object, struct tt_err *err)
+static int authorize_content(const struct checker *checker, struct tt_object *object,
+                             struct tt_err *err)
 {
     const struct tt_kind *kind = checker->part->kind;
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
@@ -234,7 +244,8 @@ static struct tt_object_ref scope_of(const struct tt_stack_resource *part)
     return ref;
 }
 
-static int authorize_resource(struct checker *checker, const struct tt_stack_resource *part, struct tt_err *err)
+static int authorize_resource(struct checker *checker, const struct tt_stack_resource *part,
+                              struct tt_err *err)
 {
     static const char *const verbs[] = {"get", "create", "update", "delete"};
     const struct tt_reference_visit visit = {authorize_reference, checker};
@@ -249,7 +260,7 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     r = r == TT_OK ? authorize_grants(checker, err) : r;
     return r == TT_OK && tt_kind_is_stack(part->kind)
                ? authorize_stack(checker->admission, checker->scratch, part->ref.ns,
-                             yyjson_obj_get(part->object, "spec"), err)
+                                 yyjson_obj_get(part->object, "spec"), err)
                : r;
 }
 
@@ -262,7 +273,8 @@ static int read_from(struct checker *checker, struct tt_graph_source source, str
     return tt_graph_read(&source, &issues, &checker->graph, err);
 }
 
-static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spec,
+                      struct tt_err *err)
 {
     return read_from(checker, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
 }
@@ -281,38 +293,43 @@ static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct 
 
 /* Nested stacks are embedded in the outer stack's JSON, so the document depth limit bounds the
  * recursion. */
-static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
-                       yyjson_val *spec, struct tt_err *err)
+static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch,
+                           struct tt_str ns, yyjson_val *spec, struct tt_err *err)
 {
     struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
     int r = read_graph(&checker, ns, spec, err);
     return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
-static int authorize_delete(struct checker *before, const struct tt_stack_resource *part, struct tt_err *err)
+static int authorize_delete(struct checker *before, const struct tt_stack_resource *part,
+                            struct tt_err *err)
 {
     const struct tt_object_ref ref = scope_of(part);
     before->part = part;
     int r = authorize_verb(before, "delete", &ref, err);
     return r != TT_OK || !part->is_protected
                ? r
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP ": resource %.*s is protected and would be deleted: set protect: false first",
-                         TT_STR_ARG(part->name));
+               : TT_FAIL(
+                     err, TT_EFORBIDDEN,
+                     "stacks." TT_STACK_GROUP
+                     ": resource %.*s is protected and would be deleted: set protect: false first",
+                     TT_STR_ARG(part->name));
 }
 
-static int authorize_removals(struct checker *before, const struct tt_graph *after, struct tt_err *err);
+static int authorize_removals(struct checker *before, const struct tt_graph *after,
+                              struct tt_err *err);
 
 /* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
  * or NULL if it is removed. */
 static int authorize_nested(const struct checker *outer, const struct tt_stack_resource *part,
-                       const struct tt_stack_resource *kept, struct tt_err *err)
+                            const struct tt_stack_resource *kept, struct tt_err *err)
 {
     struct checker before = {.admission = outer->admission, .scratch = outer->scratch};
     struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
-    bool is_retained = kept == NULL && (part->is_retained ||
-                                  tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
+    bool is_retained =
+        kept == NULL &&
+        (part->is_retained || tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
     if (is_retained || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
         return TT_OK; /* an unreadable stack has created nothing */
     }
@@ -323,12 +340,14 @@ static int authorize_nested(const struct checker *outer, const struct tt_stack_r
 
 /* Authorizes the deletion of each resource that is missing from `after`, or of all resources if
  * `after` is NULL. Recursion is bounded as in authorize_stack. */
-static int authorize_removals(struct checker *before, const struct tt_graph *after, struct tt_err *err)
+static int authorize_removals(struct checker *before, const struct tt_graph *after,
+                              struct tt_err *err)
 {
     int r = TT_OK;
     for (uint32_t i = 0; r == TT_OK && i < before->graph.resource_count; i++) {
         const struct tt_stack_resource *part = &before->graph.resources[i];
-        const struct tt_stack_resource *kept = after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
+        const struct tt_stack_resource *kept =
+            after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
         r = kept == NULL ? authorize_delete(before, part, err) : TT_OK;
         if (r == TT_OK && tt_kind_is_stack(part->kind)) {
             r = authorize_nested(before, part, kept, err);
@@ -373,8 +392,10 @@ static int reject_reference(void *ctx, struct tt_str text, const struct tt_field
     return !tt_reference_parse(text, &reference)
                ? TT_OK
                : TT_FAIL(checker->err, TT_EINVALID,
-                         "%.*s: ${%.*s}: parameters of a top-level stack cannot contain references: put the reference where the value is used",
-                         TT_STR_ARG(tt_field_path_format(path, checker->scratch)), TT_STR_ARG(text));
+                         "%.*s: ${%.*s}: parameters of a top-level stack cannot contain "
+                         "references: put the reference where the value is used",
+                         TT_STR_ARG(tt_field_path_format(path, checker->scratch)),
+                         TT_STR_ARG(text));
 }
 
 /* Only an outer stack interpolates parameters. In a top-level stack, a reference would be passed on
@@ -397,8 +418,8 @@ static struct tt_str owner_of(const struct tt_object *stack)
 
 /* Authorizes a user's write. Not called when the controller writes a nested stack, because the
  * outer stack's writer was authorized. */
-static int authorize_writer(struct checker *now, const struct tt_object *object, yyjson_val *outputs,
-                        struct tt_err *err)
+static int authorize_writer(struct checker *now, const struct tt_object *object,
+                            yyjson_val *outputs, struct tt_err *err)
 {
     int r = owner_of(object).len == 0 ? check_parameters(now) : TT_OK;
     return r ? r : authorize_graph(now, outputs, err);
@@ -406,16 +427,16 @@ static int authorize_writer(struct checker *now, const struct tt_object *object,
 
 /* Authorizes the removal of resources and records those to be retained. A resource whose entry is
  * unchanged is not removed, nor is anything nested in it. */
-static int admit_removals(const struct checker *now, struct checker *before, struct tt_object *object,
-                      const struct tt_object *old, struct tt_err *err)
+static int admit_removals(const struct checker *now, struct checker *before,
+                          struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     struct tt_admission *admission = now->admission;
     const struct tt_retention_edit edit = {.version = admission->version,
-                                      .arena = now->scratch,
-                                      .stack = {now->graph.ns, tt_object_name(object)},
-                                      .is_by_user = admission->subject != NULL,
-                                      .before = &before->graph,
-                                      .after = &now->graph};
+                                           .arena = now->scratch,
+                                           .stack = {now->graph.ns, tt_object_name(object)},
+                                           .is_by_user = admission->subject != NULL,
+                                           .before = &before->graph,
+                                           .after = &now->graph};
     int r = admission->subject ? authorize_removals(before, &now->graph, err) : TT_OK;
     return r ? r : tt_retention_record(&edit, old, object, err);
 }
@@ -453,10 +474,12 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     struct checker now = {
         .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
     struct checker before = {.admission = admission, .scratch = scratch};
-    struct tt_graph_source stored = {.ns = now.graph.ns, .is_refs_only = true}; /* the spec may be partial */
+    /* The spec may be partial. */
+    struct tt_graph_source stored = {.ns = now.graph.ns, .is_refs_only = true};
     tt_arena_hold_secret(scratch);
     int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
-    bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may no longer exist */
+    /* Its kinds may no longer exist. */
+    bool is_known = !r && old && !read_from(&before, stored, NULL);
     r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
     r = r || !admission->subject ? r : authorize_writer(&now, object, edit->outputs, err);
     if (r || !old) {

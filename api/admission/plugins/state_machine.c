@@ -24,15 +24,16 @@ static int forbid(const struct machine_checker *checker, struct tt_str kind, con
                    why);
 }
 
-static int authorize_verb(const struct machine_checker *checker, const struct tt_kind *kind, const char *verb)
+static int authorize_verb(const struct machine_checker *checker, const struct tt_kind *kind,
+                          const char *verb)
 {
     const struct tt_rbac_request request = {.verb = tt_str_c(verb),
-                                             .group = kind->group,
-                                             .resource = kind->plural,
-                                             .subresource = TT_STR(""),
-                                             .ns = checker->ns,
-                                             .name = TT_STR(""),
-                                             .every_name = true};
+                                            .group = kind->group,
+                                            .resource = kind->plural,
+                                            .subresource = TT_STR(""),
+                                            .ns = checker->ns,
+                                            .name = TT_STR(""),
+                                            .every_name = true};
     return checker->admission->subject && tt_admission_allows(checker->admission, &request)
                ? TT_OK
                : forbid(checker, kind->kind, "requires permissions that the user does not have");
@@ -53,7 +54,8 @@ static bool is_forbidden_kind(const struct tt_kind *kind, bool is_delete)
            (is_execution && !is_delete);
 }
 
-static int authorize_task(const struct machine_checker *checker, yyjson_val *task, struct tt_str resource)
+static int authorize_task(const struct machine_checker *checker, yyjson_val *task,
+                          struct tt_str resource)
 {
     static const char *const verbs[] = {"get", "create", "patch", "delete"};
     yyjson_val *params = yyjson_obj_get(task, "Parameters");
@@ -86,7 +88,8 @@ static int authorize_all(const struct machine_checker *checker, yyjson_val *valu
     size_t i, count;
     yyjson_val *key, *item;
     struct tt_str resource = tt_json_str_of(yyjson_obj_get(value, "Resource"));
-    int r = tt_str_starts(resource, TT_STR("object:")) ? authorize_task(checker, value, resource) : TT_OK;
+    int r = tt_str_starts(resource, TT_STR("object:")) ? authorize_task(checker, value, resource)
+                                                       : TT_OK;
     if (yyjson_is_arr(value)) {
         yyjson_arr_foreach(value, i, count, item)
         {
@@ -110,9 +113,10 @@ static int machine_create(struct tt_admission *admission, struct tt_object *mach
     if (tt_str_find_str(text, TT_STR("object:")) < 0 && tt_str_find(text, '\\') < 0) {
         return TT_OK; /* the common case */
     }
+    /* Schema validation reports the error. */
     return tt_json_read(scratch, text, &doc, NULL) == TT_OK
                ? authorize_all(&checker, yyjson_doc_get_root(doc))
-               : TT_OK; /* schema validation reports the error */
+               : TT_OK;
 }
 
 static int machine_update(struct tt_admission *admission, struct tt_object *machine,

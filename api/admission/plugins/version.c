@@ -44,7 +44,8 @@ static const struct tt_item *find_owned(const struct tt_admission *admission, st
 {
     const struct tt_object_ref owner = tt_workflow_machine(admission->arena, ref->ns, machine, 0);
     const struct tt_item *parent = find(admission, &owner), *item = find(admission, ref);
-    return parent != NULL && item != NULL && tt_workflow_is_owned_by(item->value.bytes, parent->value.bytes)
+    return parent != NULL && item != NULL &&
+                   tt_workflow_is_owned_by(item->value.bytes, parent->value.bytes)
                ? item
                : NULL;
 }
@@ -73,7 +74,7 @@ const struct tt_item *admission_alias(const struct tt_admission *admission, stru
 }
 
 int admission_rely_on_machine(struct tt_admission *admission, const struct tt_object *execution,
-                             struct tt_err *err)
+                              struct tt_err *err)
 {
     struct tt_str ns = tt_object_namespace(execution);
     struct tt_str machine = tt_json_mut_get_str(execution->root, "spec.stateMachine");
@@ -87,9 +88,10 @@ int admission_rely_on_machine(struct tt_admission *admission, const struct tt_ob
     for (size_t i = 0; r == TT_OK && i < (alias.len > 0 ? 3 : 2); i++) {
         struct tt_str key = admission_key(admission, &refs[i]);
         const struct tt_item *item = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
+        /* Invalid name; schema validation reports it. */
         r = key.len > 0
                 ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)
-                : TT_OK; /* invalid name; schema validation reports it */
+                : TT_OK;
     }
     return r;
 }
@@ -120,7 +122,7 @@ int admission_each_of_machine(const struct tt_admission *admission,
 
 struct sum {
     size_t count;
-    size_t size;  /* total bytes */
+    size_t size; /* total bytes */
 };
 
 static int add_one(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -133,16 +135,16 @@ static int add_one(void *ctx, const struct tt_item *item, struct tt_err *err)
 }
 
 int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
-                    size_t max, struct tt_err *err)
+                          size_t max, struct tt_err *err)
 {
     struct sum sum = {.count = 0};
     int r = admission_each_of_machine(admission, prefix, add_one, &sum, err);
     return r != TT_OK || (sum.count < max && sum.size < OF_MACHINE_SIZE_MAX)
                ? r
-               : TT_FAIL(err, TT_ETOOLARGE,
-                         "%.*s has reached its limit with %zu %.*s totalling %zu bytes: delete some",
-                         TT_STR_ARG(prefix->name), sum.count, TT_STR_ARG(prefix->resource),
-                         sum.size);
+               : TT_FAIL(
+                     err, TT_ETOOLARGE,
+                     "%.*s has reached its limit with %zu %.*s totalling %zu bytes: delete some",
+                     TT_STR_ARG(prefix->name), sum.count, TT_STR_ARG(prefix->resource), sum.size);
 }
 
 bool admission_set_owner(const struct tt_object *object, yyjson_val *machine)
@@ -189,8 +191,7 @@ static yyjson_mut_val *copy_of(const struct tt_object *version, yyjson_val *mach
     {
         struct tt_str name = tt_json_str_of(key);
         bool is_copied = !tt_str_eq_c(name, "tags") && !tt_str_eq_c(name, "title");
-        ok = ok &&
-                  (!is_copied || tt_json_put(doc, spec, name, yyjson_val_mut_copy(doc, value)));
+        ok = ok && (!is_copied || tt_json_put(doc, spec, name, yyjson_val_mut_copy(doc, value)));
     }
     return ok ? spec : NULL;
 }
@@ -218,7 +219,7 @@ static int check_given(const struct tt_object *version, yyjson_mut_val *spec, st
  * status records the revision at which the spec was set, which lets earlier executions find it
  * (api/routes/history.c). */
 static int record_latest(struct tt_admission *admission, const struct tt_item *item,
-                       yyjson_val *machine, int64_t number, struct tt_err *err)
+                         yyjson_val *machine, int64_t number, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(admission->arena);
     uint64_t since = tt_workflow_spec_revision(machine, item->mod_revision);

@@ -19,7 +19,7 @@ const struct tt_item *admission_alias(const struct tt_admission *admission, stru
 /* Adds compares for the StateMachine, version and alias that an Execution refers to, whether or not
  * they exist, because the lookup may have used a stale store version. */
 int admission_rely_on_machine(struct tt_admission *admission, const struct tt_object *execution,
-                             struct tt_err *err) TT_MUST_USE;
+                              struct tt_err *err) TT_MUST_USE;
 /* Reads the StateMachine that a version or alias belongs to, and adds a compare for its row. */
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
@@ -33,7 +33,7 @@ int admission_each_of_machine(const struct tt_admission *admission,
 /* Returns TT_ETOOLARGE if the StateMachine already has `max` versions or aliases, or if they have
  * reached the total size limit. */
 int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
-                    size_t max, struct tt_err *err) TT_MUST_USE;
+                          size_t max, struct tt_err *err) TT_MUST_USE;
 /* Makes the StateMachine the owner of `object`, so that they are deleted together. Returns false if
  * the arena is full. */
 bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);

@@ -5,7 +5,7 @@
 
 struct sum {
     const struct tt_object *excluded; /* excluded, because it is being written */
-    size_t size;                 /* total bytes of the other objects */
+    size_t size;                      /* total bytes of the other objects */
 };
 
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)

@@ -39,9 +39,9 @@ struct join_op {
     struct tt_join_token token; /* wiped at the end */
     struct tt_str csr;          /* PEM; from the parsed body, in the arena */
     struct tt_str token_key;    /* of the row t/tokens/<id> */
-    bool is_any_name;               /* the token is valid for any unused name */
+    bool is_any_name;           /* the token is valid for any unused name */
     bool with_keys;             /* the token grants the cluster's keys */
-    bool is_retry;           /* second attempt, to diagnose a failed compare */
+    bool is_retry;              /* second attempt, to diagnose a failed compare */
     char name[NAME_SIZE];       /* requested; not empty */
     char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
@@ -133,7 +133,7 @@ static enum tt_role role_of(struct tt_str text)
 }
 
 static int create_token(struct api_request *rq, yyjson_mut_val *root, struct token_op *op,
-                      char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
+                        char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
 {
     op->role = role_of(tt_json_mut_get_str(root, "role"));
     int64_t ttl_s = tt_json_mut_get_i64(root, "ttlSeconds", TOKEN_TTL_S_DEFAULT);
@@ -141,7 +141,8 @@ static int create_token(struct api_request *rq, yyjson_mut_val *root, struct tok
         !copy_text(tt_json_mut_get_str(root, "name"), op->name, sizeof op->name) ||
         (op->role == TT_IDENTITY_SITE && op->name[0] == '\0')) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "a token requires a role (server, agent or site), a name if it is for a site, and ttlSeconds between 1 and %d",
+                       "a token requires a role (server, agent or site), a name if it is for a "
+                       "site, and ttlSeconds between 1 and %d",
                        TOKEN_TTL_S_MAX);
     }
     yyjson_mut_val *keys = yyjson_mut_obj_get(root, "withKeys");
@@ -295,8 +296,7 @@ static int write_keys(const struct api_request *rq, struct tt_json_writer *w, st
 
 /* Builds the CA bundle: the signing CA first, then the others currently in the file, so that a
  * client that renews during a CA rotation trusts both. */
-static int read_ca_bundle(const struct api_request *rq, struct tt_buf *ret_pem,
-                            struct tt_err *err)
+static int read_ca_bundle(const struct api_request *rq, struct tt_buf *ret_pem, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf own = {0};
     TT_AUTO_BUF struct tt_buf all = {0};
@@ -350,7 +350,9 @@ static int reject_token(struct tt_err *err)
 {
     tt_err_init(err);
     return TT_FAIL(err, TT_EUNAUTHORIZED,
-                   "invalid token: unknown, expired, already used, or for another name. An administrator can create a new one: tuttictl pki token agent|server --name NAME, or tuttictl site invite NAME");
+                   "invalid token: unknown, expired, already used, or for another name. An "
+                   "administrator can create a new one: tuttictl pki token agent|server --name "
+                   "NAME, or tuttictl site invite NAME");
 }
 
 static void join_cleanup(struct api_request *rq)
@@ -438,7 +440,8 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
     }
     op->is_any_name = stored.name[0] == '\0';
     op->with_keys = stored.with_keys;
-    int r = op->is_any_name ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
+    int r =
+        op->is_any_name ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
     if (r) {
         return r;
     }
@@ -516,7 +519,8 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
     api_store_id(rq->worker->api, version, store_id);
     if (api_is_revoked(version, store_id, peer)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is revoked and cannot be renewed: an administrator must readmit it (tuttictl pki %s %s)",
+                       "%s is revoked and cannot be renewed: an administrator must readmit it "
+                       "(tuttictl pki %s %s)",
                        peer->uri, peer->role == TT_IDENTITY_USER ? "issue user" : "token",
                        peer->role == TT_IDENTITY_USER ? peer->name : tt_role_name(peer->role));
     }
@@ -539,8 +543,9 @@ static int handle_renew(struct api_request *rq, struct tt_err *err)
         return no_signer(err);
     }
     if (!tt_http_peer(rq->ex) || rq->claims) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "only the caller's own certificate can be renewed: present it, without impersonation");
+        return TT_FAIL(
+            err, TT_EFORBIDDEN,
+            "only the caller's own certificate can be renewed: present it, without impersonation");
     }
     yyjson_mut_val *root = NULL;
     struct renew_op *op = tt_arena_alloc(rq->arena, sizeof *op);

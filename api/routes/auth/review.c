@@ -47,9 +47,8 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
                              const struct tt_rbac_grant *rows)
 {
     if (!allowed) {
-        return tt_auth_uses_rbac(subject)
-                   ? "no role bound to the user or their groups allows it"
-                   : "the rules for this kind of identity do not allow it";
+        return tt_auth_uses_rbac(subject) ? "no role bound to the user or their groups allows it"
+                                          : "the rules for this kind of identity do not allow it";
     }
     if (!rows->binding) {
         return tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS))
@@ -67,8 +66,8 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
 /* Authorizes a non-resource path. A built-in route can be open to more subjects than RBAC
  * grants. */
 static bool allows_path(struct api_request *rq, const struct tt_subject *subject,
-                     const struct tt_rbac_request *attributes, const struct tt_auth_basis *basis,
-                     struct tt_rbac_grant *rows)
+                        const struct tt_rbac_request *attributes, const struct tt_auth_basis *basis,
+                        struct tt_rbac_grant *rows)
 {
     bool get = tt_str_eq_c(attributes->verb, "get");
     struct api_path parsed;
@@ -88,13 +87,14 @@ static bool allows_path(struct api_request *rq, const struct tt_subject *subject
 }
 
 static int read_attributes(yyjson_mut_val *root, struct tt_rbac_request *ret_attributes,
-                         struct tt_err *err)
+                           struct tt_err *err)
 {
     yyjson_mut_val *resource = tt_json_mut_get(root, "spec.resourceAttributes");
     yyjson_mut_val *path = tt_json_mut_get(root, "spec.nonResourceAttributes");
     if ((resource != NULL) == (path != NULL)) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "exactly one of resourceAttributes and nonResourceAttributes must be specified");
+        return TT_FAIL(
+            err, TT_EINVALID,
+            "exactly one of resourceAttributes and nonResourceAttributes must be specified");
     }
     *ret_attributes =
         (struct tt_rbac_request){.verb = tt_json_mut_get_text(resource ? resource : path, "verb"),
@@ -111,7 +111,8 @@ static int read_attributes(yyjson_mut_val *root, struct tt_rbac_request *ret_att
 }
 
 static int review_access(struct api_request *rq, struct tt_object *object,
-                  const struct tt_subject *subject, struct tt_version *version, struct tt_err *err)
+                         const struct tt_subject *subject, struct tt_version *version,
+                         struct tt_err *err)
 {
     struct tt_rbac_request attributes = {0};
     int r = read_attributes(object->root, &attributes, err);
@@ -121,7 +122,7 @@ static int review_access(struct api_request *rq, struct tt_object *object,
     const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
     struct tt_rbac_grant rows = {0};
     bool allowed = attributes.path.len > 0 ? allows_path(rq, subject, &attributes, &basis, &rows)
-                                         : tt_auth_allows(subject, &attributes, &basis, &rows);
+                                           : tt_auth_allows(subject, &attributes, &basis, &rows);
     yyjson_mut_val *value = yyjson_mut_bool(object->doc, allowed);
     if (!value || !tt_json_set(object->doc, object->root, "status.allowed", value) ||
         !tt_json_set_str(object->doc, object->root, "status.reason",
@@ -140,7 +141,8 @@ static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_su
     struct tt_str user = tt_json_mut_get_text(root, "spec.user");
     size_t count = yyjson_mut_arr_size(groups);
     if (user.len == 0 && count == 0) {
-        return TT_FAIL(err, TT_EINVALID, "spec.user: at least one of user or group must be specified");
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.user: at least one of user or group must be specified");
     }
     if (count > GROUPS_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.groups: Too many: must have at most %d items",
@@ -161,7 +163,7 @@ static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_su
 }
 
 static int review_subject(struct api_request *rq, struct tt_object *object,
-                        struct tt_version *version, struct tt_err *err)
+                          struct tt_version *version, struct tt_err *err)
 {
     struct tt_subject subject;
     if (tt_str_eq_c(rq->path.resource, "localsubjectaccessreviews") &&
@@ -211,7 +213,8 @@ static bool collect_role(void *ctx, const struct tt_rbac_grant *grant)
     {
         bool is_path = yyjson_arr_size(yyjson_obj_get(rule, "nonResourceURLs")) > 0;
         yyjson_mut_val *copy = yyjson_val_mut_copy(collector->doc, rule);
-        if (!copy || !yyjson_mut_arr_append(is_path ? collector->paths : collector->resources, copy)) {
+        if (!copy ||
+            !yyjson_mut_arr_append(is_path ? collector->paths : collector->resources, copy)) {
             collector->full = true;
         }
     }
@@ -234,14 +237,15 @@ static int review_rules(struct api_request *rq, struct tt_object *object, struct
     }
     yyjson_mut_val *status = tt_json_copy(object->doc, yyjson_mut_doc_get_root(rules));
     struct collector collector = {.doc = object->doc,
-                              .resources = tt_json_mut_get(status, "resourceRules"),
-                              .paths = tt_json_mut_get(status, "nonResourceRules"),
-                              .arena = rq->arena};
+                                  .resources = tt_json_mut_get(status, "resourceRules"),
+                                  .paths = tt_json_mut_get(status, "nonResourceRules"),
+                                  .arena = rq->arena};
     if (subject->kind == TT_SUBJECT_USER) {
         tt_rbac_each(api_rbac_index(rq->worker), subject, ns, collect_role, &collector);
     } else if (!tt_json_set(object->doc, status, "incomplete", yyjson_mut_true(object->doc)) ||
                !tt_json_set_str(object->doc, status, "evaluationError",
-                                TT_STR("the permissions of servers and agents depend on stored objects: see docs/guides/access/access.md"))) {
+                                TT_STR("the permissions of servers and agents depend on stored "
+                                       "objects: see docs/guides/access/access.md"))) {
         return api_no_memory(err);
     }
     if (!status || collector.full || !tt_json_set(object->doc, object->root, "status", status)) {

@@ -140,7 +140,8 @@ static int read_id(struct api_request *rq, char out[TT_REVOCATION_ID_SIZE], stru
     }
     if (identity.len > 0 || !is_serial(serial)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "specify either serial (a certificate's serial in lower-case hex) or identity (user/NAME, agent/NAME, server/NAME or a spiffe:// URI)");
+                       "specify either serial (a certificate's serial in lower-case hex) or "
+                       "identity (user/NAME, agent/NAME, server/NAME or a spiffe:// URI)");
     }
     memcpy(out, serial.ptr, serial.len);
     out[serial.len] = '\0';

@@ -15,10 +15,10 @@
 
 struct spec {
     struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX];
-    size_t audience_count;                           /* 0 means the API server */
-    uint64_t ttl_s;                                 /* at most TT_TOKEN_TTL_S_MAX */
-    struct tt_str bound_kind;                        /* "Pod", "Secret" or "Node"; "" if unbound */
-    struct tt_token_object bound;                    /* an empty uid matches any object of that name */
+    size_t audience_count;        /* 0 means the API server */
+    uint64_t ttl_s;               /* at most TT_TOKEN_TTL_S_MAX */
+    struct tt_str bound_kind;     /* "Pod", "Secret" or "Node"; "" if unbound */
+    struct tt_token_object bound; /* an empty uid matches any object of that name */
 };
 
 static int invalid(struct tt_err *err, const char *what)
@@ -99,7 +99,8 @@ static int check_node(struct api_request *rq, const struct spec *spec, yyjson_va
     return allowed
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "serviceaccounts \"%.*s\" is forbidden: node \"%.*s\" may only request tokens that are bound to its own pods, for the audiences they specify",
+                         "serviceaccounts \"%.*s\" is forbidden: node \"%.*s\" may only request "
+                         "tokens that are bound to its own pods, for the audiences they specify",
                          TT_STR_ARG(rq->path.name), TT_STR_ARG(node));
 }
 
@@ -114,7 +115,8 @@ static int check_bound(struct api_request *rq, const struct spec *spec, yyjson_v
     }
     if (spec->bound.uid.len > 0 && !tt_str_eq(uid, spec->bound.uid)) {
         return TT_FAIL(err, TT_ECONFLICT,
-                       "the UID in the bound object reference (%.*s) does not match that of %.*s \"%.*s\": it was deleted and recreated",
+                       "the UID in the bound object reference (%.*s) does not match that of %.*s "
+                       "\"%.*s\": it was deleted and recreated",
                        TT_STR_ARG(spec->bound.uid), TT_STR_ARG(spec->bound_kind),
                        TT_STR_ARG(spec->bound.name));
     }
@@ -130,7 +132,7 @@ static int check_bound(struct api_request *rq, const struct spec *spec, yyjson_v
 
 /* Records the pod's node in the token, for information only. */
 static int set_node(const struct tt_token_source *source, yyjson_val *pod,
-                     struct tt_account_token *token, struct tt_err *err)
+                    struct tt_account_token *token, struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(pod, "spec.nodeName");
     yyjson_val *node = NULL;
@@ -147,7 +149,9 @@ static int bind_to(struct api_request *rq, const struct tt_token_source *source,
     bool is_pod = tt_str_eq_c(spec->bound_kind, "Pod");
     bool is_node = tt_str_eq_c(spec->bound_kind, "Node");
     const char *resource = is_pod ? "pods" : is_node ? "nodes" : "secrets";
-    struct tt_token_object *binding = is_pod ? &token->pod : is_node ? &token->node : &token->secret;
+    struct tt_token_object *binding = is_pod    ? &token->pod
+                                      : is_node ? &token->node
+                                                : &token->secret;
     yyjson_val *object = NULL;
     int r = tt_token_find(source, resource, is_node ? TT_STR("") : rq->path.ns, spec->bound.name,
                           &object, err);
@@ -164,7 +168,7 @@ static int bind_to(struct api_request *rq, const struct tt_token_source *source,
 /* ---- response ---- */
 
 static void write_response(struct api_request *rq, const struct spec *spec,
-                         const struct tt_account_token *token, struct tt_str text)
+                           const struct tt_account_token *token, struct tt_str text)
 {
     char time[TT_TIME_TEXT_SIZE];
     struct tt_json_writer w;
@@ -207,7 +211,8 @@ static int sign(struct api_request *rq, const struct tt_token_source *source,
                 const struct spec *spec, struct tt_account_token *token, struct tt_err *err)
 {
     const struct tt_token_keys *keys = NULL;
-    char *id = tt_arena_alloc(rq->arena, TT_UUID_TEXT_SIZE); /* in the arena because *token refers to it */
+    /* In the arena because *token refers to it. */
+    char *id = tt_arena_alloc(rq->arena, TT_UUID_TEXT_SIZE);
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_JWT_SIZE_MAX);
     if (!id) {
@@ -285,7 +290,8 @@ static int handle_token_request(struct api_request *rq, struct tt_err *err)
     r = read_spec(yyjson_mut_doc_get_root(doc), spec, err);
     if (r == TT_OK) {
         rq->op = spec;
-        api_barrier(rq, create_token); /* the objects may have just been created on another server */
+        /* The objects may have just been created on another server. */
+        api_barrier(rq, create_token);
     }
     return r;
 }

@@ -38,7 +38,8 @@ static int read_binding(struct api_request *rq, struct api_write *op, struct tt_
     *ret_node = tt_json_mut_get_str(root, "target.name");
     if ((name.len > 0 && !tt_str_eq(name, rq->path.name)) ||
         (kind.len > 0 && !tt_str_eq_c(kind, "Node")) || ret_node->len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a Binding must name the pod in the URL and a target of kind Node");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a Binding must name the pod in the URL and a target of kind Node");
     }
     return TT_OK;
 }

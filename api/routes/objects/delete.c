@@ -190,14 +190,14 @@ enum { DEPENDENCIES_MAX = 64 /* other rows that a batch may depend on */ };
 struct batch {
     /* RBAC rows, one row per op, and the rows that admission depends on. */
     struct tt_compare compares[API_RBAC_ROWS_MAX + BATCH_OPS + DEPENDENCIES_MAX];
-    size_t dependency_count;             /* compares added by admission */
+    size_t dependency_count; /* compares added by admission */
     size_t compare_count;
     struct tt_txn_op ops[BATCH_OPS]; /* deletes, and puts of marked objects */
     size_t op_count;
-    size_t size;                     /* bytes of the puts */
-    struct tt_version *version;      /* borrowed; the version used for admission */
-    struct tt_reviews *reviews;      /* borrowed; NULL if no webhook is registered */
-    size_t pending_count;            /* objects waiting for webhooks */
+    size_t size;                /* bytes of the puts */
+    struct tt_version *version; /* borrowed; the version used for admission */
+    struct tt_reviews *reviews; /* borrowed; NULL if no webhook is registered */
+    size_t pending_count;       /* objects waiting for webhooks */
 };
 
 static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -230,7 +230,8 @@ static int put_marked(struct api_request *rq, const struct tt_object *object, st
 
 /* Adds the admission's compares to the batch without duplicates. Most objects depend on the same
  * rows, or on none. */
-static int add_dependencies(struct batch *batch, const struct tt_admission *admission, struct tt_err *err)
+static int add_dependencies(struct batch *batch, const struct tt_admission *admission,
+                            struct tt_err *err)
 {
     for (size_t i = 0; i < admission->compare_count; i++) {
         size_t at = 0;
@@ -322,7 +323,7 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
 
 /* Returns the smallest key greater than `key`. */
 static int key_after(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
-                      struct tt_err *err)
+                     struct tt_err *err)
 {
     char *next = tt_arena_alloc(rq->arena, key.len + 1);
     if (!next) {

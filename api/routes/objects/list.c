@@ -120,7 +120,8 @@ static int check_revision(const struct api_request *rq, struct list_op *op, stru
     bool legacy_exact = !has_match && query->limit > 0;
     op->at_revision = exact || legacy_exact ? query->revision : 0;
     if (query->newest_first && op->at_revision > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "newestFirst cannot list a past revision: omit resourceVersion");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "newestFirst cannot list a past revision: omit resourceVersion");
     }
     return check_match(query, exact, err);
 }
@@ -173,7 +174,8 @@ static int write_item(struct api_request *rq, struct list_op *op, const struct t
 }
 
 /* Returns the number of objects from `next` on, or 0 if it is unknown. */
-static uint64_t count_remaining(struct api_request *rq, const struct list_op *op, struct tt_str next)
+static uint64_t count_remaining(struct api_request *rq, const struct list_op *op,
+                                struct tt_str next)
 {
     if (!api_selectors_all(rq) || op->newest != NULL) {
         return 0;
@@ -444,7 +446,8 @@ static int apply_token(struct api_request *rq, struct list_op *op, struct tt_err
                    ? TT_OK
                    : TT_FAIL(err, TT_EBADREQUEST, "continue key is not valid with newestFirst");
     }
-    if (tt_str_cmp(token.key, op->from) > 0) { /* a token from another selector cannot widen the range */
+    /* A token from another selector cannot widen the range. */
+    if (tt_str_cmp(token.key, op->from) > 0) {
         op->from = token.key;
     }
     op->at_revision = token.revision;

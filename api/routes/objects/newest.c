@@ -8,7 +8,7 @@ struct place {
 };
 struct api_newest {
     size_t count;
-    size_t returned;         /* entries returned so far */
+    size_t returned;       /* entries returned so far */
     struct place *entries; /* owned; a min-heap until it is sorted */
 };
 

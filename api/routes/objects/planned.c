@@ -23,14 +23,15 @@ struct read_set {
     struct tt_version *version; /* borrowed */
     struct row *rows;           /* in the scratch arena */
     size_t count, capacity;
-    bool is_full;               /* the arena is full, or a key is too long */
+    bool is_full; /* the arena is full, or a key is too long */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
 {
     const struct read_set *reads = ctx;
-    return tt_item_text(item, reads->rq->worker->api->config.sealer, arena, ret_text, NULL) == TT_OK;
+    return tt_item_text(item, reads->rq->worker->api->config.sealer, arena, ret_text, NULL) ==
+           TT_OK;
 }
 
 static bool grow_rows(struct read_set *reads)
@@ -88,7 +89,8 @@ static int compute_plan(struct read_set *reads, const struct api_write *op, stru
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
-                                          .admit = NULL, /* already admitted with the write itself */
+                                          /* Already admitted with the write itself. */
+                                          .admit = NULL,
                                           .visit = record_read,
                                           .ctx = reads};
     r = r ? r : tt_plan_create(&source, doc, &plan, err);
@@ -148,12 +150,13 @@ static int add_compares(const struct read_set *reads, struct api_write *op, stru
 }
 
 int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
-                        struct tt_err *err)
+                         struct tt_err *err)
 {
     struct read_set reads = {.rq = rq, .version = version};
     if ((rq->verb != TT_VERB_CREATE && rq->verb != TT_VERB_UPDATE) ||
         rq->path.subresource.len > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "plannedAt is supported only for POST and PUT of objects");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "plannedAt is supported only for POST and PUT of objects");
     }
     int r = compute_plan(&reads, op, err);
     if (r) {

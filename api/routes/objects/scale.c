@@ -94,7 +94,8 @@ static int render(struct api_request *rq, const struct tt_object *object, struct
         write_selector(&selector, tt_json_mut_get(object->root, "spec.selector"),
                        has_plain_selector(rq->kind));
     } else if (paths->selector.len > 1) {
-        tt_buf_str(&selector, tt_json_mut_get_str(object->root, field_path(rq, paths->selector, "")));
+        tt_buf_str(&selector,
+                   tt_json_mut_get_str(object->root, field_path(rq, paths->selector, "")));
     }
     struct tt_buf *buf = &rq->worker->text;
     struct tt_json_writer w;
@@ -116,8 +117,9 @@ static int render(struct api_request *rq, const struct tt_object *object, struct
                                     rq->kind->schema ? 0 : 1));
     tt_json_object_end(&w);
     tt_json_object(&w, "status");
-    tt_json_i64(&w, "replicas",
-                tt_json_mut_get_i64(object->root, field_path(rq, paths->status, "status.replicas"), 0));
+    tt_json_i64(
+        &w, "replicas",
+        tt_json_mut_get_i64(object->root, field_path(rq, paths->status, "status.replicas"), 0));
     tt_json_str(&w, "selector", tt_buf_view(&selector));
     tt_json_object_end(&w);
     tt_json_object_end(&w);
@@ -172,7 +174,7 @@ static int patched_scale(struct api_request *rq, const struct api_write *op, str
 
 /* Builds the Scale that the client requests. */
 static int desired_scale(struct api_request *rq, struct api_write *op, struct tt_str current,
-                        yyjson_mut_val **ret_root, struct tt_err *err)
+                         yyjson_mut_val **ret_root, struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
     int r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);

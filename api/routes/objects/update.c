@@ -54,7 +54,7 @@ static int validate(struct api_request *rq, const struct tt_object *object,
 
 /* Updates the field managers. `sent` is the metadata.managedFields that the client sent. */
 static int update_managers(struct api_request *rq, struct api_write *op, struct tt_object *object,
-                         const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
+                           const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
 {
     struct tt_manager manager;
     if (part_of(rq) == TT_PART_STATUS) {
@@ -68,8 +68,8 @@ static int update_managers(struct api_request *rq, struct api_write *op, struct 
 }
 
 /* Adds warnings for an admitted object and selects the write action. */
-static void choose_action(struct api_request *rq, struct api_write *op, const struct tt_object *object,
-                     const struct tt_object *old)
+static void choose_action(struct api_request *rq, struct api_write *op,
+                          const struct tt_object *object, const struct tt_object *old)
 {
     bool is_same = tt_object_equal(object, old) && tt_managed_equal(object, old);
     if (part_of(rq) != TT_PART_STATUS) {
@@ -210,7 +210,7 @@ static int apply_new(struct api_request *rq, struct api_write *op, struct tt_obj
 }
 
 static int apply_existing(struct api_request *rq, struct api_write *op, struct tt_object *config,
-                       const struct tt_manager *manager, struct tt_err *err)
+                          const struct tt_manager *manager, struct tt_err *err)
 {
     struct tt_object old;
     struct tt_object object;

@@ -22,10 +22,10 @@ enum {
 /* Per-worker state. */
 struct watches {
     struct tt_api_worker *worker;
-    struct tt_broadcaster *broadcaster;     /* owned; holds all of the worker's watches */
-    uv_prepare_t turn;            /* checks for work before the loop blocks */
-    uv_idle_t work;               /* runs while watches list or catch up */
-    bool working;                 /* `work` is active */
+    struct tt_broadcaster *broadcaster; /* owned; holds all of the worker's watches */
+    uv_prepare_t turn;                  /* checks for work before the loop blocks */
+    uv_idle_t work;                     /* runs while watches list or catch up */
+    bool working;                       /* `work` is active */
 };
 
 static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
@@ -128,7 +128,8 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .version = version,
         .bookmarks = query->bookmarks,
         .omits_status = query->omit_status_changes,
-        .sparse_bookmarks = rq->subject.kind == TT_SUBJECT_AGENT || rq->subject.kind == TT_SUBJECT_SITE,
+        .sparse_bookmarks =
+            rq->subject.kind == TT_SUBJECT_AGENT || rq->subject.kind == TT_SUBJECT_SITE,
         .initial_end_bookmark = query->send_initial_events && query->bookmarks,
         .deadline_ms = watch_deadline(rq),
         .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
@@ -239,7 +240,8 @@ static void tick_watches(void *state, struct tt_version *version)
 {
     struct watches *watches = state;
     tt_broadcaster_tick(watches->broadcaster, api_now_ms(watches->worker));
-    tt_broadcaster_publish(watches->broadcaster, version); /* even without watches, to keep its position current */
+    /* Even without watches, to keep its position current. */
+    tt_broadcaster_publish(watches->broadcaster, version);
 }
 
 static void drain_watches(void *state)

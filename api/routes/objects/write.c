@@ -28,7 +28,8 @@ void api_write_warn_placed(struct api_request *rq, const struct tt_object *objec
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     if (tt_json_member(annotations, TT_STR(TT_PLACED_BY)) != NULL) {
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
-                      "%.*s was placed here by another cluster, which will revert this change; remove the annotation " TT_PLACED_BY " to manage it locally",
+                      "%.*s was placed here by another cluster, which will revert this change; "
+                      "remove the annotation " TT_PLACED_BY " to manage it locally",
                       TT_STR_ARG(tt_object_name(object)));
     }
 }
@@ -121,7 +122,7 @@ static int respond(struct api_request *rq, const struct api_write *op, struct ap
 }
 
 static int respond_result(struct api_request *rq, struct api_write *op, uint64_t revision,
-                  struct tt_err *err)
+                          struct tt_err *err)
 {
     if (op->returns_status) {
         api_respond_success(rq, op->http_status, op->name, op->uid);
@@ -130,7 +131,8 @@ static int respond_result(struct api_request *rq, struct api_write *op, uint64_t
     struct api_view view = {op->text, op->splice, revision, NULL};
     if (op->response_text.len > 0) {
         view = (struct api_view){op->response_text, op->response_splice, revision, NULL};
-        return api_respond_object(rq, op->http_status, &view, err); /* not an object of the route's kind */
+        /* Not an object of the route's kind. */
+        return api_respond_object(rq, op->http_status, &view, err);
     }
     return respond(rq, op, &view, err);
 }
@@ -138,7 +140,7 @@ static int respond_result(struct api_request *rq, struct api_write *op, uint64_t
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
 static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
-                        struct tt_err *err)
+                         struct tt_err *err)
 {
     struct tt_version *version = tt_store_version(rq->worker->api->config.store);
     struct tt_history_cursor cursor;
@@ -248,7 +250,7 @@ static int submit(struct api_request *rq, const struct tt_txn *txn,
 }
 
 static void compact_put(struct tt_txn_op *put, const struct tt_admission *admission,
-                    const struct tt_version *version)
+                        const struct tt_version *version)
 {
     for (size_t i = 0; i < admission->compare_count; i++) {
         if (tt_str_eq(admission->compares[i].key, put->key)) {
@@ -406,7 +408,7 @@ int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_ve
 /* Authorizes and admits the write against `version`. Returns TT_EPENDING if webhooks must be called
  * first. */
 static int run_admission(struct api_request *rq, struct api_write *op, struct tt_version *version,
-                 struct tt_err *err)
+                         struct tt_err *err)
 {
     int r = api_reviews_begin(rq, version, &op->admission.reviews, err);
     if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->uses_rbac)) {
@@ -469,7 +471,8 @@ static int attempt(struct api_request *rq, struct tt_version *version, struct tt
     }
     tt_arena_reset(rq->worker->scratch);
     if (tt_kind_is_sealed(rq->kind)) {
-        tt_arena_hold_secret(rq->worker->scratch); /* it holds the body too; wiped by the reset below */
+        /* It holds the body too; wiped by the reset below. */
+        tt_arena_hold_secret(rq->worker->scratch);
     }
     int r = decide(rq, version, err);
     tt_arena_reset(rq->worker->scratch);

@@ -39,8 +39,8 @@ struct api_write {
     struct tt_str key;             /* of the row written; in the arena */
     struct tt_str text;            /* the object's JSON without resourceVersion; in the arena */
     uint32_t splice;               /* offset of resourceVersion in text */
-    struct tt_str response_text;           /* response instead of text (a Scale), or "" */
-    uint32_t response_splice;         /* offset of resourceVersion in response_text */
+    struct tt_str response_text;   /* response instead of text (a Scale), or "" */
+    uint32_t response_splice;      /* offset of resourceVersion in response_text */
     uint64_t old_revision;         /* of the existing row; 0 if absent */
     struct tt_str name, uid;       /* of a deleted object, for the Status */
     int http_status;               /* on success: 200 or 201 */
@@ -57,7 +57,7 @@ struct api_write {
     enum tt_field_validation validation;     /* handling of unknown fields */
     struct tt_delete_options delete_options; /* set only for a deletion or eviction */
     enum tt_patch_type patch_type;           /* set only for a patch */
-    struct tt_err rejection; /* saved while probing for an earlier result */
+    struct tt_err rejection;                 /* saved while probing for an earlier result */
 };
 /* Allocates the write operation (rq->op) and reads its options from the query. */
 int api_write_new(struct api_request *rq, struct api_write **ret_op,
@@ -104,7 +104,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
 /* Enforces ?plannedAt=: fails if an object that the saved plan read has changed, and adds compares
  * for those objects (planned.c). */
 int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
-                        struct tt_err *err) TT_MUST_USE;
+                         struct tt_err *err) TT_MUST_USE;
 /* Generates a uid for an additional object of the same write. */
 void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
 /* Runs the webhooks, which cannot mutate it, on the body of a subresource with its own kind. `old`

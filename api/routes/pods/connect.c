@@ -6,9 +6,9 @@
 
 enum member_type { TEXT, FLAG, STRINGS, NUMBERS };
 static const struct {
-    const char *name;      /* of both the query parameter and the field */
+    const char *name; /* of both the query parameter and the field */
     enum member_type type;
-} members[] = {{"stdin", FLAG},     {"stdout", FLAG},   {"stderr", FLAG},   {"tty", FLAG},
+} members[] = {{"stdin", FLAG},     {"stdout", FLAG},     {"stderr", FLAG},   {"tty", FLAG},
                {"container", TEXT}, {"command", STRINGS}, {"ports", NUMBERS}, {"path", TEXT}};
 
 static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *options, struct tt_str name)

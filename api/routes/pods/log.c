@@ -19,28 +19,28 @@
 enum {
     AGENTS_MAX = 256,
     AGENT_IDLE_MS = 60000,
-    BUFFER_MAX = 4 << 20,        /* bytes per slow client; a paused agent sends less */
-    WORKER_BUFFER_MAX = 64 << 20,   /* bytes per worker */
-    PAUSE_SIZE = 1 << 20,      /* buffered bytes at which the agent is paused */
+    BUFFER_MAX = 4 << 20,         /* bytes per slow client; a paused agent sends less */
+    WORKER_BUFFER_MAX = 64 << 20, /* bytes per worker */
+    PAUSE_SIZE = 1 << 20,         /* buffered bytes at which the agent is paused */
     WORKER_PAUSE_SIZE = 32 << 20, /* per-worker bytes at which every agent is paused */
-    CALL_TIMEOUT_MS = 600000,  /* without follow; allows for slow clients */
+    CALL_TIMEOUT_MS = 600000,     /* without follow; allows for slow clients */
 };
 
 /* Per-worker cache of HTTP clients, one per node. */
 struct agents {
     struct tt_api_worker *worker;
-    struct tt_list all;           /* struct agent, by link */
-    uint32_t count;               /* at most AGENTS_MAX */
-    size_t buffered;                  /* total bytes in all log_call.buffered */
+    struct tt_list all; /* struct agent, by link */
+    uint32_t count;     /* at most AGENTS_MAX */
+    size_t buffered;    /* total bytes in all log_call.buffered */
 };
 /* The HTTP client for one node. */
 struct agent {
-    struct tt_list link;           /* in agents->all */
+    struct tt_list link; /* in agents->all */
     struct agents *agents;
-    struct tt_http_client *client; /* owned; closing it frees this struct */
-    struct tt_agent_endpoint endpoint;   /* address and expected identity */
-    uint64_t used_ms;              /* monotonic */
-    uint32_t calls;                /* in progress */
+    struct tt_http_client *client;     /* owned; closing it frees this struct */
+    struct tt_agent_endpoint endpoint; /* address and expected identity */
+    uint64_t used_ms;                  /* monotonic */
+    uint32_t calls;                    /* in progress */
 };
 /* One log stream. If the client disconnects, it lives until its call completes. */
 struct log_call {
@@ -49,7 +49,7 @@ struct log_call {
     struct agents *agents;    /* borrowed from the worker */
     struct api_request *rq;   /* NULL after the client disconnects */
     struct tt_buf path;       /* storage for call.path */
-    struct tt_buf buffered;       /* not yet sent to the client, or the agent's error */
+    struct tt_buf buffered;   /* not yet sent to the client, or the agent's error */
     bool is_socket;           /* send as WebSocket messages */
     bool streaming;           /* the response has started */
     bool done;                /* the agent's response is complete */
@@ -76,7 +76,8 @@ static struct agent *agent_find(struct agents *agents, const struct tt_agent_end
 {
     for (struct tt_list *node = agents->all.next; node != &agents->all; node = node->next) {
         struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
-        if (agent->endpoint.port == endpoint->port && strcmp(agent->endpoint.node, endpoint->node) == 0 &&
+        if (agent->endpoint.port == endpoint->port &&
+            strcmp(agent->endpoint.node, endpoint->node) == 0 &&
             strcmp(agent->endpoint.host, endpoint->host) == 0) {
             return agent;
         }
@@ -174,9 +175,11 @@ static void end_socket(struct api_request *rq)
 {
     TT_AUTO_BUF struct tt_buf message;
     tt_buf_init(&message, 16);
-    tt_websocket_put(&message, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR("")); /* status 1000 */
+    /* Status 1000. */
+    tt_websocket_put(&message, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR(""));
     const struct tt_http_part part = {.bytes = tt_buf_view(&message)};
-    TT_IGNORE(tt_http_stream_write(rq->ex, &part, 1)); /* closing the connection also signals the end */
+    /* Closing the connection also signals the end. */
+    TT_IGNORE(tt_http_stream_write(rq->ex, &part, 1));
 }
 
 /* Sends as much as the client accepts, and ends the stream once the log is complete. */
@@ -385,7 +388,8 @@ static int handle_log(struct api_request *rq, struct tt_err *err)
         return r;
     }
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "this server has no client certificate for connecting to agents");
     }
     if (tt_str_eq_c(rq->path.resource, "pods")) {
         api_barrier(rq, log_from);

@@ -24,8 +24,8 @@ int api_pod_container(struct api_request *rq, yyjson_val *pod, struct tt_str *re
         return TT_OK;
     }
     if (requested.len > 0 && (has_container(pod, "spec.containers", requested) ||
-                           has_container(pod, "spec.initContainers", requested) ||
-                           has_container(pod, "spec.ephemeralContainers", requested))) {
+                              has_container(pod, "spec.initContainers", requested) ||
+                              has_container(pod, "spec.ephemeralContainers", requested))) {
         *ret_name = requested;
         return TT_OK;
     }

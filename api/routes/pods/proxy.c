@@ -32,10 +32,10 @@ struct proxy {
     struct tt_buf head;                /* request head; with TLS, the whole request */
     struct tt_str rest;                /* unsent part of rq's body; empty with TLS */
     struct tt_tls_pipe *tls;           /* owned; NULL for plaintext */
-    struct tt_buf ciphertext;              /* TLS output to send */
-    size_t ciphertext_sent;                /* bytes of ciphertext already sent */
+    struct tt_buf ciphertext;          /* TLS output to send */
+    size_t ciphertext_sent;            /* bytes of ciphertext already sent */
     struct proxy_links links;          /* link rewriter for HTML */
-    struct tt_buf buffered;                /* response bytes not yet sent to the client */
+    struct tt_buf buffered;            /* response bytes not yet sent to the client */
     bool is_streaming;                 /* the response has started */
     bool is_complete;                  /* the response is complete */
 };
@@ -131,7 +131,8 @@ static void detect_html(struct proxy *proxy, const struct tt_http_header *header
 }
 
 /* Adds the proxy prefix to a root-relative redirect. */
-static struct tt_http_header rewrite_location(const struct proxy *proxy, struct tt_http_header header)
+static struct tt_http_header rewrite_location(const struct proxy *proxy,
+                                              struct tt_http_header header)
 {
     struct proxy_links links;
     proxy_links_init(&links, root_of(proxy->rq));
@@ -164,7 +165,7 @@ static void on_response_head(void *ctx)
     }
     proxy->is_streaming = true;
     api_stream_proxy(proxy->rq, tt_http_response_status(proxy->response), headers, count,
-                    client_drained);
+                     client_drained);
 }
 
 static void on_response_data(void *ctx, struct tt_str bytes)
@@ -345,7 +346,7 @@ static int open_tunnel(struct api_request *rq, struct proxy *proxy,
     const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(rq->path.ns),
                                        TT_STR_ARG(target->pod), target->port);
     int r = path ? tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &target->agent,
-                                           uri, err)
+                                              uri, err)
                  : api_no_memory(err);
     const struct tt_http_tunnel_config config = {
         .loop = rq->worker->loop,
@@ -411,11 +412,13 @@ static int add_slash(struct api_request *rq, struct tt_err *err)
 static int handle_proxy(struct api_request *rq, struct tt_err *err)
 {
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "this server has no client certificate for connecting to agents");
     }
     if (rq->http->upgrade.len > 0 || rq->http->method == TT_HTTP_OTHER) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "only plain HTTP requests can be proxied: use port-forward for other protocols");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "only plain HTTP requests can be proxied: use port-forward for other protocols");
     }
     bool is_read = rq->http->method == TT_HTTP_GET || rq->http->method == TT_HTTP_HEAD;
     if (rq->path.rest.len == 0 && is_read) {

@@ -1,7 +1,7 @@
 #include "api/routes/pods/proxy_target.h"
 
 static int parse_target(struct tt_str text, struct tt_pod_port_query *query, bool *ret_is_tls,
-                     struct tt_err *err)
+                        struct tt_err *err)
 {
     struct tt_str rest = text;
     struct tt_str parts[3];

@@ -95,7 +95,8 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
     if (r == TT_OK && !tt_str_eq_c(rq->path.subresource, "portforward")) {
         r = api_pod_container(rq, pod, &container, err);
     }
-    r = r ? r : tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &endpoint, uri, err);
+    r = r ? r
+          : tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &endpoint, uri, err);
     r = r ? r : write_path(rq, container, &path, err);
     r = r ? r : api_tunnel_acquire(rq, err);
     if (r) {
@@ -117,7 +118,8 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
 static int handle_session(struct api_request *rq, struct tt_err *err)
 {
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "this server has no client certificate for connecting to agents");
     }
     if (rq->http->upgrade.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,

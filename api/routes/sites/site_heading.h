@@ -11,7 +11,7 @@
 
 struct site_heading {
     uint64_t id, status; /* request ID and HTTP status */
-    bool is_pull;         /* fetches the client's data; has no status */
+    bool is_pull;        /* fetches the client's data; has no status */
     bool has_more;       /* more chunks follow */
     struct tt_str rest;  /* the encoded warnings */
 };

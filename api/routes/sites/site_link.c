@@ -26,17 +26,17 @@
 enum {
     PENDING_MAX = 64,      /* pending requests per worker, for all sites */
     PENDING_LINK_MAX = 16, /* per link */
-    WRITES_MAX = 48,    /* for all sites; slow writes must not starve reads */
+    WRITES_MAX = 48,       /* for all sites; slow writes must not starve reads */
     WRITES_LINK_MAX = 12,
     WRITES_USER_MAX = 16,
     WRITES_USER_LINK_MAX = 8,
     BODIES_SIZE_MAX = 16 << 20, /* write bodies per worker, until sites fetch them */
     STREAMS_MAX = 256,          /* per worker */
     STREAMS_LINK_MAX = 32,
-    USER_SHARE = 2,          /* a user gets at most half of the requests and streams */
+    USER_SHARE = 2,         /* a user gets at most half of the requests and streams */
     WAIT_MS = 1500,         /* the site allows its own cluster one second */
     WAIT_STREAM_MS = 10000, /* until it starts; a session needs a node's runtime */
-    WAIT_WRITE_MS = 45000, /* after the fetch; exceeds all steps of the site's proxy.c */
+    WAIT_WRITE_MS = 45000,  /* after the fetch; exceeds all steps of the site's proxy.c */
     TIMEOUTS_MAX = 3,
     LINE_SIZE_MAX = 32 << 10,
     RESPONSE_SIZE_MAX = 2 << 20,
@@ -49,20 +49,20 @@ enum {
 struct links {
     struct tt_api_worker *worker; /* borrowed */
     struct tt_list open;          /* struct link, by node; newest first */
-    struct tt_list pending;         /* struct proxy_request, by node; awaiting a response */
+    struct tt_list pending;       /* struct proxy_request, by node; awaiting a response */
     uint32_t pending_count;
-    uint32_t stream_count;        /* over all links */
-    size_t body_size;             /* total size of the pending bodies */
-    uint64_t id;                  /* last request ID; starts at a random value */
+    uint32_t stream_count; /* over all links */
+    size_t body_size;      /* total size of the pending bodies */
+    uint64_t id;           /* last request ID; starts at a random value */
 };
 /* The request stream to a site. Lives in the arena of its HTTP request. */
 struct link {
-    struct tt_list node;                           /* in links.open */
-    struct links *links;                           /* borrowed */
-    struct api_request *rq;                        /* its subject is the site */
-    uint32_t pending_count;                          /* this link's requests in links.pending */
-    uint32_t timeout_count;                         /* consecutive timeouts */
-    bool accepts_writes;                            /* the site agent supports writes; older ones do not */
+    struct tt_list node;    /* in links.open */
+    struct links *links;    /* borrowed */
+    struct api_request *rq; /* its subject is the site */
+    uint32_t pending_count; /* this link's requests in links.pending */
+    uint32_t timeout_count; /* consecutive timeouts */
+    bool accepts_writes;    /* the site agent supports writes; older ones do not */
     struct site_stream *streams[STREAMS_LINK_MAX]; /* kept until the client leaves; NULL if free */
 };
 /* A proxied request. It visits the workers in turn, stays with one that has the site's link, and
@@ -77,7 +77,7 @@ struct proxy_request {
     const char *method;           /* static; except for streams, all but GET are writes */
     char *sent_type, *key;        /* owned; a write's content type and Tutti-Request-Id, or "" */
     struct tt_buf body;           /* owned; a write's body, until the site fetches it */
-    bool is_fetched;                /* the site fetched the write and may have applied it */
+    bool is_fetched;              /* the site fetched the write and may have applied it */
     char *upgrade;                /* owned; a session's protocol, or "" */
     struct tt_buf header;         /* owned; the client's handshake headers */
     uint32_t next;                /* worker to visit, or TO_ORIGIN */
@@ -86,7 +86,7 @@ struct proxy_request {
     uint64_t id, deadline_ms;     /* valid while pending; the deadline is monotonic */
     int status;                   /* HTTP status of the response */
     char type[TYPE_SIZE];         /* content type of the response */
-    struct tt_buf response;         /* owned; response body */
+    struct tt_buf response;       /* owned; response body */
     struct tt_buf warnings;       /* owned; one per line */
     struct site_stream *stream;   /* carried to the origin with the first response */
     struct tt_err failure;        /* code is 0 if there is a response */
@@ -136,7 +136,8 @@ static void send_on(struct proxy_request *req)
         req->next++;
     }
     (void)TT_FAIL(&req->failure, TT_EUNAVAILABLE,
-                  "site %s has no link to this server: check that `tuttid site` runs there and that its --hub lists every server",
+                  "site %s has no link to this server: check that `tuttid site` runs there and "
+                  "that its --hub lists every server",
                   req->site);
     send_back(req);
 }
@@ -229,7 +230,7 @@ static struct tally count_pending(const struct link *link, const char *user, boo
 
 /* Limits writes, so that no user, no site and not all writes together can starve other requests. */
 static int check_writes(const struct link *link, const struct proxy_request *req,
-                         struct tt_err *err)
+                        struct tt_err *err)
 {
     const struct tally counts = count_pending(link, req->user, true);
     if (counts.of_both >= WRITES_USER_LINK_MAX) {
@@ -237,7 +238,8 @@ static int check_writes(const struct link *link, const struct proxy_request *req
                        WRITES_USER_LINK_MAX);
     }
     if (counts.of_user >= WRITES_USER_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes", WRITES_USER_MAX);
+        return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes",
+                       WRITES_USER_MAX);
     }
     return counts.count < WRITES_MAX && counts.of_link < WRITES_LINK_MAX
                ? TT_OK
@@ -248,13 +250,16 @@ static int check_writes(const struct link *link, const struct proxy_request *req
 static int check_user(const struct link *link, const struct proxy_request *req, struct tt_err *err)
 {
     const struct tally counts = count_pending(link, req->user, false);
-    return counts.of_both < PENDING_LINK_MAX / USER_SHARE && counts.of_user < PENDING_MAX / USER_SHARE
+    return counts.of_both < PENDING_LINK_MAX / USER_SHARE &&
+                   counts.of_user < PENDING_MAX / USER_SHARE
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "%u of your requests are waiting for sites, %u of them for %s",
+               : TT_FAIL(err, TT_EBUSY,
+                         "%u of your requests are waiting for sites, %u of them for %s",
                          counts.of_user, counts.of_both, req->site);
 }
 
-static int check_limits(const struct link *link, const struct proxy_request *req, struct tt_err *err)
+static int check_limits(const struct link *link, const struct proxy_request *req,
+                        struct tt_err *err)
 {
     const struct links *links = link->links;
     if (link->pending_count == PENDING_LINK_MAX || links->pending_count == PENDING_MAX ||
@@ -262,9 +267,10 @@ static int check_limits(const struct link *link, const struct proxy_request *req
         return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for site %s", req->site);
     }
     if (is_write(req) && !link->accepts_writes) {
-        return TT_FAIL(err, TT_EMETHOD,
-                       "site %s is read-only from here: its `tuttid site` is older than this server",
-                       req->site);
+        return TT_FAIL(
+            err, TT_EMETHOD,
+            "site %s is read-only from here: its `tuttid site` is older than this server",
+            req->site);
     }
     int r = is_write(req) ? check_writes(link, req, err) : TT_OK;
     return r == TT_OK ? check_user(link, req, err) : r;
@@ -288,8 +294,7 @@ static void send_request(struct link *link, struct proxy_request *req)
         (void)TT_FAIL(&req->failure, TT_EBUSY, "site %s is not reading from its link", req->site);
     } else {
         req->link = link;
-        req->deadline_ms =
-            api_now_ms(links->worker) + (req->is_stream ? WAIT_STREAM_MS : WAIT_MS);
+        req->deadline_ms = api_now_ms(links->worker) + (req->is_stream ? WAIT_STREAM_MS : WAIT_MS);
         tt_list_push_back(&links->pending, &req->node);
         links->body_size += req->body.len;
         link->pending_count++;
@@ -403,7 +408,7 @@ static struct proxy_request *proxy_request_new(struct api_request *rq)
     req->user = tt_str_xdup(rq->subject.user);
     req->accept = tt_str_xdup(rq->http->accept);
     req->path = tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(rq->path.rest), query.len > 0 ? "?" : "",
-                                  TT_STR_ARG(query));
+                             TT_STR_ARG(query));
     req->is_stream = is_stream(rq);
     req->method = method_of(rq->http);
     req->sent_type = tt_str_xdup(rq->http->content_type);
@@ -436,8 +441,7 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
     struct proxy_request *req = proxy_request_new(rq);
     struct tt_http_header header[TT_SITE_HANDSHAKE_MAX];
     size_t count;
-    r = tt_site_request_check(tt_str_c(req->user), tt_str_c(req->path),
-                               tt_str_c(req->accept), err);
+    r = tt_site_request_check(tt_str_c(req->user), tt_str_c(req->path), tt_str_c(req->accept), err);
     r = r ? r : tt_site_upgrade_check(tt_str_c(req->upgrade), err);
     r = r ? r
           : tt_site_method_check(tt_str_c(req->method), tt_str_c(req->sent_type),
@@ -457,10 +461,12 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
 static int handle_proxy(struct api_request *rq, struct tt_err *err)
 {
     if (method_of(rq->http) == NULL) {
-        return TT_FAIL(err, TT_EMETHOD, "requests to sites must use GET, POST, PUT, PATCH or DELETE");
+        return TT_FAIL(err, TT_EMETHOD,
+                       "requests to sites must use GET, POST, PUT, PATCH or DELETE");
     }
     if (rq->path.rest.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "missing path: append a path of the site's API after /proxy/");
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "missing path: append a path of the site's API after /proxy/");
     }
     api_barrier(rq, proxy_from);
     return TT_OK;
@@ -481,7 +487,8 @@ static int check_site(const struct api_request *rq, struct tt_err *err)
 static int fail_unknown(struct proxy_request *req)
 {
     return TT_FAIL(&req->failure, TT_ETIMEOUT,
-                   "site %s received the write but did not report the result: it may or may not have been applied",
+                   "site %s received the write but did not report the result: it may or may not "
+                   "have been applied",
                    req->site);
 }
 
@@ -489,14 +496,15 @@ static void link_lost(struct api_request *rq)
 {
     struct link *link = rq->op;
     struct tt_list *next;
-    for (struct tt_list *node = link->links->pending.next; node != &link->links->pending; node = next) {
+    for (struct tt_list *node = link->links->pending.next; node != &link->links->pending;
+         node = next) {
         struct proxy_request *req = TT_CONTAINER_OF(node, struct proxy_request, node);
         next = node->next;
         if (req->link == link) {
             remove_pending(req);
             (void)(req->is_fetched ? fail_unknown(req)
-                                      : TT_FAIL(&req->failure, TT_EUNAVAILABLE,
-                                                "the link to site %s was lost", req->site));
+                                   : TT_FAIL(&req->failure, TT_EUNAVAILABLE,
+                                             "the link to site %s was lost", req->site));
             send_back(req);
         }
     }
@@ -533,7 +541,8 @@ static int handle_link(struct api_request *rq, struct tt_err *err)
     rq->op = link;
     rq->cleanup = link_lost;
     api_stream_begin(rq, "application/x-ndjson", link_drained);
-    const struct tt_http_part hello = {.bytes = TT_STR("\n")}; /* signals to the site agent that the link is open */
+    /* Signals to the site agent that the link is open. */
+    const struct tt_http_part hello = {.bytes = TT_STR("\n")};
     return tt_http_stream_write(rq->ex, &hello, 1);
 }
 
@@ -548,7 +557,8 @@ static void set_content_type(struct proxy_request *req, struct tt_str type)
     req->type[type.len] = '\0';
 }
 
-static struct proxy_request *find_request(const struct links *links, struct tt_str site, uint64_t id)
+static struct proxy_request *find_request(const struct links *links, struct tt_str site,
+                                          uint64_t id)
 {
     for (struct tt_list *node = links->pending.next; node != &links->pending; node = node->next) {
         struct proxy_request *req = TT_CONTAINER_OF(node, struct proxy_request, node);
@@ -611,8 +621,8 @@ static void begin_stream(struct link *link, struct proxy_request *req)
         }
     }
     (void)TT_FAIL(&req->failure, TT_EBUSY,
-                  "too many streams to site %s: the limit is %d, and %d per user",
-                  req->site, STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_SHARE);
+                  "too many streams to site %s: the limit is %d, and %d per user", req->site,
+                  STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_SHARE);
     write_cancel(link, req->id);
 }
 
@@ -630,7 +640,8 @@ static struct site_stream *find_stream(const struct links *links, struct tt_str 
     return NULL;
 }
 
-static int continue_stream(struct api_request *rq, const struct site_heading *heading, struct tt_err *err)
+static int continue_stream(struct api_request *rq, const struct site_heading *heading,
+                           struct tt_err *err)
 {
     const struct links *links = api_state(rq->worker, &api_site_link_feature);
     struct site_stream *stream = find_stream(links, rq->subject.site, heading->id);
@@ -640,13 +651,13 @@ static int continue_stream(struct api_request *rq, const struct site_heading *he
         return TT_FAIL(err, TT_ENOTFOUND, "no request is waiting for this response");
     }
     return heading->is_pull ? site_stream_pull(stream, rq, err)
-                           : site_stream_push(stream, rq, &chunk, err);
+                            : site_stream_push(stream, rq, &chunk, err);
 }
 
 /* ---- responses ---- */
 
 static void complete_request(struct api_request *rq, struct proxy_request *req,
-                        const struct site_heading *heading)
+                             const struct site_heading *heading)
 {
     struct link *link = req->link;
     remove_pending(req);
@@ -738,8 +749,7 @@ static int fail_expired(struct proxy_request *req)
     return is_write(req)
                ? TT_FAIL(&req->failure, TT_EUNAVAILABLE,
                          "site %s did not fetch the write: nothing was changed", req->site)
-               : TT_FAIL(&req->failure, TT_ETIMEOUT, "site %s did not respond in time",
-                         req->site);
+               : TT_FAIL(&req->failure, TT_ETIMEOUT, "site %s did not respond in time", req->site);
 }
 
 static void tick_links(void *state, struct tt_version *version)

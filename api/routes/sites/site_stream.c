@@ -28,18 +28,18 @@ struct site_stream {
     struct site_stream_config config; /* constant, except for left */
     char *user;                       /* owned; constant */
     struct chunk down, up;
-    struct site_stream_chunk kind;    /* travels with down */
+    struct site_stream_chunk kind; /* travels with down */
     struct tt_msg aborted, closed;
     /* The link's half. */
     struct api_request *push; /* waits until down is consumed; may be NULL */
     struct api_request *pull; /* waits for up; may be NULL */
-    bool is_down_in_flight;          /* down is in flight; no new chunk is accepted */
-    bool is_up_ready;            /* up is waiting for `pull` */
+    bool is_down_in_flight;   /* down is in flight; no new chunk is accepted */
+    bool is_up_ready;         /* up is waiting for `pull` */
     /* The client's half. */
     struct api_request *rq; /* NULL after the client leaves */
-    struct tt_buf input;     /* from the client; not yet sent */
-    bool is_down_ready;      /* down is waiting for the client to read */
-    bool is_up_in_flight;        /* up is in flight; `input` must wait */
+    struct tt_buf input;    /* from the client; not yet sent */
+    bool is_down_ready;     /* down is waiting for the client to read */
+    bool is_up_in_flight;   /* up is in flight; `input` must wait */
 };
 
 /* Posting cannot fail, because both loops are held while the stream exists. */
@@ -224,7 +224,8 @@ static void deliver_down(struct site_stream *stream)
 {
     const struct tt_http_part part = {.bytes = tt_buf_view(&stream->down.bytes)};
     const struct site_stream_chunk kind = stream->kind;
-    bool is_written = part.bytes.len == 0 || tt_http_stream_write(stream->rq->ex, &part, 1) == TT_OK;
+    bool is_written =
+        part.bytes.len == 0 || tt_http_stream_write(stream->rq->ex, &part, 1) == TT_OK;
     struct api_request *rq = stream->rq;
     if (!is_written || rq == NULL) {
         return;

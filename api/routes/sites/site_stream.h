@@ -48,7 +48,7 @@ int site_stream_push(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_chunk *chunk, struct tt_err *err) TT_MUST_USE;
 /* Holds the site's request `rq` and responds to it with the client's next data. */
 int site_stream_pull(struct site_stream *stream, struct api_request *rq,
-                    struct tt_err *err) TT_MUST_USE;
+                     struct tt_err *err) TT_MUST_USE;
 /* Aborts the client's response because the link was lost. `left` is no longer called. */
 void site_stream_abort(struct site_stream *stream);
 

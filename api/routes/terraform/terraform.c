@@ -47,7 +47,8 @@ static int newest_revision(struct api_request *rq, struct tt_version *version,
         r = terraform_revision_key(rq, rq->arena, name, &key, err);
     }
     *ret_item = key.len > 0 ? tt_version_get(version, key) : NULL;
-    if (r == TT_OK && key.len > 0 && !*ret_item) { /* a 404 would make Terraform recreate everything */
+    /* A 404 would make Terraform recreate everything. */
+    if (r == TT_OK && key.len > 0 && !*ret_item) {
         return TT_FAIL(err, TT_ECORRUPT,
                        "the current revision, terraformstaterevisions \"%.*s\", is missing",
                        TT_STR_ARG(name));

@@ -27,7 +27,7 @@ static int add_reservation(void *ctx, const struct tt_item *item, struct tt_err 
 }
 
 int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
-                        struct tt_err *err)
+                         struct tt_err *err)
 {
     const struct tt_object_ref revisions = {TT_STR(TERRAFORM_GROUP), TT_STR(TERRAFORM_REVISION),
                                             TT_STR(""), TT_STR("")};
@@ -39,7 +39,7 @@ int terraform_usage_read(const struct tt_admission *admission, struct terraform_
 }
 
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
-                         struct tt_err *err)
+                          struct tt_err *err)
 {
     uint64_t max = is_new ? TERRAFORM_SOFT_SIZE_MAX : TERRAFORM_TOTAL_SIZE_MAX;
     if (growth == 0 || usage->stored + usage->reserved + growth <= max) {
@@ -47,7 +47,8 @@ int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint
     }
     return TT_FAIL(
         err, TT_ENOSPACE,
-        "Terraform states use %llu MiB and locks reserve %llu MiB more, of a limit of %llu MiB%s: delete unused states and remove stale locks (tuttictl get terraformstates -A)",
+        "Terraform states use %llu MiB and locks reserve %llu MiB more, of a limit of %llu MiB%s: "
+        "delete unused states and remove stale locks (tuttictl get terraformstates -A)",
         (unsigned long long)(usage->stored >> 20), (unsigned long long)(usage->reserved >> 20),
         (unsigned long long)(max >> 20), is_new ? " for new states" : "");
 }

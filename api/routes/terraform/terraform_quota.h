@@ -24,11 +24,11 @@ struct terraform_usage {
 };
 /* Computes the usage in the admission's version. */
 int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
-                        struct tt_err *err) TT_MUST_USE;
+                         struct tt_err *err) TT_MUST_USE;
 /* Returns TT_ENOSPACE if a state may not grow by `growth` bytes. `is_new` means that it was never
  * written. */
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
-                         struct tt_err *err) TT_MUST_USE;
+                          struct tt_err *err) TT_MUST_USE;
 /* Returns the number of revisions that a state may keep at this usage. */
 size_t terraform_usage_revisions(const struct terraform_usage *usage);
 

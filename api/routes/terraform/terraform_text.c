@@ -69,7 +69,8 @@ int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *r
                    struct tt_err *err)
 {
     size_t capacity = ZSTD_compressBound(state.len);
-    TT_AUTO_FREE char *bytes = tt_try_malloc(capacity, ZSTD_COMPRESSBOUND(TT_API_TERRAFORM_SIZE_MAX));
+    TT_AUTO_FREE char *bytes =
+        tt_try_malloc(capacity, ZSTD_COMPRESSBOUND(TT_API_TERRAFORM_SIZE_MAX));
     if (!bytes) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
@@ -79,10 +80,10 @@ int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *r
     }
     size_t text_size = tt_base64_encoded_size(size);
     if (text_size > TERRAFORM_PACKED_SIZE_MAX) {
-        return TT_FAIL(
-            err, TT_ETOOLARGE,
-            "the state has %zu bytes (%zu compressed), but the compressed limit is %d: split the project, or remove large values from its resources",
-            state.len, text_size, (int)TERRAFORM_PACKED_SIZE_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the state has %zu bytes (%zu compressed), but the compressed limit is %d: "
+                       "split the project, or remove large values from its resources",
+                       state.len, text_size, (int)TERRAFORM_PACKED_SIZE_MAX);
     }
     char *text = tt_arena_alloc(arena, text_size + 1);
     if (!text) {
@@ -104,7 +105,8 @@ int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str
     ptrdiff_t size = bytes ? tt_base64_decode(packed, bytes, packed.len) : -1;
     unsigned long long state_size =
         size < 0 ? ZSTD_CONTENTSIZE_ERROR : ZSTD_getFrameContentSize(bytes, (size_t)size);
-    if (state_size > TT_API_TERRAFORM_SIZE_MAX) { /* the unknown and error values are larger still */
+    /* The unknown and error values are larger still. */
+    if (state_size > TT_API_TERRAFORM_SIZE_MAX) {
         return corrupt(err);
     }
     char *state = tt_arena_alloc(arena, (size_t)state_size + 1);

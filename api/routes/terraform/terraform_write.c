@@ -28,7 +28,7 @@ enum {
 /* ---- state ---- */
 
 static int new_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
-                      struct tt_err *err)
+                     struct tt_err *err)
 {
     struct tt_str subresource = rq->path.subresource;
     struct tt_issues found;
@@ -109,8 +109,8 @@ static int own_size(struct api_request *rq, const struct api_write *op,
 
 /* Checks that the state may grow to `size`. A lock holder was already checked when locking. */
 static int check_quota(struct api_request *rq, const struct api_write *op,
-                      const struct tt_object *state, uint64_t size, struct terraform_usage *ret_usage,
-                      struct tt_err *err)
+                       const struct tt_object *state, uint64_t size,
+                       struct terraform_usage *ret_usage, struct tt_err *err)
 {
     uint64_t own = 0;
     int r = terraform_usage_read(&op->admission, ret_usage, err);
@@ -132,8 +132,8 @@ static const struct {
 };
 
 /* Sets up a 423 response that describes the lock holder. */
-static int respond_locked(struct api_request *rq, struct api_write *op, const struct tt_object *state,
-                       struct tt_err *err)
+static int respond_locked(struct api_request *rq, struct api_write *op,
+                          const struct tt_object *state, struct tt_err *err)
 {
     yyjson_mut_val *lock = tt_json_mut_get(state->root, "status.lock");
     struct tt_json_writer w;
@@ -142,7 +142,8 @@ static int respond_locked(struct api_request *rq, struct api_write *op, const st
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     for (size_t i = 0; i < sizeof lock_members / sizeof lock_members[0]; i++) {
-        tt_json_str(&w, lock_members[i].terraform, tt_json_mut_get_str(lock, lock_members[i].tutti));
+        tt_json_str(&w, lock_members[i].terraform,
+                    tt_json_mut_get_str(lock, lock_members[i].tutti));
     }
     tt_json_object_end(&w);
     op->response_text = tt_buf_ok(&text) ? api_write_copy_str(rq, tt_buf_view(&text)) : TT_STR("");
@@ -218,7 +219,7 @@ static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_er
         return r;
     }
     return set_lock(op, &state, requested, rq->subject.user) ? save_state(rq, op, &state, err)
-                                                          : api_no_memory(err);
+                                                             : api_no_memory(err);
 }
 
 int terraform_handle_lock(struct api_request *rq, struct tt_err *err)
@@ -245,8 +246,8 @@ static int admit_unlock(struct api_request *rq, struct api_write *op, struct tt_
     if (!is_forced && !lock_allows(&state, tt_json_mut_get_str(named, "ID"))) {
         return respond_locked(rq, op, &state, err);
     }
-    return tt_json_remove_path(state.root, "status.lock") ? save_state(rq, op, &state, err)
-                                                          : TT_OK; /* already unlocked */
+    /* Already unlocked. */
+    return tt_json_remove_path(state.root, "status.lock") ? save_state(rq, op, &state, err) : TT_OK;
 }
 
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err)
@@ -295,8 +296,8 @@ static int write_body(struct api_request *rq, struct tt_str state, struct tt_str
 }
 
 /* Appends the revision's name to status.revisions, and deletes the oldest revisions. */
-static int rotate_revisions(struct api_request *rq, struct api_write *op, const struct tt_object *state,
-                     struct tt_str name, struct tt_err *err)
+static int rotate_revisions(struct api_request *rq, struct api_write *op,
+                            const struct tt_object *state, struct tt_str name, struct tt_err *err)
 {
     yyjson_mut_val *names = tt_json_mut_get(state->root, "status.revisions");
     struct terraform_usage usage;
@@ -325,7 +326,7 @@ static int rotate_revisions(struct api_request *rq, struct api_write *op, const 
 }
 
 static int update_status(struct api_write *op, const struct tt_object *state,
-                    const struct tt_object *revision, struct tt_err *err)
+                         const struct tt_object *revision, struct tt_err *err)
 {
     static const char *const same[] = {"serial", "lineage", "terraformVersion", "resources", "size",
                                        "digest", "writer"};

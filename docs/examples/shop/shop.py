@@ -1,11 +1,13 @@
-"""The shop of docs/examples/shop on two nodes that have a network and a containerd each.
+"""Runs the shop of docs/examples/shop on two nodes, each with its own network and containerd.
 
     if __name__ == "__main__":
         lan.enter()
     with Shop() as shop:
         shop.page()
 
-As a program it shows what docs/examples/shop/run promises; shop_test.py holds it to more."""
+As a script, it runs the demo that docs/examples/shop/run describes. shop_test.py makes further
+checks.
+"""
 import contextlib
 import os
 import signal
@@ -17,7 +19,7 @@ import urllib.request
 import lan
 from cluster import ROOT, Cluster, wait_for
 from ctl_test import Ctl
-from nodes import Nodes, why_not
+from nodes import Nodes, skip_reason
 
 MANIFEST = f"{ROOT}/docs/examples/shop/shop.yaml"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -33,22 +35,22 @@ def is_ready(pod):
 
 
 class Visitor(threading.Thread):
-    """Looks at the pages on all nodes in turn, each time by a connection of its own."""
+    """Requests the page from each node in turn, with a new connection for every request."""
 
     def __init__(self, shop):
         super().__init__()
         self.shop = shop
-        self.answered = 0
+        self.succeeded = 0
         self.failed = []
-        self.leaves = threading.Event()
+        self.stopping = threading.Event()
 
     def run(self):
-        while not self.leaves.wait(0.01):
+        while not self.stopping.wait(0.01):
             for name in self.shop.nodes:
                 try:
                     self.shop.page(name)
-                    self.answered += 1
-                except OSError as error:  # refused, cut, late, or another status than 200
+                    self.succeeded += 1
+                except OSError as error:  # refused, reset, timed out, or status not 200
                     self.failed.append(f"{time.monotonic():.2f} {name}: {error}")
 
     def __enter__(self):
@@ -56,12 +58,12 @@ class Visitor(threading.Thread):
         return self
 
     def __exit__(self, *_):
-        self.leaves.set()
+        self.stopping.set()
         self.join()
 
 
 class Shop:
-    """Servers, nodes, and the manifests applied as they are."""
+    """Starts the servers and nodes and applies the unmodified manifests."""
 
     def __init__(self):
         self.stack = contextlib.ExitStack()
@@ -85,13 +87,13 @@ class Shop:
     def __exit__(self, *error):
         return self.stack.__exit__(*error)
 
-    def ask(self, path, node="n1", body=None):
+    def fetch(self, path, node="n1", body=None):
         url = f"http://{self.nodes[node].address}:{PORT}{path}"
-        with urllib.request.urlopen(url, body, timeout=20) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(url, body, timeout=20) as response:
+            return response.read().decode()
 
     def page(self, node="n1"):
-        return self.ask("/", node)
+        return self.fetch("/", node)
 
     def shows(self, text, node="n1"):
         try:
@@ -100,17 +102,18 @@ class Shop:
             return False
 
     def pods(self, app):
-        """By name, also those that are leaving."""
+        """Returns the pods of an app by name, including terminating ones."""
         items = self.cluster.call("GET", f"{PODS}?labelSelector=app%3D{app}")["items"]
         return {pod["metadata"]["name"]: pod for pod in items}
 
     def change(self, name, spec):
-        """Of the pods of a Deployment."""
+        """Patches the pod template of a Deployment."""
         template = {"spec": {"template": spec}}
         return self.cluster.call("PATCH", f"{DEPLOYMENTS}/{name}", template, MERGE)
 
-    def is_declared(self, name):
-        """The Deployment has what it says, and nothing else."""
+    def is_rolled_out(self, name):
+        """Reports whether a Deployment has exactly its desired replicas, all updated and available.
+        """
         found = self.cluster.call("GET", f"{DEPLOYMENTS}/{name}")
         status, count = found["status"], found["spec"]["replicas"]
         return status.get("observedGeneration") == found["metadata"]["generation"] and all(
@@ -118,7 +121,7 @@ class Shop:
         )  # fmt: skip
 
     def replace(self, name):
-        """New pods for old ones, as `kubectl rollout restart` does it."""
+        """Replaces the pods of a Deployment, as `kubectl rollout restart` does."""
         self.change(name, {"metadata": {"annotations": {"restartedAt": str(time.time_ns())}}})
 
 
@@ -127,25 +130,25 @@ def tell(text):
 
 
 def main():
-    tell("three servers and two nodes start, and the manifests are applied")
+    tell("starting three servers and two nodes, and applying the manifests")
     with Shop() as shop:
         wait_for("the pages", lambda: shop.shows("The shop"), 60)
-        shop.ask("/cgi-bin/order", body=b"a pot of tea")
-        tell("a pot of tea was ordered on n1; this is the page on n2")
+        shop.fetch("/cgi-bin/order", body=b"a pot of tea")
+        tell("ordered a pot of tea on n1; this is the page on n2")
         print(shop.page("n2"))
         print(shop.ctl.ok("get", "pods", "-o", "wide"))
-        tell("the pages are replaced by new ones, and the leading server is killed")
+        tell("replacing the web pods and killing the leader")
         old = set(shop.pods("web"))
         with Visitor(shop) as visitor:
             shop.replace("web")
             wait_for("a new pod", lambda: set(shop.pods("web")) - old)
             shop.cluster.leader().kill()
-            wait_for("only new pods", lambda: shop.is_declared("web")
+            wait_for("only new pods", lambda: shop.is_rolled_out("web")
                      and not old & set(shop.pods("web")), 60)  # fmt: skip
-        print(f"requests meanwhile: {visitor.answered} answered, {len(visitor.failed)} failed")
+        print(f"requests during the rollout: {visitor.succeeded} succeeded, {len(visitor.failed)} failed")
         print(shop.ctl.ok("get", "pods", "-o", "wide"))
         if sys.stdin.isatty():
-            tell("have a look around, from another terminal; Enter ends it all")
+            tell("explore the cluster from another terminal; press Enter to stop it")
             print(f"sudo nsenter --net=/proc/{os.getpid()}/ns/net "
                   f"env KUBECONFIG={shop.ctl.kubeconfig} PATH={shop.cluster.build}:$PATH bash")
             input()
@@ -153,7 +156,7 @@ def main():
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    reason = why_not() or lan.why_not()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         sys.exit(reason)
     lan.enter()

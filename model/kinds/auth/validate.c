@@ -54,14 +54,14 @@ static void check_policy_rules(struct rule_check *ctx, yyjson_mut_val *role, boo
 }
 
 static void validate_role(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     (void)path; /* always the root */
     check_policy_rules(ctx, val, true);
 }
 
 static void validate_cluster_role(struct rule_check *ctx, yyjson_mut_val *val,
-                               const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     yyjson_mut_val *aggregation = yyjson_mut_obj_get(val, "aggregationRule");
     check_policy_rules(ctx, val, false);
@@ -126,7 +126,8 @@ static void check_subject(struct rule_check *ctx, yyjson_mut_val *subject, bool 
                           const struct tt_field_path *path)
 {
     bool is_account = field_equals(subject, "kind", "ServiceAccount");
-    if (!is_account && !field_equals(subject, "kind", "User") && !field_equals(subject, "kind", "Group")) {
+    if (!is_account && !field_equals(subject, "kind", "User") &&
+        !field_equals(subject, "kind", "Group")) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "kind",
                    "Unsupported value: %s: supported values: \"ServiceAccount\", \"User\", "
                    "\"Group\"",
@@ -148,7 +149,8 @@ static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_n
     size_t i, n;
     if (yyjson_mut_is_obj(ref)) {
         check_group(ctx, ref, RBAC_GROUP, &ref_path);
-        if (!field_equals(ref, "kind", "ClusterRole") && (!is_namespaced || !field_equals(ref, "kind", "Role"))) {
+        if (!field_equals(ref, "kind", "ClusterRole") &&
+            (!is_namespaced || !field_equals(ref, "kind", "Role"))) {
             rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, &ref_path, "kind",
                        "Unsupported value: %s: supported values: %s\"ClusterRole\"",
                        rule_format_value(ctx, yyjson_mut_obj_get(ref, "kind")),
@@ -164,14 +166,14 @@ static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_n
 }
 
 static void validate_role_binding(struct rule_check *ctx, yyjson_mut_val *val,
-                               const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     (void)path; /* always the root */
     check_binding(ctx, val, true);
 }
 
 static void validate_cluster_role_binding(struct rule_check *ctx, yyjson_mut_val *val,
-                                       const struct tt_field_path *path)
+                                          const struct tt_field_path *path)
 {
     (void)path; /* always the root */
     check_binding(ctx, val, false);
@@ -179,7 +181,8 @@ static void validate_cluster_role_binding(struct rule_check *ctx, yyjson_mut_val
 
 /* Rejects a change of roleRef, because permission to change the subjects was checked against that
  * role. */
-static void validate_binding_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_binding_update(struct rule_check *ctx, yyjson_mut_val *val,
+                                    yyjson_mut_val *old)
 {
     yyjson_mut_val *ref = yyjson_mut_obj_get(val, "roleRef");
     if (!tt_json_equal(ref, yyjson_mut_obj_get(old, "roleRef"))) {

@@ -34,7 +34,8 @@ static void pod_ready(struct cell *cell)
     {
         bool is_sidecar = tt_pod_is_sidecar(init);
         total += is_sidecar;
-        ready += is_sidecar && yyjson_get_bool(yyjson_obj_get(yyjson_arr_get(statuses, i), "ready"));
+        ready +=
+            is_sidecar && yyjson_get_bool(yyjson_obj_get(yyjson_arr_get(statuses, i), "ready"));
     }
     tt_buf_printf(cell->buf, "%zu/%zu", ready, total);
 }
@@ -65,8 +66,9 @@ static bool init_reason(struct cell *cell, struct tt_buf *reason)
         yyjson_val *terminated = tt_json_get(status, "state.terminated");
         struct tt_str waiting = tt_json_get_str(status, "state.waiting.reason");
         bool is_started_sidecar = tt_pod_is_sidecar(yyjson_arr_get(specs, i)) &&
-                      yyjson_get_bool(yyjson_obj_get(status, "started"));
-        if (is_started_sidecar || (terminated != NULL && tt_json_get_i64(terminated, "exitCode", 0) == 0)) {
+                                  yyjson_get_bool(yyjson_obj_get(status, "started"));
+        if (is_started_sidecar ||
+            (terminated != NULL && tt_json_get_i64(terminated, "exitCode", 0) == 0)) {
             continue;
         }
         if (terminated != NULL) {

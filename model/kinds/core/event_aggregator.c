@@ -78,7 +78,8 @@ static struct token_bucket *bucket_new(struct tt_event_aggregator *aggregator, s
 }
 
 /* Takes one token from the object's bucket. Returns false if the bucket is empty. */
-static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str object, uint64_t now_ms)
+static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str object,
+                       uint64_t now_ms)
 {
     struct token_bucket *token_bucket = tt_map_get(aggregator->objects, object);
     if (token_bucket == NULL) {
@@ -86,11 +87,13 @@ static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str obj
     }
     tt_list_remove(&token_bucket->age);
     tt_list_push_back(&aggregator->objects_by_age, &token_bucket->age);
-    uint64_t passed_ms = now_ms > token_bucket->refilled_ms ? now_ms - token_bucket->refilled_ms : 0;
+    uint64_t passed_ms =
+        now_ms > token_bucket->refilled_ms ? now_ms - token_bucket->refilled_ms : 0;
     uint64_t more = passed_ms / REFILL_MS;
     if (more > 0) {
         token_bucket->refilled_ms += more * REFILL_MS;
-        token_bucket->left = more > BURST - token_bucket->left ? BURST : token_bucket->left + (unsigned)more;
+        token_bucket->left =
+            more > BURST - token_bucket->left ? BURST : token_bucket->left + (unsigned)more;
     }
     if (token_bucket->left == 0) {
         return false;
@@ -102,21 +105,24 @@ static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str obj
 /* ---- entries ---- */
 
 /* Writes the deduplication key. Its first *ret_object_size bytes identify the object. */
-static void write_key(struct tt_buf *buf, const struct tt_event_occurrence *occurrence, size_t *ret_object_size)
+static void write_key(struct tt_buf *buf, const struct tt_event_occurrence *occurrence,
+                      size_t *ret_object_size)
 {
     struct tt_str message = occurrence->message;
     if (message.len > TT_EVENT_MESSAGE_MAX) {
         message.len = TT_EVENT_MESSAGE_MAX;
-        while (message.len > 0 && ((uint8_t)occurrence->message.ptr[message.len] & 0xc0u) == 0x80u) {
+        while (message.len > 0 &&
+               ((uint8_t)occurrence->message.ptr[message.len] & 0xc0u) == 0x80u) {
             message.len--; /* do not split a UTF-8 character */
         }
     }
     tt_buf_printf(buf, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s\n", TT_STR_ARG(occurrence->api_version),
-                  TT_STR_ARG(occurrence->kind), TT_STR_ARG(occurrence->ns), TT_STR_ARG(occurrence->name),
-                  TT_STR_ARG(occurrence->uid));
+                  TT_STR_ARG(occurrence->kind), TT_STR_ARG(occurrence->ns),
+                  TT_STR_ARG(occurrence->name), TT_STR_ARG(occurrence->uid));
     *ret_object_size = buf->len;
-    tt_buf_printf(buf, "%.*s\n%s\n%s\n%s\n", TT_STR_ARG(occurrence->field_path), occurrence->component,
-                  occurrence->warning ? "Warning" : "Normal", occurrence->reason);
+    tt_buf_printf(buf, "%.*s\n%s\n%s\n%s\n", TT_STR_ARG(occurrence->field_path),
+                  occurrence->component, occurrence->warning ? "Warning" : "Normal",
+                  occurrence->reason);
     tt_buf_str(buf, message);
 }
 
@@ -135,7 +141,8 @@ static void split_key(struct entry *entry)
 }
 
 /* Starts a new Event with a unique name and a count of 0. */
-static void start_event(struct tt_event_aggregator *aggregator, struct entry *entry, uint64_t now_ms)
+static void start_event(struct tt_event_aggregator *aggregator, struct entry *entry,
+                        uint64_t now_ms)
 {
     struct tt_event *event = &entry->event;
     uint64_t hash = tt_fnv1a(TT_FNV_OFFSET_BASIS, entry->key, entry->key_size);
@@ -186,7 +193,8 @@ static void queue(struct tt_event_aggregator *aggregator, struct entry *entry)
     aggregator->waiting_count++;
 }
 
-static struct entry *entry_of(struct tt_event_aggregator *aggregator, struct tt_str key, uint64_t now_ms)
+static struct entry *entry_of(struct tt_event_aggregator *aggregator, struct tt_str key,
+                              uint64_t now_ms)
 {
     struct entry *entry = tt_map_get(aggregator->events, key);
     if (entry == NULL && evict_if_full(aggregator)) {
@@ -199,8 +207,8 @@ static struct entry *entry_of(struct tt_event_aggregator *aggregator, struct tt_
     return entry;
 }
 
-void tt_event_aggregator_record(struct tt_event_aggregator *aggregator, const struct tt_event_occurrence *occurrence,
-                        uint64_t now_ms)
+void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
+                                const struct tt_event_occurrence *occurrence, uint64_t now_ms)
 {
     TT_AUTO_BUF struct tt_buf key;
     size_t object_size = 0;
@@ -250,8 +258,8 @@ const struct tt_event *tt_event_aggregator_take(struct tt_event_aggregator *aggr
     return &entry->event;
 }
 
-void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator, const struct tt_event *event,
-                          enum tt_event_outcome outcome)
+void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator,
+                                  const struct tt_event *event, enum tt_event_outcome outcome)
 {
     struct entry *entry = TT_CONTAINER_OF(event, struct entry, event);
     TT_ASSERT(entry->is_taken && !entry->is_waiting);

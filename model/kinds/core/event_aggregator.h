@@ -57,8 +57,8 @@ struct tt_event {
     bool exists;                   /* already written; needs only a patch */
 };
 struct tt_event_stats {
-    uint64_t written; /* completed as TT_EVENT_WRITTEN */
-    uint64_t dropped; /* discarded occurrences and failed Events */
+    uint64_t written;   /* completed as TT_EVENT_WRITTEN */
+    uint64_t dropped;   /* discarded occurrences and failed Events */
     uint64_t throttled; /* occurrences deferred by the rate limit */
 };
 
@@ -67,20 +67,21 @@ struct tt_event_aggregator;
 struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed);
 void tt_event_aggregator_free(struct tt_event_aggregator *aggregator);
 TT_DEFINE_AUTO(tt_event_aggregator)
-void tt_event_aggregator_record(struct tt_event_aggregator *aggregator, const struct tt_event_occurrence *occurrence,
-                        uint64_t now_ms);
-bool tt_event_aggregator_has_pending(const struct tt_event_aggregator *aggregator); /* an Event is queued */
+void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
+                                const struct tt_event_occurrence *occurrence, uint64_t now_ms);
+/* An Event is queued. */
+bool tt_event_aggregator_has_pending(const struct tt_event_aggregator *aggregator);
 /* Dequeues the oldest queued Event, or returns NULL. The caller must pass each taken Event to
  * tt_event_aggregator_complete. */
 const struct tt_event *tt_event_aggregator_take(struct tt_event_aggregator *aggregator);
 enum tt_event_outcome {
     TT_EVENT_WRITTEN,
-    TT_EVENT_RETRY, /* dropped after a few attempts */
-    TT_EVENT_NOT_FOUND,  /* the stored Event was deleted; recreate it */
+    TT_EVENT_RETRY,     /* dropped after a few attempts */
+    TT_EVENT_NOT_FOUND, /* the stored Event was deleted; recreate it */
     TT_EVENT_DROPPED,
 };
-void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator, const struct tt_event *event,
-                          enum tt_event_outcome outcome);
+void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator,
+                                  const struct tt_event *event, enum tt_event_outcome outcome);
 struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator *aggregator);
 
 /* tt_event_write writes the whole Event as JSON. tt_event_write_patch writes the merge patch that

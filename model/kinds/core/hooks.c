@@ -79,8 +79,8 @@ static bool namespace_set_terminating(struct tt_object *ns)
 
 static const char *const protected_namespaces[] = {"default", "kube-system", "kube-public", NULL};
 
-static const char *const protected_priorities[] = {"system-cluster-critical", "system-node-critical",
-                                                 NULL};
+static const char *const protected_priorities[] = {"system-cluster-critical",
+                                                   "system-node-critical", NULL};
 
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("", "Pod", "pods"),
@@ -91,8 +91,9 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("coordination.k8s.io", "Lease", "leases"), .strategy.agents = TT_AGENT_LEASE},
     {TT_KIND("", "Node", "nodes"), .strategy.agents = TT_AGENT_NODE, .warnings = node_warnings,
      .stack_rejection = "agents register nodes"},
-    {TT_KIND("", "Secret", "secrets"),
-     .strategy = {.agents = TT_AGENT_REFERENCED, .is_encrypted = true, .normalize = kinds_normalize_secret}},
+    {TT_KIND("", "Secret", "secrets"), .strategy = {.agents = TT_AGENT_REFERENCED,
+                                                    .is_encrypted = true,
+                                                    .normalize = kinds_normalize_secret}},
     {TT_KIND("", "ConfigMap", "configmaps"), .strategy.agents = TT_AGENT_REFERENCED},
     {TT_KIND("", "Event", "events"), .strategy.agents = TT_AGENT_EVENTS,
      .stack_rejection = "events are records, not desired state"},
@@ -113,8 +114,10 @@ static const struct tt_kind_hooks kinds[] = {
 };
 
 static const struct tt_rule *const validators[] = {
-    kinds_validate_core,      kinds_validate_container,  kinds_validate_pod,    kinds_validate_quota,
-    kinds_validate_resources, kinds_validate_scheduling, kinds_validate_volume, NULL,
+    kinds_validate_core,      kinds_validate_container,
+    kinds_validate_pod,       kinds_validate_quota,
+    kinds_validate_resources, kinds_validate_scheduling,
+    kinds_validate_volume,    NULL,
 };
 
 const struct tt_area kinds_area_core = {

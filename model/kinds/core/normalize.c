@@ -43,7 +43,8 @@ bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
             return false;
         }
     }
-    return tt_json_merge_patch(doc, data, added, &data, NULL) == TT_OK && /* scales to many entries */
+    /* Scales to many entries. */
+    return tt_json_merge_patch(doc, data, added, &data, NULL) == TT_OK &&
            tt_json_remove(secret, TT_STR("stringData"));
 }
 
@@ -74,6 +75,6 @@ bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson
                ? strategy->normalize(doc, root)
                : normalize_pod_spec(doc, tt_json_mut_get(root, "spec.template.spec")) &&
                      normalize_pod_spec(doc, tt_json_mut_get(root, "template.spec")) &&
-                     normalize_pod_spec(doc,
-                                   tt_json_mut_get(root, "spec.jobTemplate.spec.template.spec"));
+                     normalize_pod_spec(
+                         doc, tt_json_mut_get(root, "spec.jobTemplate.spec.template.spec"));
 }

@@ -122,8 +122,8 @@ static int add_volume(yyjson_mut_doc *doc, yyjson_mut_val *spec, const char *nam
     yyjson_mut_doc *parsed = NULL;
     int size = snprintf(text, sizeof text, volume_format, name);
     TT_ASSERT(size > 0 && (size_t)size < sizeof text);
-    int r = tt_json_parse(arena, tt_str(text, (size_t)size), TT_JSON_DUPLICATES_REJECT, NULL, &parsed,
-                          err);
+    int r = tt_json_parse(arena, tt_str(text, (size_t)size), TT_JSON_DUPLICATES_REJECT, NULL,
+                          &parsed, err);
     if (r) {
         return r;
     }
@@ -162,7 +162,7 @@ static int copy_pull_secrets(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_v
 }
 
 int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
-                        const struct tt_pod_account *account, struct tt_err *err)
+                         const struct tt_pod_account *account, struct tt_err *err)
 {
     struct tt_str name = tt_pod_account_name(pod);
     yyjson_mut_val *spec = yyjson_mut_obj_get(pod, "spec");

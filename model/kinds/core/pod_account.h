@@ -21,12 +21,12 @@
 struct tt_str tt_pod_account_name(yyjson_mut_val *pod);
 
 struct tt_pod_account {
-    yyjson_val *object; /* as stored; NULL: not found (allowed for "default") */
-    bool has_tokens;    /* TT_TOKEN_KEYS_ROW exists */
-    struct tt_str ns;   /* for error messages */
+    yyjson_val *object;     /* as stored; NULL: not found (allowed for "default") */
+    bool has_tokens;        /* TT_TOKEN_KEYS_ROW exists */
+    struct tt_str ns;       /* for error messages */
     uint64_t volume_random; /* random suffix of the volume name */
 };
 int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
-                        const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;
+                         const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;
 
 #endif

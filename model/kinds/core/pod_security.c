@@ -57,7 +57,8 @@ bool tt_sysctl_is_safe(struct tt_str name)
 
 /* Appends a violation in the form `what (pod must ...value)`. A long value is elided: the pod's
  * author controls it, and overflowing the buffer could hide the violations and admit the pod. */
-static void add_violation(const struct checker *checker, const char *what, const char *must, struct tt_str value)
+static void add_violation(const struct checker *checker, const char *what, const char *must,
+                          struct tt_str value)
 {
     value = value.len > VALUE_SIZE_MAX ? TT_STR("...") : value;
     tt_buf_printf(checker->out, "%s%s (%s %s%.*s)", checker->out->len > 0 ? ", " : "", what,
@@ -86,7 +87,8 @@ static void check_context(const struct checker *checker, yyjson_mut_val *context
     forbid(checker, is_true(context, "windowsOptions.hostProcess"), "hostProcess",
            "must not set securityContext.windowsOptions.hostProcess=true");
     if (!is_one_of(type, types)) {
-        add_violation(checker, "seLinuxOptions", "must not set securityContext.seLinuxOptions.type to ", type);
+        add_violation(checker, "seLinuxOptions",
+                      "must not set securityContext.seLinuxOptions.type to ", type);
     }
     forbid(checker,
            tt_json_mut_get_str(context, "seLinuxOptions.user").len > 0 ||
@@ -118,8 +120,9 @@ static void check_capabilities(const struct checker *checker, yyjson_mut_val *co
         struct tt_str text = tt_json_mut_str_of(name);
         if (!is_one_of(text, checker->is_restricted ? restricted_caps : baseline_caps)) {
             add_violation(checker,
-                checker->is_restricted ? "unrestricted capabilities" : "non-default capabilities",
-                "must not include in securityContext.capabilities.add ", text);
+                          checker->is_restricted ? "unrestricted capabilities"
+                                                 : "non-default capabilities",
+                          "must not include in securityContext.capabilities.add ", text);
         }
     }
     yyjson_mut_arr_foreach(tt_json_mut_get(context, "capabilities.drop"), i, count, name)
@@ -185,10 +188,11 @@ static void check_volumes(const struct checker *checker, yyjson_mut_val *volumes
             struct tt_str type = tt_json_mut_str_of(key);
             bool is_set = !yyjson_mut_is_null(value);
             if (is_set && checker->is_restricted && !is_one_of(type, allowed)) {
-                add_violation(checker, "restricted volume types", "must not use volumes of the type ", type);
+                add_violation(checker, "restricted volume types",
+                              "must not use volumes of the type ", type);
             } else if (is_set && tt_str_eq_c(type, "hostPath")) {
                 add_violation(checker, "hostPath volumes", "must not use the volume ",
-                    tt_json_mut_get_str(volume, "name"));
+                              tt_json_mut_get_str(volume, "name"));
             }
         }
     }
@@ -229,9 +233,9 @@ void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
 {
     static const char *const lists[] = {"initContainers", "containers", "ephemeralContainers"};
     struct checker checker = {.is_restricted = level == TT_POD_RESTRICTED,
-                          .context = yyjson_mut_obj_get(spec, "securityContext"),
-                          .where = "pod",
-                          .out = out};
+                              .context = yyjson_mut_obj_get(spec, "securityContext"),
+                              .where = "pod",
+                              .out = out};
     if (level == TT_POD_PRIVILEGED) {
         return;
     }
@@ -242,8 +246,9 @@ void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
         yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[i]), j, count, container)
         {
             struct tt_str name = tt_str_head(tt_json_mut_get_str(container, "name"), 63);
+            /* Cannot truncate. */
             (void)snprintf(checker.where, sizeof checker.where, "container \"%.*s\"",
-                           TT_STR_ARG(name)); /* cannot truncate */
+                           TT_STR_ARG(name));
             check_container(&checker, container);
         }
     }

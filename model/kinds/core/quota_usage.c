@@ -66,11 +66,12 @@ static struct tt_str scope_value(struct tt_str scope, yyjson_val *pod)
 {
     bool is_best_effort = tt_str_eq_c(tt_json_get_str(pod, "status.qosClass"), "BestEffort");
     bool has_deadline = tt_json_get_i64(pod, "spec.activeDeadlineSeconds", -1) >= 0;
-    bool is_in = (tt_str_eq_c(scope, "BestEffort") && is_best_effort) ||
-                 (tt_str_eq_c(scope, "NotBestEffort") && !is_best_effort) ||
-                 (tt_str_eq_c(scope, "Terminating") && has_deadline) ||
-                 (tt_str_eq_c(scope, "NotTerminating") && !has_deadline) ||
-                 (tt_str_eq_c(scope, "CrossNamespacePodAffinity") && has_cross_namespace_affinity(pod));
+    bool is_in =
+        (tt_str_eq_c(scope, "BestEffort") && is_best_effort) ||
+        (tt_str_eq_c(scope, "NotBestEffort") && !is_best_effort) ||
+        (tt_str_eq_c(scope, "Terminating") && has_deadline) ||
+        (tt_str_eq_c(scope, "NotTerminating") && !has_deadline) ||
+        (tt_str_eq_c(scope, "CrossNamespacePodAffinity") && has_cross_namespace_affinity(pod));
     return tt_str_eq_c(scope, "PriorityClass") ? tt_json_get_str(pod, "spec.priorityClassName")
            : is_in                             ? scope
                                                : TT_STR("");
@@ -100,7 +101,7 @@ bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object)
     yyjson_val *item;
     size_t i, n;
     bool matches = (yyjson_arr_size(scopes) == 0 && yyjson_arr_size(expressions) == 0) ||
-                  is_of(object, "pods");
+                   is_of(object, "pods");
     yyjson_arr_foreach(scopes, i, n, item)
     {
         matches = matches && scope_value(tt_json_str_of(item), object->root).len > 0;
@@ -136,19 +137,21 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
 {
     struct tt_quantity one;
     struct tt_quantity sidecars = {.nano = 0}; /* sum of the sidecars so far */
-    struct tt_quantity peak = {.nano = 0};   /* maximum during initialization */
+    struct tt_quantity peak = {.nano = 0};     /* maximum during initialization */
     yyjson_val *container;
     size_t i, n;
     bool any = false;
     *ret_amount = (struct tt_quantity){.nano = 0};
     yyjson_arr_foreach(yyjson_obj_get(spec, "containers"), i, n, container)
     {
-        any |= read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        any |=
+            read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
         tt_quota_add(ret_amount, &one);
     }
     yyjson_arr_foreach(yyjson_obj_get(spec, "initContainers"), i, n, container)
     {
-        any |= read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        any |=
+            read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
         if (tt_pod_is_sidecar(container)) {
             tt_quota_add(&sidecars, &one);
         } else {
@@ -177,8 +180,9 @@ static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantit
     bool is_limit = tt_str_starts(name, TT_STR("limits."));
     bool is_request = tt_str_starts(name, TT_STR("requests."));
     struct tt_str resource = tt_str_skip(name, is_limit ? 7 : is_request ? 9 : 0);
+    /* Zero if unspecified. */
     (void)tt_pod_amount(yyjson_obj_get(pod, "spec"), is_limit ? "limits" : "requests", resource,
-                        ret); /* zero if unspecified */
+                        ret);
 }
 
 static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt_quantity *ret)

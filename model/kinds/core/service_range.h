@@ -9,12 +9,12 @@
 #include "base/cidr.h"
 
 #define TT_SERVICE_RANGE_TEXT "10.96.0.0/16"
-#define TT_SERVICE_DNS_TEXT "10.96.0.10"
+#define TT_SERVICE_DNS_TEXT   "10.96.0.10"
 
 enum {
     TT_SERVICE_RANGE_FIRST = 0x0a600000, /* 10.96.0.0 */
     TT_SERVICE_RANGE_BITS = 16,
-    TT_SERVICE_API = TT_SERVICE_RANGE_FIRST + 1,    /* the "kubernetes" Service */
+    TT_SERVICE_API = TT_SERVICE_RANGE_FIRST + 1,  /* the "kubernetes" Service */
     TT_SERVICE_DNS = TT_SERVICE_RANGE_FIRST + 10, /* cluster DNS */
     TT_NODE_PORT_FIRST = 30000,
     TT_NODE_PORT_LAST = 32767,

@@ -30,7 +30,7 @@ static size_t data_size(yyjson_mut_val *map)
 }
 
 static void validate_config_map(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                const struct tt_field_path *path)
 {
     yyjson_mut_val *data = yyjson_mut_obj_get(val, "data");
     yyjson_mut_val *binary = yyjson_mut_obj_get(val, "binaryData");
@@ -70,7 +70,8 @@ static void check_immutable(struct rule_check *ctx, yyjson_mut_val *val, yyjson_
     }
 }
 
-static void validate_config_map_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_config_map_update(struct rule_check *ctx, yyjson_mut_val *val,
+                                       yyjson_mut_val *old)
 {
     static const char *const fields[] = {"data", "binaryData"};
     check_immutable(ctx, val, old, fields, 2);
@@ -94,7 +95,7 @@ static const struct {
 };
 
 static void validate_secret(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     yyjson_mut_val *data = yyjson_mut_obj_get(val, "data");
     for (size_t i = 0; i < sizeof secret_keys / sizeof secret_keys[0]; i++) {
@@ -153,7 +154,7 @@ static bool default_service_spec(struct rule_default *ctx, yyjson_mut_val *val)
 }
 
 static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
-                               const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     bool external = is_str(val, "type", "ExternalName");
     bool headless = is_str(val, "clusterIP", "None");
@@ -189,7 +190,8 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void validate_service_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_service_update(struct rule_check *ctx, yyjson_mut_val *val,
+                                    yyjson_mut_val *old)
 {
     struct tt_str old_value = tt_json_mut_get_str(old, "spec.clusterIP");
     struct tt_str new_value = tt_json_mut_get_str(val, "spec.clusterIP");
@@ -208,7 +210,7 @@ static bool default_service_port(struct rule_default *ctx, yyjson_mut_val *val)
     yyjson_mut_val *target = yyjson_mut_obj_get(val, "targetPort");
     int64_t number = 0;
     bool is_set = yyjson_mut_is_str(target) ? yyjson_mut_get_len(target) > 0
-                                             : tt_json_mut_to_i64(target, &number) && number != 0;
+                                            : tt_json_mut_to_i64(target, &number) && number != 0;
     return port == NULL || is_set ||
            tt_json_put(ctx->doc, val, TT_STR("targetPort"), tt_json_copy(ctx->doc, port));
 }
@@ -231,19 +233,20 @@ static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, c
     if (first == 0 || first == 127 || first >= 224 ||
         (!is_v6 && address >> 16 == (169u << 8 | 254u))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
-                   "Invalid value: \"%.*s\": may not be unspecified, or in the loopback range (127.0.0.0/8), the link-local range (169.254.0.0/16) or the multicast range",
+                   "Invalid value: \"%.*s\": may not be unspecified, or in the loopback range "
+                   "(127.0.0.0/8), the link-local range (169.254.0.0/16) or the multicast range",
                    TT_STR_ARG(text));
     }
 }
 
 static void validate_endpoint_address(struct rule_check *ctx, yyjson_mut_val *val,
-                                   const struct tt_field_path *path)
+                                      const struct tt_field_path *path)
 {
     check_endpoint_address(ctx, tt_json_mut_get_str(val, "ip"), "ip", path);
 }
 
 static void validate_endpoint(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     size_t index;
     size_t count;
@@ -258,14 +261,15 @@ static void validate_endpoint(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_event(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     struct tt_str involved_ns = tt_json_mut_get_str(val, "involvedObject.namespace");
     struct tt_str ns = tt_json_mut_get_str(val, "metadata.namespace");
     if (involved_ns.len > 0 && !tt_str_eq(involved_ns, ns)) {
         struct tt_field_path here = {.parent = path, .name = TT_STR("involvedObject")};
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "namespace",
-                   "Invalid value: \"%.*s\": does not match event.namespace", TT_STR_ARG(involved_ns));
+                   "Invalid value: \"%.*s\": does not match event.namespace",
+                   TT_STR_ARG(involved_ns));
     }
 }
 

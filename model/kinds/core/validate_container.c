@@ -116,17 +116,18 @@ static void check_mounts(struct rule_check *ctx, yyjson_mut_val *container,
 /* Checks the fields that depend on the container's list. An ordinary init container exits before
  * the others start, so it cannot have probes or hooks. */
 static void check_init_fields(struct rule_check *ctx, yyjson_mut_val *container,
-                        const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     static const char *const long_running[] = {"lifecycle", "livenessProbe", "readinessProbe",
-                                          "startupProbe"};
+                                               "startupProbe"};
     bool restarts = tt_json_mut_get_str(container, "restartPolicy").len > 0;
     bool is_init = path->parent != NULL && tt_str_eq_c(path->parent->name, "initContainers");
     if (!is_init && restarts) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "restartPolicy",
                    "Forbidden: may not be set for non-init containers");
     }
-    for (size_t i = 0; is_init && !restarts && i < sizeof long_running / sizeof long_running[0]; i++) {
+    for (size_t i = 0; is_init && !restarts && i < sizeof long_running / sizeof long_running[0];
+         i++) {
         if (yyjson_mut_obj_get(container, long_running[i]) != NULL) {
             rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, long_running[i], WITHOUT_RESTART);
         }
@@ -134,7 +135,7 @@ static void check_init_fields(struct rule_check *ctx, yyjson_mut_val *container,
 }
 
 static void validate_container(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     check_image(ctx, val, path);
     check_ports(ctx, val, path);
@@ -167,7 +168,7 @@ static void check_handlers(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_probe(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     int64_t successes = 1;
     bool is_readiness = tt_str_eq_c(path->name, "readinessProbe");
@@ -179,14 +180,15 @@ static void validate_probe(struct rule_check *ctx, yyjson_mut_val *val,
                    "Invalid value: %lld: must be 1", (long long)successes);
     }
     if (is_readiness && yyjson_mut_obj_get(val, "terminationGracePeriodSeconds") != NULL) {
-        rule_cause(ctx, TT_ISSUE_INVALID, path, "terminationGracePeriodSeconds",
-                   "Invalid value: %s: must not be set for readinessProbes",
-                   rule_format_value(ctx, yyjson_mut_obj_get(val, "terminationGracePeriodSeconds")));
+        rule_cause(
+            ctx, TT_ISSUE_INVALID, path, "terminationGracePeriodSeconds",
+            "Invalid value: %s: must not be set for readinessProbes",
+            rule_format_value(ctx, yyjson_mut_obj_get(val, "terminationGracePeriodSeconds")));
     }
 }
 
 static void validate_lifecycle(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     static const char *const hooks[] = {"postStart", "preStop"};
     for (size_t i = 0; i < 2; i++) {
@@ -201,7 +203,7 @@ static void validate_lifecycle(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- environment ---- */
 
 static void validate_env_var(struct rule_check *ctx, yyjson_mut_val *val,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     yyjson_mut_val *from = yyjson_mut_obj_get(val, "valueFrom");
     size_t sources = yyjson_mut_obj_size(from);
@@ -223,7 +225,7 @@ static void validate_env_var(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Requires a valid name in a reference to a ConfigMap or Secret. */
 static void validate_reference(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     struct tt_str name = tt_json_mut_get_str(val, "name");
     const char *why = format_dns1123_subdomain(name);
@@ -236,7 +238,7 @@ static void validate_reference(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_env_from(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     bool is_map = yyjson_mut_obj_get(val, "configMapRef") != NULL;
     bool is_secret = yyjson_mut_obj_get(val, "secretRef") != NULL;
@@ -251,7 +253,7 @@ static void validate_env_from(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- security context ---- */
 
 static void validate_security_context(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                                      const struct tt_field_path *path)
 {
     yyjson_mut_val *added = tt_json_mut_get(val, "capabilities.add"), *name;
     size_t i, n;
@@ -280,7 +282,7 @@ static void validate_security_context(struct rule_check *ctx, yyjson_mut_val *va
 /* Validates a seccomp or AppArmor profile: localhostProfile is set if and only if the type is
  * Localhost. */
 static void validate_profile(struct rule_check *ctx, yyjson_mut_val *val,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     const char *what = tt_str_eq_c(path->name, "appArmorProfile") ? "AppArmor" : "seccomp";
     bool is_local = tt_str_eq_c(tt_json_mut_get_str(val, "type"), "Localhost");

@@ -26,7 +26,8 @@ static bool default_pod_spec(struct rule_default *ctx, yyjson_mut_val *val)
     if (name.len > 0) {
         return tt_json_put_str(ctx->doc, val, TT_STR("serviceAccount"), name);
     }
-    return deprecated.len == 0 || tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), deprecated);
+    return deprecated.len == 0 ||
+           tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), deprecated);
 }
 
 /* The names declared in a pod, for checking references and duplicates. */
@@ -238,7 +239,7 @@ static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
 }
 
 static void check_creation_fields(struct rule_check *ctx, yyjson_mut_val *spec,
-                       const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     /* Ephemeral containers are added through the subresource, which increments the generation. */
     if (size_of(spec, "ephemeralContainers") > 0 &&
@@ -265,7 +266,7 @@ static size_t count_ports(yyjson_mut_val *spec, const char *list)
 }
 
 static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     struct parts parts;
     size_t containers = size_of(val, "containers"), inits = size_of(val, "initContainers");

@@ -62,7 +62,7 @@ static void check_order(struct rule_check *ctx, yyjson_mut_val *val, const char 
 }
 
 static void validate_limit(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     static const char *const pairs[][2] = {{"min", "max"},
                                            {"min", "defaultRequest"},
@@ -124,7 +124,7 @@ static bool has_scope(yyjson_mut_val *spec, const char *scope)
 }
 
 static void validate_quota(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     struct tt_field_path list = {.parent = path, .name = TT_STR("hard")};
     struct tt_field_path here = {.parent = &list, .is_key = true};
@@ -147,8 +147,8 @@ static void validate_quota(struct rule_check *ctx, yyjson_mut_val *val,
                        "Invalid value: %s: must be greater than or equal to 0",
                        rule_format_value(ctx, value));
         }
-        bool fits_scope =
-            has_scope(val, "BestEffort") ? tt_str_eq_c(here.name, "pods") : is_pod_resource(here.name);
+        bool fits_scope = has_scope(val, "BestEffort") ? tt_str_eq_c(here.name, "pods")
+                                                       : is_pod_resource(here.name);
         if (has_scopes && !fits_scope) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "scopes",
                        "Invalid value: %s: unsupported scope applied to resource",

@@ -59,7 +59,9 @@ static void check_name(struct rule_check *ctx, struct tt_str name, const struct 
                     tt_str_eq_c(name, "ephemeral-storage") || is_huge(name);
     if (tt_str_find(name, '/') < 0 && !is_known) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
-                   "Invalid value: \"%.*s\": must be a standard resource for containers (cpu, memory, ephemeral-storage, hugepages-SIZE) or a fully qualified extended resource (example.com/gpu)",
+                   "Invalid value: \"%.*s\": must be a standard resource for containers (cpu, "
+                   "memory, ephemeral-storage, hugepages-SIZE) or a fully qualified extended "
+                   "resource (example.com/gpu)",
                    TT_STR_ARG(tt_str_head(name, 128)));
     } else if (!is_native(name) && tt_str_starts(name, TT_STR("requests."))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
@@ -82,7 +84,8 @@ static bool check_amount(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (ret->nano < 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
-                   "Invalid value: %s: must be greater than or equal to 0", rule_format_value(ctx, val));
+                   "Invalid value: %s: must be greater than or equal to 0",
+                   rule_format_value(ctx, val));
         return false;
     }
     if (is_countable(path->name) && !is_integer(ret)) {
@@ -113,9 +116,9 @@ static void check_request(struct rule_check *ctx, yyjson_mut_val *limits, yyjson
     int order = tt_quantity_cmp(&request, &limit);
     if (order > 0 || (order != 0 && is_countable(name))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path->parent, "",
-                   "Invalid value: %s: must be %s to %.*s limit of %.*s", rule_format_value(ctx, val),
-                   is_countable(name) ? "equal" : "less than or equal", TT_STR_ARG(name),
-                   TT_STR_ARG(tt_json_mut_str_of(limit_val)));
+                   "Invalid value: %s: must be %s to %.*s limit of %.*s",
+                   rule_format_value(ctx, val), is_countable(name) ? "equal" : "less than or equal",
+                   TT_STR_ARG(name), TT_STR_ARG(tt_json_mut_str_of(limit_val)));
     }
 }
 
@@ -133,7 +136,7 @@ static bool has_too_many(struct rule_check *ctx, yyjson_mut_val *val, const char
 }
 
 static void validate_resources(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     yyjson_mut_val *limits = yyjson_mut_obj_get(val, "limits");
     yyjson_mut_val *requests = yyjson_mut_obj_get(val, "requests"), *key, *item;
@@ -184,7 +187,7 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
 {
     static const char *const cpu_divisors[] = {"0", "1m", "1"};
     static const char *const byte_divisors[] = {"0",  "1",   "1k",  "1M",  "1G",  "1T",  "1P",
-                                           "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"};
+                                                "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"};
     char text[TT_QUANTITY_TEXT_SIZE];
     struct tt_quantity divisor;
     if (!tt_quantity_parse(tt_json_mut_str_of(val), &divisor)) {
@@ -192,7 +195,8 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
     }
     struct tt_str canonical = tt_str(text, tt_quantity_format(&divisor, text));
     if (is_cpu ? !is_one_of(canonical, cpu_divisors, sizeof cpu_divisors / sizeof cpu_divisors[0])
-               : !is_one_of(canonical, byte_divisors, sizeof byte_divisors / sizeof byte_divisors[0])) {
+               : !is_one_of(canonical, byte_divisors,
+                            sizeof byte_divisors / sizeof byte_divisors[0])) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "divisor",
                    "Invalid value: %s: only divisor's values %s are supported with this resource",
                    rule_format_value(ctx, val),
@@ -203,7 +207,7 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
 /* Validates a resourceFieldRef. An environment variable defaults to its own container, but a volume
  * file must name one. */
 static void validate_resource_field(struct rule_check *ctx, yyjson_mut_val *val,
-                                 const struct tt_field_path *path)
+                                    const struct tt_field_path *path)
 {
     static const char *const known[] = {
         "limits.cpu",   "limits.memory",   "limits.ephemeral-storage",
@@ -229,7 +233,7 @@ static void validate_resource_field(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- warnings ---- */
 
 void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
-                          const struct tt_field_path *path)
+                        const struct tt_field_path *path)
 {
     static const char *const lists[] = {"limits", "requests"};
     static const char *const bytes[] = {"memory", "ephemeral-storage"};
@@ -242,9 +246,10 @@ void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
         struct tt_quantity amount;
         if (tt_quantity_parse(text, &amount) && !is_integer(&amount)) {
             struct tt_str field = tt_field_path_format(&here, issues->arena);
-            tt_issues_add(issues, TT_ISSUE_INVALID, field,
-                          "%.*s: fractional byte value \"%.*s\": m means milli; did you mean M or Mi?",
-                          TT_STR_ARG(field), TT_STR_ARG(text));
+            tt_issues_add(
+                issues, TT_ISSUE_INVALID, field,
+                "%.*s: fractional byte value \"%.*s\": m means milli; did you mean M or Mi?",
+                TT_STR_ARG(field), TT_STR_ARG(text));
         }
     }
 }

@@ -5,7 +5,7 @@
 #include "model/schema/validation.h"
 
 static void validate_toleration(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
     bool exists = tt_str_eq(op, TT_STR("Exists"));
@@ -56,7 +56,7 @@ static void check_node_field(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_node_requirement(struct rule_check *ctx, yyjson_mut_val *val,
-                                   const struct tt_field_path *path)
+                                      const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
     size_t count = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "values"));
@@ -80,7 +80,7 @@ static void validate_node_requirement(struct rule_check *ctx, yyjson_mut_val *va
 }
 
 static void validate_spread(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     yyjson_mut_val *domains = yyjson_mut_obj_get(val, "minDomains");
     struct tt_str otherwise = tt_json_mut_get_str(val, "whenUnsatisfiable");
@@ -94,7 +94,7 @@ static void validate_spread(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Rejects the names and values that are reserved for system priority classes. */
 static void validate_priority_class(struct rule_check *ctx, yyjson_mut_val *val,
-                                 const struct tt_field_path *path)
+                                    const struct tt_field_path *path)
 {
     enum { USER_MAX = 1000000000 };
     static const struct {

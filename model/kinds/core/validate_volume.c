@@ -47,7 +47,7 @@ static void check_empty_dir(struct rule_check *ctx, yyjson_mut_val *empty,
 }
 
 static void validate_volume(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     static const char *const named[][2] = {{"secret", "secretName"}, {"configMap", "name"}};
     size_t sources = yyjson_mut_obj_size(val) - (yyjson_mut_obj_get(val, "name") != NULL ? 1 : 0);
@@ -128,7 +128,7 @@ static size_t count_files(yyjson_mut_val *sources)
 }
 
 static void validate_projected(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     yyjson_mut_val *sources = yyjson_mut_obj_get(val, "sources"), *source;
     struct tt_field_path list = {.parent = path, .name = TT_STR("sources")};
@@ -145,7 +145,7 @@ static void validate_projected(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- downward API ---- */
 
 static void validate_downward_file(struct rule_check *ctx, yyjson_mut_val *val,
-                                const struct tt_field_path *path)
+                                   const struct tt_field_path *path)
 {
     bool is_field = yyjson_mut_obj_get(val, "fieldRef") != NULL;
     bool is_resource = yyjson_mut_obj_get(val, "resourceFieldRef") != NULL;
@@ -195,7 +195,7 @@ static void check_subscript(struct rule_check *ctx, struct tt_str field, struct 
 /* Validates a fieldRef. Environment variables are set only once, so whole label and annotation maps
  * are available only as files. */
 static void validate_field_ref(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     static const char *const fields[] = {
         NAMES,           "spec.nodeName",       "spec.serviceAccountName",

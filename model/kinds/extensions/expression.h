@@ -11,12 +11,12 @@
 
 /* Variables and scopes. An expression can use the variables that are listed before its scope. */
 enum tt_expression_variable {
-    TT_EXPRESSION_OBJECT,                              /* null on delete */
-    TT_EXPRESSION_OLD_OBJECT,                          /* null on create */
-    TT_EXPRESSION_REQUEST,                             /* as sent to webhooks, without the objects */
-    TT_EXPRESSION_OF_WEBHOOK,                          /* scope: matchConditions of a webhook */
-    TT_EXPRESSION_PARAMS = TT_EXPRESSION_OF_WEBHOOK,   /* the binding's parameters, or null */
-    TT_EXPRESSION_OF_POLICY,                           /* scope: matchConditions of a policy */
+    TT_EXPRESSION_OBJECT,                            /* null on delete */
+    TT_EXPRESSION_OLD_OBJECT,                        /* null on create */
+    TT_EXPRESSION_REQUEST,                           /* as sent to webhooks, without the objects */
+    TT_EXPRESSION_OF_WEBHOOK,                        /* scope: matchConditions of a webhook */
+    TT_EXPRESSION_PARAMS = TT_EXPRESSION_OF_WEBHOOK, /* the binding's parameters, or null */
+    TT_EXPRESSION_OF_POLICY,                         /* scope: matchConditions of a policy */
     TT_EXPRESSION_NAMESPACE = TT_EXPRESSION_OF_POLICY, /* "namespaceObject", or null */
     TT_EXPRESSION_VARIABLES,                           /* the policy's variables, by name */
     TT_EXPRESSION_ALL,                                 /* scope: everything else in a policy */

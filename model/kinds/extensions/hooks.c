@@ -1,9 +1,9 @@
 /* The hooks of the extensions kinds; see model/kinds/area.h. */
 #include "model/kinds/extensions/hooks.h"
 
-#define NO_AUDIT   "has no effect: audit logging is not supported yet"
+#define NO_AUDIT       "has no effect: audit logging is not supported yet"
 #define NO_AGGREGATION "not supported yet: requests for this API are not proxied to the service"
-#define NEEDS_EGRESS  "called only if the server's --egress option allows its host"
+#define NEEDS_EGRESS   "called only if the server's --egress option allows its host"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
@@ -64,7 +64,8 @@ static const struct tt_kind_hooks kinds[] = {
      .warnings = validating_webhook_configuration_warnings},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook,
+                                                   NULL};
 
 const struct tt_area kinds_area_extensions = {
     .kinds = kinds,

@@ -48,7 +48,8 @@ static void check_label(struct rule_check *ctx, yyjson_mut_val *names, const cha
 {
     struct tt_str text = tt_json_mut_get_text(names, name);
     char lowered[NAME_SIZE_MAX + 1];
-    const char *why = text.len > 0 ? format_dns1035_label(tt_str(lowered, lower(text, lowered))) : NULL;
+    const char *why =
+        text.len > 0 ? format_dns1035_label(tt_str(lowered, lower(text, lowered))) : NULL;
     bool is_kind = name[0] == 'k' || name[0] == 'l';
     if (why == NULL && !is_kind && text.len > 0 && !tt_str_eq_c(text, lowered)) {
         why = "must be lower case";
@@ -213,7 +214,7 @@ static void check_conversion(struct rule_check *ctx, yyjson_mut_val *conversion,
 }
 
 static void validate_crd(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                         const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
@@ -272,7 +273,8 @@ void kinds_warn_crd(struct tt_issues *issues, yyjson_mut_val *root)
     struct tt_str rule = schema_rules_unenforced(versions);
     if (rule.len > 0) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
-                      "spec.versions: x-kubernetes-validations: this rule uses an unsupported function and is not enforced: %.*s",
+                      "spec.versions: x-kubernetes-validations: this rule uses an unsupported "
+                      "function and is not enforced: %.*s",
                       TT_STR_ARG(tt_str_head(rule, NAME_SIZE_MAX)));
     }
     if (has_member(versions, "deprecationWarning")) {

@@ -77,7 +77,7 @@ static void check_expression(struct rule_check *ctx, yyjson_mut_val *val, const 
 }
 
 static void validate_match_condition(struct rule_check *ctx, yyjson_mut_val *val,
-                                  const struct tt_field_path *path)
+                                     const struct tt_field_path *path)
 {
     bool is_webhook = yyjson_mut_obj_get(ctx->root, "webhooks") != NULL;
     check_expression(ctx, val, "expression",
@@ -97,20 +97,20 @@ static void check_conditions(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- policies ---- */
 
 static void validate_policy_validation(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                       const struct tt_field_path *path)
 {
     check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_BOOL, path);
     check_expression(ctx, val, "messageExpression", TT_EXPRESSION_ALL, TT_CEL_STRING, path);
 }
 
 static void validate_variable(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_FAILED, path);
 }
 
 static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
     const struct tt_field_path match = {.parent = &spec, .name = TT_STR("matchConstraints")};
@@ -131,7 +131,7 @@ static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_binding(struct rule_check *ctx, yyjson_mut_val *val,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
     const struct tt_field_path params = {.parent = &spec, .name = TT_STR("paramRef")};
@@ -181,7 +181,7 @@ static size_t count_named(yyjson_mut_val *webhooks, struct tt_str name)
 }
 
 static void validate_webhook(struct rule_check *ctx, yyjson_mut_val *val,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     struct tt_str name = tt_json_mut_get_str(val, "name");
     yyjson_mut_val *versions = yyjson_mut_obj_get(val, "admissionReviewVersions");
@@ -201,7 +201,7 @@ static void validate_webhook(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- webhook rules ---- */
 
 static void check_wildcard(struct rule_check *ctx, yyjson_mut_val *rule, const char *member,
-                         const char *wildcard, const struct tt_field_path *path)
+                           const char *wildcard, const struct tt_field_path *path)
 {
     yyjson_mut_val *list = yyjson_mut_obj_get(rule, member);
     if (yyjson_mut_arr_size(list) == 0) {
@@ -213,7 +213,7 @@ static void check_wildcard(struct rule_check *ctx, yyjson_mut_val *rule, const c
 }
 
 static void validate_webhook_rule(struct rule_check *ctx, yyjson_mut_val *val,
-                               const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     check_wildcard(ctx, val, "operations", "*", path);
     check_wildcard(ctx, val, "apiGroups", "*", path);

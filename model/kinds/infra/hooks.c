@@ -10,18 +10,23 @@ static int check_terraform_state(const struct tt_object *state, struct tt_err *e
     int64_t count = tt_json_mut_get_i64(state->root, "status.resources", 0);
     if (tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
         return TT_FAIL(err, TT_ECONFLICT,
-                       "terraformstates \"%.*s\" is locked by %.*s: wait, or release the lock (tuttictl terraform unlock)",
+                       "terraformstates \"%.*s\" is locked by %.*s: wait, or release the lock "
+                       "(tuttictl terraform unlock)",
                        TT_STR_ARG(name), TT_STR_ARG(holder));
     }
     if (count < 0) {
         return TT_FAIL(err, TT_ECONFLICT,
-                       "terraformstates \"%.*s\" is encrypted and may still manage resources: first have OpenTofu write an empty, unencrypted state",
+                       "terraformstates \"%.*s\" is encrypted and may still manage resources: "
+                       "first have OpenTofu write an empty, unencrypted state",
                        TT_STR_ARG(name));
     }
-    return count == 0 ? TT_OK
-                      : TT_FAIL(err, TT_ECONFLICT,
-                                "terraformstates \"%.*s\" still manages %lld resources: first destroy them (terraform destroy) or remove them from the state (terraform state rm)",
-                                TT_STR_ARG(name), (long long)count);
+    return count == 0
+               ? TT_OK
+               : TT_FAIL(
+                     err, TT_ECONFLICT,
+                     "terraformstates \"%.*s\" still manages %lld resources: first destroy them "
+                     "(terraform destroy) or remove them from the state (terraform state rm)",
+                     TT_STR_ARG(name), (long long)count);
 }
 
 static const struct tt_kind_hooks kinds[] = {

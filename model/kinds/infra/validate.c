@@ -11,14 +11,15 @@ static bool has(yyjson_mut_val *val, const char *name)
 
 /* Requires exactly one of provider and aws, and rejects settings that aws would ignore. */
 static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     bool is_aws = has(val, "aws");
     if (!is_aws && !has(val, "provider")) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "provider",
                    "Required value: must specify either provider or aws");
     } else if (is_aws && has(val, "provider")) {
-        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider", "Forbidden: may not be set together with aws");
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider",
+                   "Forbidden: may not be set together with aws");
     }
     if (is_aws && yyjson_mut_obj_size(yyjson_mut_obj_get(val, "settings")) > 0) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
@@ -27,7 +28,7 @@ static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_load_balancer(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                                   const struct tt_field_path *path)
 {
     bool is_aws = has(val, "aws");
     static const char *const fields[] = {"server", "backend"};
@@ -42,7 +43,7 @@ static void validate_load_balancer(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_health_check(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                                  const struct tt_field_path *path)
 {
     struct tt_str http_path = tt_json_mut_get_str(val, "path");
     bool has_port = tt_json_mut_get_i64(val, "port", 0) > 0;

@@ -169,7 +169,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Validates the DNS provider: exactly one of server and aws. */
 static void check_provider(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     struct tt_str server = tt_json_mut_get_str(val, "server");
     bool is_aws = yyjson_mut_obj_get(val, "aws") != NULL;
@@ -193,7 +193,7 @@ static bool is_apex(struct tt_str name, struct tt_str zone)
 }
 
 static void validate_record_set(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                const struct tt_field_path *path)
 {
     struct tt_str zone = tt_json_mut_get_str(val, "zone"), name = tt_json_mut_get_str(val, "name");
     if (yyjson_mut_equals(yyjson_mut_obj_get(ctx->old, "spec"),
@@ -212,14 +212,16 @@ static void validate_record_set(struct rule_check *ctx, yyjson_mut_val *val,
                    TT_STR_ARG(tt_str_head(name, 128)));
     } else if (!is_in_zone(name, zone)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "name",
-                   "Invalid value: \"%.*s\": is not in zone %.*s; remove the trailing dot to make it relative",
+                   "Invalid value: \"%.*s\": is not in zone %.*s; remove the trailing dot to make "
+                   "it relative",
                    TT_STR_ARG(tt_str_head(name, 128)), TT_STR_ARG(tt_str_head(zone, 128)));
     }
     /* Name servers silently ignore deletion of the apex NS set (RFC 2136, 3.4.2.3). */
     if (tt_str_eq_c(tt_json_mut_get_str(val, "type"), "NS") &&
         tt_json_mut_get_str(val, "server").len > 0 && is_apex(name, zone)) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "name",
-                   "Forbidden: name servers do not allow replacing the NS records at the zone apex; use type NS only for delegated names");
+                   "Forbidden: name servers do not allow replacing the NS records at the zone "
+                   "apex; use type NS only for delegated names");
     }
     check_values(ctx, val, path);
 }

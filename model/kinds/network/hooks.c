@@ -8,7 +8,8 @@ static const struct tt_kind_hooks kinds[] = {
      .strategy.agents = TT_AGENT_READER, .readiness.has_no_condition = true},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_network, kinds_validate_ingress, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_network, kinds_validate_ingress,
+                                                   NULL};
 
 const struct tt_area kinds_area_network = {
     .kinds = kinds,

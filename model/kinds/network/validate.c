@@ -23,7 +23,7 @@ static bool default_policy(struct rule_default *ctx, yyjson_mut_val *val)
 }
 
 static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     yyjson_mut_val *types = yyjson_mut_obj_get(val, "policyTypes");
     if (yyjson_mut_arr_size(types) > TYPES_MAX) {
@@ -58,7 +58,7 @@ static void check_range(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_port(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
     int64_t number;
@@ -80,7 +80,7 @@ static void validate_port(struct rule_check *ctx, yyjson_mut_val *val,
 /* ---- peers ---- */
 
 static void validate_peer(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     bool has_block = yyjson_mut_obj_get(val, "ipBlock") != NULL;
     bool has_pods = yyjson_mut_obj_get(val, "podSelector") != NULL ||
@@ -136,7 +136,7 @@ static bool is_within(const struct network *part, const struct network *whole)
 }
 
 static void validate_ip_block(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     yyjson_mut_val *cidr = yyjson_mut_obj_get(val, "cidr");
     yyjson_mut_val *item;

@@ -4,7 +4,7 @@
 #include "model/kinds/network/hooks.h"
 
 static void validate_spec(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     if (yyjson_mut_arr_size(yyjson_mut_obj_get(val, "rules")) == 0 &&
         yyjson_mut_obj_get(val, "defaultBackend") == NULL) {
@@ -14,7 +14,7 @@ static void validate_spec(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_path(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     struct tt_str type = tt_json_mut_get_str(val, "pathType");
     struct tt_str text = tt_json_mut_get_str(val, "path");
@@ -39,7 +39,7 @@ static void check_port(struct rule_check *ctx, yyjson_mut_val *service,
 }
 
 static void validate_backend(struct rule_check *ctx, yyjson_mut_val *val,
-                          const struct tt_field_path *path)
+                             const struct tt_field_path *path)
 {
     yyjson_mut_val *service = yyjson_mut_obj_get(val, "service");
     bool has_resource = yyjson_mut_obj_get(val, "resource") != NULL;

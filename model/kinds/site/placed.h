@@ -24,7 +24,7 @@ enum tt_placed_readiness {
 struct tt_placed {
     const char *api_version, *kind;       /* as in manifests */
     const char *group, *version, *plural; /* as in API paths */
-    enum tt_placed_readiness readiness;               /* what the site waits for */
+    enum tt_placed_readiness readiness;   /* what the site waits for */
     bool is_workload; /* selected by Placements; false: delivered as a dependency */
 };
 enum {
@@ -34,8 +34,9 @@ enum {
     TT_PLACED_SITES_MAX = 64,
 };
 extern const struct tt_placed tt_placed[TT_PLACED_COUNT];
-const struct tt_placed *tt_placed_kind(struct tt_str api_version,
-                                       struct tt_str kind);     /* NULL: cannot be placed */
-const struct tt_placed *tt_placed_plural(struct tt_str plural); /* NULL: cannot be placed; plurals are unique */
+/* NULL: cannot be placed. */
+const struct tt_placed *tt_placed_kind(struct tt_str api_version, struct tt_str kind);
+/* NULL: cannot be placed; plurals are unique. */
+const struct tt_placed *tt_placed_plural(struct tt_str plural);
 
 #endif

@@ -8,7 +8,7 @@ enum { NAMESPACE_SIZE_MAX = 63 };
 
 /* Limits the name so that the site's namespace name is valid. */
 static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                          const struct tt_field_path *path)
 {
     size_t size_max = NAMESPACE_SIZE_MAX - strlen(TT_SITE_NAMESPACE);
     if (tt_json_mut_get_str(val, "metadata.name").len > size_max) {
@@ -59,7 +59,8 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
     {
         struct tt_str name = tt_json_mut_str_of(field);
         if (!tt_str_starts(name, TT_STR("spec."))) {
-            rule_cause(ctx, TT_ISSUE_INVALID, path, "local", "must name fields under spec, such as spec.replicas");
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
+                       "must name fields under spec, such as spec.replicas");
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
@@ -72,7 +73,7 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Validates a Placement's spec. Failover is meaningless if every site already runs all replicas. */
 static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
-                            const struct tt_field_path *path)
+                               const struct tt_field_path *path)
 {
     bool can_move = tt_json_mut_get(val, "count") != NULL ||
                     tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided");
@@ -87,7 +88,8 @@ static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (yyjson_mut_arr_size(tt_json_mut_get(val, "siteNames")) > TT_PLACED_SITES_MAX) {
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "siteNames",
-                   "Too many: must have at most %d items; select sites by label", TT_PLACED_SITES_MAX);
+                   "Too many: must have at most %d items; select sites by label",
+                   TT_PLACED_SITES_MAX);
     }
     check_local(ctx, val, path);
     check_replicas(ctx, val, path);

@@ -71,7 +71,8 @@ static void volume_mode(struct cell *cell)
 static void class_name(struct cell *cell)
 {
     yyjson_val *annotations = tt_json_get(cell->root, "metadata.annotations");
-    yyjson_val *is_default = yyjson_obj_get(annotations, "storageclass.kubernetes.io/is-default-class");
+    yyjson_val *is_default =
+        yyjson_obj_get(annotations, "storageclass.kubernetes.io/is-default-class");
     text(cell, "metadata.name", "");
     tt_buf_c(cell->buf, tt_str_eq_c(tt_json_str_of(is_default), "true") ? " (default)" : "");
 }

@@ -2,7 +2,7 @@
 #include "model/kinds/storage/hooks.h"
 
 #define NO_IMMEDIATE "tutti.dev/local claims always wait for their first pod"
-#define NO_CSI   "CSI drivers are not supported yet: the field is stored but has no effect"
+#define NO_CSI       "CSI drivers are not supported yet: the field is stored but has no effect"
 
 static const struct tt_field_warning persistent_volume_claim_warnings[] = {
     {"spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_RWOP},

@@ -14,7 +14,7 @@ static void require_modes(struct rule_check *ctx, yyjson_mut_val *spec,
 }
 
 static void validate_claim_spec(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                const struct tt_field_path *path)
 {
     struct tt_str size = tt_json_mut_get_str(val, "resources.requests.storage");
     require_modes(ctx, val, path);
@@ -27,7 +27,7 @@ static void validate_claim_spec(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Requires a spec. Without a default StorageClass, nothing else creates one. */
 static void validate_claim(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     if (!yyjson_mut_is_obj(yyjson_mut_obj_get(val, "spec"))) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "spec", "Required value");
@@ -62,7 +62,7 @@ static void check_path(struct rule_check *ctx, struct tt_str given, const char *
 }
 
 static void check_location(struct rule_check *ctx, yyjson_mut_val *val,
-                        const struct tt_field_path *path)
+                           const struct tt_field_path *path)
 {
     yyjson_alc alc;
     tt_json_alc(ctx->arena, &alc);
@@ -79,12 +79,13 @@ static void check_location(struct rule_check *ctx, yyjson_mut_val *val,
     } else if ((is_local || yyjson_obj_get(spec, "hostPath") != NULL) && has_affinity &&
                tt_volume_node(spec).len == 0) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "nodeAffinity",
-                   "Unsupported value: must select exactly one node: one term with one expression, kubernetes.io/hostname In [NODE]");
+                   "Unsupported value: must select exactly one node: one term with one expression, "
+                   "kubernetes.io/hostname In [NODE]");
     }
 }
 
 static void validate_volume_spec(struct rule_check *ctx, yyjson_mut_val *val,
-                              const struct tt_field_path *path)
+                                 const struct tt_field_path *path)
 {
     static const char *const sources[] = {"hostPath", "nfs", "local", "csi"};
     size_t count = 0;

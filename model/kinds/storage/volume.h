@@ -18,7 +18,7 @@
 #define TT_VOLUME_SELECTED_NODE "volume.kubernetes.io/selected-node"
 /* Values of status.reason that the node reports for a volume's directory. Creation is recorded so
  * that a directory that goes missing is not silently replaced with an empty one. */
-#define TT_VOLUME_CREATED    "DirectoryMade"
+#define TT_VOLUME_CREATED "DirectoryMade"
 #define TT_VOLUME_REMOVED "DirectoryRemoved"
 
 /* Returns the node that spec.nodeAffinity selects, or "" if there is no affinity or it has an

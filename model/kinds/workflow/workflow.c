@@ -76,7 +76,7 @@ static bool is_label_char(char c)
 static bool is_label(struct tt_str text)
 {
     bool is_valid = text.len > 0 && text.len <= NAME_SIZE_MAX && is_label_char(text.ptr[0]) &&
-                   is_label_char(text.ptr[text.len - 1]);
+                    is_label_char(text.ptr[text.len - 1]);
     for (size_t i = 0; is_valid && i < text.len; i++) {
         is_valid = is_label_char(text.ptr[i]) || text.ptr[i] == '-';
     }

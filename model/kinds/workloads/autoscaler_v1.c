@@ -53,8 +53,9 @@ static bool to_annotation(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t inde
                 return false;
             }
         }
-        if (!tt_buf_ok(&text) || !tt_json_put_str(doc, annotations, tt_str_c(annotated[index].annotation),
-                                                  tt_buf_view(&text))) {
+        if (!tt_buf_ok(&text) ||
+            !tt_json_put_str(doc, annotations, tt_str_c(annotated[index].annotation),
+                             tt_buf_view(&text))) {
             return false;
         }
     }

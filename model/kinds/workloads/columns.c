@@ -8,7 +8,7 @@
 static yyjson_val *template_of(yyjson_val *root)
 {
     static const char *const paths[] = {"spec.template", "template",
-                                         "spec.jobTemplate.spec.template"};
+                                        "spec.jobTemplate.spec.template"};
     yyjson_val *found = NULL;
     for (size_t i = 0; found == NULL && i < sizeof paths / sizeof paths[0]; i++) {
         found = tt_json_get(root, paths[i]);

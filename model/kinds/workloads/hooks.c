@@ -1,7 +1,8 @@
 /* The hooks of the workloads kinds; see model/kinds/area.h. */
 #include "model/kinds/workloads/hooks.h"
 
-#define NO_SPREAD  "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
+#define NO_SPREAD                                                                                  \
+    "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
 #define NO_SCALING "not supported yet: no metrics are collected and replicas are not scaled"
 
 static const struct tt_field_warning daemon_set_warnings[] = {
@@ -40,7 +41,8 @@ static const struct tt_kind_hooks kinds[] = {
      .readiness.is_ready = kinds_statefulset_is_ready, .warnings = stateful_set_warnings},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_workload, kinds_validate_batch, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_workload, kinds_validate_batch,
+                                                   NULL};
 
 const struct tt_area kinds_area_workloads = {
     .kinds = kinds,

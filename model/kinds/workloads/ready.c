@@ -7,7 +7,8 @@
 
 /* Sets missing to a message such as "1 of 3 pods are ready" if actual < desired, unless missing is
  * already set. */
-static void report_shortfall(char missing[TT_MISSING_SIZE], int64_t actual, int64_t desired, const char *what)
+static void report_shortfall(char missing[TT_MISSING_SIZE], int64_t actual, int64_t desired,
+                             const char *what)
 {
     if (missing[0] == '\0' && actual < desired) {
         (void)snprintf(missing, TT_MISSING_SIZE, "%lld of %lld pods are %s", (long long)actual,
@@ -29,7 +30,7 @@ bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_S
                        (long long)(present - updated));
     }
     report_shortfall(missing, tt_json_get_i64(deployment, "status.availableReplicas", 0), updated,
-          "available");
+                     "available");
     return missing[0] == '\0';
 }
 
@@ -37,7 +38,7 @@ bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
     if (ready_is_observed(set, missing)) {
         report_shortfall(missing, tt_json_get_i64(set, "status.readyReplicas", 0),
-              tt_json_get_i64(set, "spec.replicas", 1), "ready");
+                         tt_json_get_i64(set, "spec.replicas", 1), "ready");
     }
     return missing[0] == '\0';
 }
@@ -54,8 +55,8 @@ bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
     int64_t desired = tt_json_get_i64(set, "spec.replicas", 1);
     int64_t partition = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (ready_is_observed(set, missing) && is_rolling(set)) {
-        report_shortfall(missing, tt_json_get_i64(set, "status.updatedReplicas", 0), desired - partition,
-              "up to date");
+        report_shortfall(missing, tt_json_get_i64(set, "status.updatedReplicas", 0),
+                         desired - partition, "up to date");
     }
     return missing[0] == '\0' && kinds_replicaset_is_ready(set, missing);
 }
@@ -65,8 +66,9 @@ bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
     int64_t desired = tt_json_get_i64(set, "status.desiredNumberScheduled", 0);
     if (ready_is_observed(set, missing)) {
         report_shortfall(missing, tt_json_get_i64(set, "status.updatedNumberScheduled", 0),
-              is_rolling(set) ? desired : 0, "up to date");
-        report_shortfall(missing, tt_json_get_i64(set, "status.numberAvailable", 0), desired, "available");
+                         is_rolling(set) ? desired : 0, "up to date");
+        report_shortfall(missing, tt_json_get_i64(set, "status.numberAvailable", 0), desired,
+                         "available");
     }
     return missing[0] == '\0';
 }

@@ -49,7 +49,7 @@ void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
 }
 
 static void validate_workload(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     rule_selects_template(ctx, val, path);
     check_restart(ctx, val, path);
@@ -71,7 +71,7 @@ static bool default_replication(struct rule_default *ctx, yyjson_mut_val *val)
 }
 
 static void validate_replication(struct rule_check *ctx, yyjson_mut_val *val,
-                              const struct tt_field_path *path)
+                                 const struct tt_field_path *path)
 {
     struct tt_field_path at = {.parent = path, .name = TT_STR("spec")};
     struct tt_field_path template = {.parent = &at, .name = TT_STR("template")};
@@ -99,7 +99,7 @@ static void validate_replication(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_deployment(struct rule_check *ctx, yyjson_mut_val *val,
-                             const struct tt_field_path *path)
+                                const struct tt_field_path *path)
 {
     int64_t deadline = tt_json_mut_get_i64(val, "progressDeadlineSeconds", INT32_MAX);
     int64_t ready = tt_json_mut_get_i64(val, "minReadySeconds", 0);
@@ -136,7 +136,7 @@ static int64_t amount(yyjson_mut_val *val)
 }
 
 static void validate_strategy(struct rule_check *ctx, yyjson_mut_val *val,
-                           const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     static const char *const names[] = {"maxSurge", "maxUnavailable"};
     yyjson_mut_val *rolling = yyjson_mut_obj_get(val, "rollingUpdate");
@@ -172,7 +172,7 @@ static void validate_strategy(struct rule_check *ctx, yyjson_mut_val *val,
 /* Requires exactly one of maxSurge and maxUnavailable to be non-zero. DaemonSets stored before this
  * check may violate it, and their other fields can still be updated. */
 static void validate_daemon_strategy(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                                     const struct tt_field_path *path)
 {
     struct tt_field_path here = {.parent = path, .name = TT_STR("rollingUpdate")};
     yyjson_mut_val *rolling = yyjson_mut_obj_get(val, "rollingUpdate");
@@ -198,7 +198,7 @@ static void validate_daemon_strategy(struct rule_check *ctx, yyjson_mut_val *val
 }
 
 static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
-                         const struct tt_field_path *path)
+                            const struct tt_field_path *path)
 {
     static const char *const names[] = {"minAvailable", "maxUnavailable"};
     if (yyjson_mut_obj_get(val, names[0]) != NULL && yyjson_mut_obj_get(val, names[1]) != NULL) {
@@ -216,7 +216,7 @@ static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 static void validate_requirement(struct rule_check *ctx, yyjson_mut_val *val,
-                                       const struct tt_field_path *path)
+                                 const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
     size_t count = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "values"));

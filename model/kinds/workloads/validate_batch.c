@@ -52,7 +52,7 @@ static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
     static const char *const indexed_only[] = {"backoffLimitPerIndex", "maxFailedIndexes",
-                                             "successPolicy"};
+                                               "successPolicy"};
     bool is_indexed = tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed");
     int64_t completions = tt_json_mut_get_i64(spec, "completions", -1);
     if (is_indexed && completions < 0) {
@@ -85,7 +85,8 @@ static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
     rule_selects_template(ctx, spec, path);
 }
 
-static void validate_job(struct rule_check *ctx, yyjson_mut_val *val, const struct tt_field_path *path)
+static void validate_job(struct rule_check *ctx, yyjson_mut_val *val,
+                         const struct tt_field_path *path)
 {
     struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
@@ -119,18 +120,18 @@ static void validate_job_update(struct rule_check *ctx, yyjson_mut_val *val, yyj
     yyjson_mut_val *spec_old = yyjson_mut_obj_get(old, "spec");
     bool never_ran = yyjson_mut_is_true(yyjson_mut_obj_get(spec_old, "suspend")) &&
                      tt_json_mut_get(old, "status.startTime") == NULL;
-    for (size_t i = is_elastic(spec_now) && is_elastic(spec_old) ? 1 : 0; i < sizeof fixed / sizeof fixed[0];
-         i++) {
+    for (size_t i = is_elastic(spec_now) && is_elastic(spec_old) ? 1 : 0;
+         i < sizeof fixed / sizeof fixed[0]; i++) {
         bool may_change = never_ran && strcmp(fixed[i], "template") == 0;
-        if (!may_change &&
-            !tt_json_equal(yyjson_mut_obj_get(spec_now, fixed[i]), yyjson_mut_obj_get(spec_old, fixed[i]))) {
+        if (!may_change && !tt_json_equal(yyjson_mut_obj_get(spec_now, fixed[i]),
+                                          yyjson_mut_obj_get(spec_old, fixed[i]))) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, fixed[i], "Invalid value: field is immutable");
         }
     }
 }
 
 static void validate_cron_job(struct rule_check *ctx, yyjson_mut_val *val,
-                       const struct tt_field_path *path)
+                              const struct tt_field_path *path)
 {
     struct tt_field_path template = {.parent = path, .name = TT_STR("jobTemplate")};
     struct tt_field_path here = {.parent = &template, .name = TT_STR("spec")};
@@ -138,7 +139,8 @@ static void validate_cron_job(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_cron cron;
     if (schedule.len > 0 && !tt_cron_parse(schedule, &cron)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "schedule",
-                   "Invalid value: \"%.*s\": expected five fields: minute, hour, day of month, month and day of week",
+                   "Invalid value: \"%.*s\": expected five fields: minute, hour, day of month, "
+                   "month and day of week",
                    TT_STR_ARG(tt_str_head(schedule, 128)));
     }
     check_restart(ctx, tt_json_mut_get(val, "jobTemplate.spec"), &here);

@@ -12,17 +12,17 @@
 
 struct address_range {
     uint32_t first;
-    uint32_t last;  /* inclusive */
+    uint32_t last; /* inclusive */
 };
 struct address_set {
     struct address_range *all; /* unordered until merged */
     size_t count;
-    size_t size;               /* capacity of `all` */
+    size_t size; /* capacity of `all` */
 };
 struct address_pool {
     struct tt_arena *arena; /* borrowed */
     size_t left;            /* remaining budget of ranges for all sets */
-    bool is_truncated;            /* a range was dropped */
+    bool is_truncated;      /* a range was dropped */
 };
 void address_set_add(struct address_set *set, struct address_pool *pool,
                      struct address_range range);

@@ -24,7 +24,8 @@ struct api_service {
 
 /* Parses a member's API address. Returns false unless it is a non-loopback IPv4 address, as
  * endpoints require. */
-static bool parse_api_address(const struct tt_member *member, char host[TT_ADDRESS_SIZE], uint16_t *ret_port)
+static bool parse_api_address(const struct tt_member *member, char host[TT_ADDRESS_SIZE],
+                              uint16_t *ret_port)
 {
     uint32_t address;
     return tt_host_port(member->api_address, host, TT_ADDRESS_SIZE, ret_port, NULL) == TT_OK &&
@@ -36,7 +37,8 @@ static uint16_t port_of(const struct tt_cluster_status *status)
     char host[TT_ADDRESS_SIZE];
     uint16_t port = 0;
     for (uint32_t i = 0; i < status->member_count; i++) {
-        if (status->members[i].id == status->self_id && !parse_api_address(&status->members[i], host, &port)) {
+        if (status->members[i].id == status->self_id &&
+            !parse_api_address(&status->members[i], host, &port)) {
             port = 0;
         }
     }

@@ -30,16 +30,16 @@ struct endpoint_controller {
     struct tt_index *services; /* owned; namespace and label pair to Services */
 };
 struct group {
-    int64_t ports[PORTS_MAX]; /* number of each Service port; 0: these pods lack it */
-    yyjson_mut_val *slice;    /* endpoints for the EndpointSlice */
-    yyjson_mut_val *ready;    /* ready addresses for Endpoints */
-    yyjson_mut_val *not_ready;   /* not-ready addresses for Endpoints */
+    int64_t ports[PORTS_MAX];  /* number of each Service port; 0: these pods lack it */
+    yyjson_mut_val *slice;     /* endpoints for the EndpointSlice */
+    yyjson_mut_val *ready;     /* ready addresses for Endpoints */
+    yyjson_mut_val *not_ready; /* not-ready addresses for Endpoints */
 };
 struct endpoint_pass {
-    struct tt_pass *pass;            /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view service;
-    yyjson_val *selector;            /* a non-empty object */
-    yyjson_val *ports;               /* only the first PORTS_MAX are used */
+    yyjson_val *selector; /* a non-empty object */
+    yyjson_val *ports;    /* only the first PORTS_MAX are used */
     yyjson_mut_doc *doc;
     struct group groups[GROUPS_MAX]; /* by port numbers */
     size_t group_count;              /* at least 1 */
@@ -249,17 +249,17 @@ static int write_slice(struct endpoint_pass *rec, size_t i, struct tt_err *err)
 static int write_endpoints(struct endpoint_pass *rec, struct tt_err *err)
 {
     static const char *const members[2] = {"subsets", NULL};
-    const struct tt_object_ref ref = {.resource = TT_STR("endpoints"),
-                                      .ns = rec->service.ref.ns,
-                                      .name = rec->service.ref.name};
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("endpoints"), .ns = rec->service.ref.ns, .name = rec->service.ref.name};
     yyjson_mut_val *subsets = yyjson_mut_arr(rec->doc);
     for (size_t i = 0; rec->count > 0 && i < rec->group_count; i++) {
         const struct group *group = &rec->groups[i];
-        yyjson_mut_val *subset =
-            TT_JSON_BUILD(rec->doc, "{addresses: %, notReadyAddresses: %, ports: %}",
-                          TT_IN(group->ready), TT_IN(group->not_ready), TT_IN(ports_of(rec, group)));
+        yyjson_mut_val *subset = TT_JSON_BUILD(
+            rec->doc, "{addresses: %, notReadyAddresses: %, ports: %}", TT_IN(group->ready),
+            TT_IN(group->not_ready), TT_IN(ports_of(rec, group)));
         if (subset == NULL || !yyjson_mut_arr_append(subsets, subset)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "build the Service's endpoints: memory limit exceeded");
         }
     }
     yyjson_mut_val *root = TT_JSON_BUILD(rec->doc, "{metadata: %, subsets: %}",
@@ -293,7 +293,8 @@ static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
     for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
         r = write_slice(rec, i, err);
     }
-    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err); /* removes slices mirrored before it had a selector */
+    /* Removes slices mirrored before it had a selector. */
+    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err);
     return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &rec->service, err) : r;
 }
 

@@ -30,20 +30,20 @@ struct isolation_controller {
     struct tt_index *policies; /* owned; "in/NAMESPACE" and OUTSIDE to policies */
 };
 struct entry {
-    struct entry *next;           /* in name order */
+    struct entry *next; /* in name order */
     const struct tt_item *item;
     struct network_policy policy; /* set by read_policies */
 };
 struct isolation_pass {
-    struct tt_pass *pass;        /* borrowed */
-    struct tt_str ns;            /* the key */
-    struct entry *first;         /* list of all policies */
-    struct entry **end;          /* tail of the list */
-    size_t text_size;            /* total bytes of the policies */
-    struct tt_str last_ns;       /* namespace of the previous pod */
-    struct address_pool pool;    /* shared by all address sets */
+    struct tt_pass *pass;     /* borrowed */
+    struct tt_str ns;         /* the key */
+    struct entry *first;      /* list of all policies */
+    struct entry **end;       /* tail of the list */
+    size_t text_size;         /* total bytes of the policies */
+    struct tt_str last_ns;    /* namespace of the previous pod */
+    struct address_pool pool; /* shared by all address sets */
     struct policy_writer writer;
-    yyjson_mut_val *pods;        /* the object's pod list */
+    yyjson_mut_val *pods; /* the object's pod list */
 };
 
 /* ---- pods ---- */
@@ -91,7 +91,7 @@ static bool has_pod_network(const struct tt_view *pod, uint32_t *ret_address)
 
 /* Passes the pod to every policy. Appends the indexes of the policies that select it to `sides`. */
 static bool match_policies(struct isolation_pass *rec, const struct policy_pod *pod,
-                     yyjson_mut_val *const *sides)
+                           yyjson_mut_val *const *sides)
 {
     int64_t position = 0;
     bool ok = true;
@@ -122,7 +122,8 @@ static int visit_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
     }
     bool ok = sides[0] != NULL && sides[1] != NULL && match_policies(rec, &pod, sides) &&
               (!pod.is_own || list_pod(rec, view, sides));
-    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
+    return ok ? TT_OK
+              : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
 }
 
 /* ---- policies ---- */
@@ -180,9 +181,9 @@ static void report_truncation(struct isolation_pass *rec, struct tt_err *err)
     struct tt_view policy;
     if (rec->pass->write_count > 0 &&
         tt_pass_view(rec->pass, rec->first->item, &policy, err) == TT_OK) {
-        tt_pass_event(
-            rec->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
-            "The NetworkPolicies of this namespace exceed the size limit for nodes: some connections that they allow are refused");
+        tt_pass_event(rec->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
+                      "The NetworkPolicies of this namespace exceed the size limit for nodes: some "
+                      "connections that they allow are refused");
     }
 }
 
@@ -281,7 +282,7 @@ static void enqueue_namespace(void *ctx, struct tt_str key)
 
 /* Writes the pod fields that policies depend on. Returns false if they cannot be read. */
 static bool write_policy_inputs(const struct tt_item *item, struct tt_observer *observer,
-                        struct tt_buf *out)
+                                struct tt_buf *out)
 {
     struct tt_view pod;
     size_t i, n;

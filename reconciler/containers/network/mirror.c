@@ -58,12 +58,13 @@ static yyjson_mut_val *metadata_of(struct mirror *mirror, struct tt_str name)
     yyjson_mut_val *metadata =
         TT_JSON_BUILD(doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
     yyjson_mut_val *labels = yyjson_mut_obj(doc);
-    bool is_complete = metadata != NULL && labels != NULL &&
-                    tt_json_put_str(doc, labels, TT_STR("kubernetes.io/service-name"),
-                                    mirror->service->ref.name) &&
-                    tt_json_put_str(doc, labels, TT_STR("endpointslice.kubernetes.io/managed-by"),
-                                    TT_STR("endpointslicemirroring-controller.k8s.io")) &&
-                    tt_json_put(doc, metadata, TT_STR("labels"), labels);
+    bool is_complete =
+        metadata != NULL && labels != NULL &&
+        tt_json_put_str(doc, labels, TT_STR("kubernetes.io/service-name"),
+                        mirror->service->ref.name) &&
+        tt_json_put_str(doc, labels, TT_STR("endpointslice.kubernetes.io/managed-by"),
+                        TT_STR("endpointslicemirroring-controller.k8s.io")) &&
+        tt_json_put(doc, metadata, TT_STR("labels"), labels);
     return is_complete ? metadata : NULL;
 }
 
@@ -110,10 +111,10 @@ static bool is_mirrored(const struct tt_view *endpoints)
         return false;
     }
     yyjson_val *labels = tt_json_get(endpoints->root, "metadata.labels");
+    /* Written with slices by the endpoints controller. */
     return endpoints->item != NULL && !tt_view_is_deleting(endpoints) &&
            !tt_str_eq_c(tt_json_str_of(yyjson_obj_get(labels, SKIP_LABEL)), "true") &&
-           !(tt_view_controller(endpoints, &kind, &name, &uid) &&
-             tt_str_eq_c(kind, "Service")); /* written with slices by the endpoints controller */
+           !(tt_view_controller(endpoints, &kind, &name, &uid) && tt_str_eq_c(kind, "Service"));
 }
 
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service, struct tt_err *err)

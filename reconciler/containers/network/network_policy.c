@@ -22,11 +22,11 @@ struct policy_port {
 struct peer {
     const struct tt_label_selector *pods;       /* NULL: all */
     const struct tt_label_selector *namespaces; /* NULL: the policy's own */
-    bool matches_ns;                               /* the current namespace matches */
+    bool matches_ns;                            /* the current namespace matches */
 };
 struct policy_rule {
-    bool is_for_all;              /* the rule has no peers, so it allows all */
-    struct peer *peers;           /* peers with selectors */
+    bool is_for_all;    /* the rule has no peers, so it allows all */
+    struct peer *peers; /* peers with selectors */
     size_t peer_count;
     struct address_set addresses; /* of the peers matched so far */
     struct policy_port *ports;    /* empty: all ports */
@@ -160,8 +160,8 @@ void network_policy_set_namespace(struct network_policy *policy, yyjson_val *lab
             for (size_t j = 0; j < rule->peer_count; j++) {
                 struct peer *peer = &rule->peers[j];
                 peer->matches_ns = peer->namespaces != NULL
-                                    ? tt_label_selector_imatch(peer->namespaces, labels)
-                                    : is_own;
+                                       ? tt_label_selector_imatch(peer->namespaces, labels)
+                                       : is_own;
             }
         }
     }
@@ -180,7 +180,7 @@ static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod
 }
 
 static void resolve_named_port(struct policy_port *port, const struct policy_pod *pod,
-                           struct address_pool *pool)
+                               struct address_pool *pool)
 {
     int64_t number = pod_port(pod->view, port->name, port->protocol);
     size_t i = 0;
@@ -198,7 +198,7 @@ static void resolve_named_port(struct policy_port *port, const struct policy_pod
 }
 
 static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod,
-                      struct address_pool *pool)
+                          struct address_pool *pool)
 {
     for (size_t i = 0; i < rule->port_count; i++) {
         if (rule->ports[i].name.len > 0) {
@@ -208,7 +208,7 @@ static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod
 }
 
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
-                        struct address_pool *pool)
+                            struct address_pool *pool)
 {
     bool is_selected = pod->is_own && tt_label_selector_imatch(policy->pods, pod->labels);
     for (size_t side = 0; side < POLICY_SIDES; side++) {

@@ -22,7 +22,7 @@ struct network_policy {
     bool isolates[POLICY_SIDES];             /* the direction is in policyTypes */
     struct policy_rule *rules[POLICY_SIDES]; /* allowed traffic */
     size_t rule_count[POLICY_SIDES];
-    bool is_cross_ns;                      /* depends on pods of other namespaces */
+    bool is_cross_ns; /* depends on pods of other namespaces */
 };
 struct policy_pod {
     const struct tt_view *view; /* borrowed */
@@ -36,12 +36,12 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
 /* Adds the pod to the rules that match it. Returns whether the policy selects the pod. */
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
-                        struct address_pool *pool);
+                            struct address_pool *pool);
 
 struct policy_writer {
     yyjson_mut_doc *doc; /* borrowed */
     size_t left;         /* approximate remaining bytes */
-    bool is_truncated;         /* an entry was dropped */
+    bool is_truncated;   /* an entry was dropped */
 };
 /* Reserves `size` bytes of output. Returns false if that exceeds the limit. */
 bool policy_writer_reserve(struct policy_writer *writer, size_t size);

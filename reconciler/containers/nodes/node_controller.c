@@ -27,8 +27,8 @@ enum {
     LEASE_SECONDS_DEFAULT = 10,
     EVICT_MAX = 100,
     TAINTS_MAX = 64,      /* per node; further taints are not enforced */
-    RECHECK_MS = 5000, /* for an unhealthy node */
-    SUSPENDED_MS = 30000,    /* a longer gap between passes: this server was suspended */
+    RECHECK_MS = 5000,    /* for an unhealthy node */
+    SUSPENDED_MS = 30000, /* a longer gap between passes: this server was suspended */
     MISSING_MS = 40000,
 };
 
@@ -36,19 +36,19 @@ struct node_controller {
     struct tt_controller base; /* first member */
     struct nodes *nodes;       /* owned; observed node health */
     struct tt_index *pods;     /* owned; node name to pod keys */
-    struct tt_map *untainted; /* owned set of nodes without NoExecute taints */
-    uint64_t last_pass_ms;   /* monotonic time of the last pass; 0: none yet */
+    struct tt_map *untainted;  /* owned set of nodes without NoExecute taints */
+    uint64_t last_pass_ms;     /* monotonic time of the last pass; 0: none yet */
 };
 
 /* A node's problem, which determines its lifecycle taint. */
 enum problem { PROBLEM_NONE, PROBLEM_NOT_READY, PROBLEM_UNREACHABLE, PROBLEM_COUNT };
 static const char *const taint_keys[PROBLEM_COUNT] = {"", "node.kubernetes.io/not-ready",
-                                                 "node.kubernetes.io/unreachable"};
+                                                      "node.kubernetes.io/unreachable"};
 
 struct taint {
     yyjson_val *value; /* in the Node */
     uint64_t age_ms;   /* how long this leader has enforced it */
-    bool is_lifecycle;      /* one of taint_keys */
+    bool is_lifecycle; /* one of taint_keys */
 };
 struct node_pass {
     struct node_controller *self;    /* borrowed */
@@ -57,10 +57,10 @@ struct node_pass {
     struct tt_str name;              /* borrowed; the key */
     struct taint taints[TAINTS_MAX]; /* those with effect NoExecute */
     size_t taint_count;
-    bool is_partitioned;                 /* lifecycle taints do not evict */
-    size_t evicted;                  /* in this pass; at most EVICT_MAX */
-    int result;                      /* the first error */
-    struct tt_err *err;              /* borrowed; describes `result` */
+    bool is_partitioned; /* lifecycle taints do not evict */
+    size_t evicted;      /* in this pass; at most EVICT_MAX */
+    int result;          /* the first error */
+    struct tt_err *err;  /* borrowed; describes `result` */
 };
 
 static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
@@ -74,9 +74,9 @@ static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
 
 static enum problem problem_of(struct tt_str taint_key)
 {
-    return tt_str_eq_c(taint_key, taint_keys[PROBLEM_NOT_READY]) ? PROBLEM_NOT_READY
-           : tt_str_eq_c(taint_key, taint_keys[PROBLEM_UNREACHABLE])  ? PROBLEM_UNREACHABLE
-                                                                 : PROBLEM_NONE;
+    return tt_str_eq_c(taint_key, taint_keys[PROBLEM_NOT_READY])     ? PROBLEM_NOT_READY
+           : tt_str_eq_c(taint_key, taint_keys[PROBLEM_UNREACHABLE]) ? PROBLEM_UNREACHABLE
+                                                                     : PROBLEM_NONE;
 }
 
 /* Returns the problem that the node's lifecycle taints indicate, and their timeAdded in
@@ -134,12 +134,12 @@ static void report_problem(struct node_pass *rec, enum problem problem)
         tt_pass_event(rec->pass, &rec->node, TT_EVENT_WARNING, "NodeNotReady",
                       "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(rec->name),
                       problem == PROBLEM_UNREACHABLE ? "its agent stopped renewing its lease"
-                                                : "its container runtime does not respond");
+                                                     : "its container runtime does not respond");
     }
 }
 
 static int update_taint(struct node_pass *rec, enum problem problem, const struct tt_view *lease,
-                struct tt_err *err)
+                        struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(rec->pass, &rec->node, &object, err);
@@ -187,7 +187,8 @@ static void read_taints(struct node_pass *rec)
     nodes_keep_taints(rec->self->nodes, rec->name, ids, rec->taint_count);
     for (size_t i = 0; i < rec->taint_count; i++) {
         uint64_t age_ms = nodes_taint_age_ms(rec->self->nodes, rec->name, ids[i], now_ms);
-        rec->taints[i].age_ms = rec->taints[i].is_lifecycle && stable_ms < age_ms ? stable_ms : age_ms;
+        rec->taints[i].age_ms =
+            rec->taints[i].is_lifecycle && stable_ms < age_ms ? stable_ms : age_ms;
     }
 }
 
@@ -212,7 +213,8 @@ static bool tolerates_taints(struct node_pass *rec, const struct tt_view *pod)
             continue;
         }
         if (!pod_tolerates(pod, taint->value, &tolerated_ms)) {
-            tolerated_ms = taint->is_lifecycle ? POD_DEFAULT_TOLERATION_MS : 0; /* the pod predates default tolerations */
+            /* The pod predates default tolerations. */
+            tolerated_ms = taint->is_lifecycle ? POD_DEFAULT_TOLERATION_MS : 0;
         }
         if (tolerated_ms == POD_TOLERATES_FOREVER) {
             continue;
@@ -275,10 +277,11 @@ static int evict_all(struct node_pass *rec, struct tt_err *err)
 static void report_partition(struct node_pass *rec, const struct nodes_count *count)
 {
     if (rec->is_partitioned && nodes_should_report_partition(rec->self->nodes, rec->name)) {
-        tt_pass_event(
-            rec->pass, &rec->node, TT_EVENT_WARNING, "EvictionStopped",
-            "%zu nodes failed together and %zu are healthy: the servers may be partitioned, so no pods are evicted. If this node will not return, delete it (kubectl delete node %.*s) to reschedule its pods",
-            count->unhealthy, count->healthy, TT_STR_ARG(rec->name));
+        tt_pass_event(rec->pass, &rec->node, TT_EVENT_WARNING, "EvictionStopped",
+                      "%zu nodes failed together and %zu are healthy: the servers may be "
+                      "partitioned, so no pods are evicted. If this node will not return, delete "
+                      "it (kubectl delete node %.*s) to reschedule its pods",
+                      count->unhealthy, count->healthy, TT_STR_ARG(rec->name));
     }
 }
 
@@ -326,7 +329,7 @@ static enum node_liveness check_lease(struct node_pass *rec, const struct tt_vie
 
 /* Records the node's health and checks whether the servers may be partitioned instead. */
 static void update_health(struct node_pass *rec, enum node_liveness liveness, enum problem problem,
-                       uint64_t since_ms)
+                          uint64_t since_ms)
 {
     struct nodes *nodes = rec->self->nodes;
     uint64_t now_ms = rec->pass->monotonic_ms;
@@ -351,11 +354,13 @@ static int reconcile_present(struct node_pass *rec, const struct tt_view *lease,
     enum problem problem = liveness == NODE_UNCONFIRMED ? tainted : find_problem(rec, liveness);
     update_health(rec, liveness, problem, since_ms);
     if (problem != tainted) {
-        return update_taint(rec, problem, lease, err); /* this write enqueues the node again for eviction */
+        /* This write enqueues the node again for eviction. */
+        return update_taint(rec, problem, lease, err);
     }
     read_taints(rec);
     int r = rec->taint_count > 0 && liveness != NODE_UNCONFIRMED ? evict_all(rec, err) : TT_OK;
-    if (rec->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) { /* abort if the node recovers meanwhile */
+    /* Abort if the node recovers meanwhile. */
+    if (rec->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) {
         int relied = tt_pass_rely(rec->pass, &rec->node, err);
         if (relied == TT_OK && liveness == NODE_UNREACHABLE) {
             relied = tt_pass_rely(rec->pass, lease, err);
@@ -388,7 +393,8 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
     if (r != TT_OK) {
         return r;
     }
-    return rec.node.item == NULL ? reconcile_missing(&rec, err) : reconcile_present(&rec, &lease, err);
+    return rec.node.item == NULL ? reconcile_missing(&rec, err)
+                                 : reconcile_present(&rec, &lease, err);
 }
 
 /* ---- observing ---- */
@@ -396,7 +402,7 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
 /* Enqueues the node and tracks whether it has NoExecute taints. Binding a pod to an untainted node
  * needs no pass. A node that does not fit in the set counts as tainted. */
 static void track_node(struct node_controller *self, const struct tt_change *change,
-                     struct tt_str name, struct tt_observer *observer)
+                       struct tt_str name, struct tt_observer *observer)
 {
     bool is_untainted =
         change->item != NULL && !tt_observe_contains(observer, change->item, "NoExecute");

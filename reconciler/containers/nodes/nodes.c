@@ -17,21 +17,21 @@ struct taint_record {
 };
 enum health { HEALTH_UNKNOWN, HEALTH_OK, HEALTH_FAILED };
 struct node_record {
-    uint64_t revision;                    /* of the lease */
-    uint64_t seen_ms;                     /* monotonic; when that revision was first observed */
-    bool is_watched;                      /* revision and seen_ms are set */
+    uint64_t revision;                      /* of the lease */
+    uint64_t seen_ms;                       /* monotonic; when that revision was first observed */
+    bool is_watched;                        /* revision and seen_ms are set */
     bool is_renewed;                        /* the lease was renewed under this leader */
-    enum health health;                 /* as last set by the controller */
-    uint64_t failed_ms;                   /* wall time of the failure */
-    bool is_reported;                         /* the partition was reported for this failure */
-    uint64_t missing_ms;                  /* monotonic; first found missing; 0: it exists */
+    enum health health;                     /* as last set by the controller */
+    uint64_t failed_ms;                     /* wall time of the failure */
+    bool is_reported;                       /* the partition was reported for this failure */
+    uint64_t missing_ms;                    /* monotonic; first found missing; 0: it exists */
     struct taint_record taints[TAINTS_MAX]; /* further taints always have age 0 */
     size_t taint_count;
 };
 struct nodes {
     struct tt_map *by_name; /* owned; name to struct node_record */
-    size_t healthy;            /* nodes with HEALTH_OK */
-    uint64_t partition_ms;    /* monotonic; last detected partition; 0: never */
+    size_t healthy;         /* nodes with HEALTH_OK */
+    uint64_t partition_ms;  /* monotonic; last detected partition; 0: never */
 };
 
 struct nodes *nodes_new(size_t count_max)
@@ -80,8 +80,9 @@ void nodes_forget(struct nodes *nodes, struct tt_str name)
     }
 }
 
-enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
-                            uint64_t now_ms, uint64_t *ret_left_ms)
+enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
+                                     const struct node_lease *lease, uint64_t now_ms,
+                                     uint64_t *ret_left_ms)
 {
     struct node_record *record = record_of(nodes, name);
     *ret_left_ms = lease->duration_ms;
@@ -127,7 +128,7 @@ void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
 }
 
 bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
-                       struct nodes_count *ret_count)
+                           struct nodes_count *ret_count)
 {
     const struct node_record *node = tt_map_get(nodes->by_name, name);
     struct tt_str key;
@@ -202,7 +203,8 @@ uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_
     }
     set_health(nodes, record, HEALTH_UNKNOWN);
     if (record->missing_ms == 0) {
-        *record = (struct node_record){.missing_ms = now_ms}; /* a recreated node starts without history */
+        /* A recreated node starts without history. */
+        *record = (struct node_record){.missing_ms = now_ms};
     }
     return now_ms - record->missing_ms;
 }

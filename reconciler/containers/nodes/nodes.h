@@ -30,8 +30,9 @@ struct node_lease {
 };
 /* Records the node's lease and returns its liveness. *ret_left_ms is the time until the lease
  * expires, or 0 for NODE_UNREACHABLE. */
-enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
-                            uint64_t now_ms, uint64_t *ret_left_ms);
+enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
+                                     const struct node_lease *lease, uint64_t now_ms,
+                                     uint64_t *ret_left_ms);
 
 /* Record that the node has been unreachable or not ready since the wall time since_ms, or that it
  * is healthy. Until either is called, the node counts as neither. */
@@ -43,7 +44,7 @@ struct nodes_count {
 };
 /* Reports whether more nodes failed together with this one than are healthy. */
 bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
-                       struct nodes_count *ret_count);
+                           struct nodes_count *ret_count);
 /* Returns true on the first call after the node failed, so that the partition is reported once. */
 bool nodes_should_report_partition(struct nodes *nodes, struct tt_str name);
 

@@ -15,12 +15,12 @@ struct cidr_controller {
     struct tt_cidr all;        /* the cluster CIDR */
 };
 struct cidr_pass {
-    struct cidr_controller *self;            /* borrowed */
-    struct tt_pass *pass;                     /* borrowed */
-    uint8_t *taken;                           /* one byte for each range, in the arena */
-    size_t count;                             /* number of ranges */
+    struct cidr_controller *self;              /* borrowed */
+    struct tt_pass *pass;                      /* borrowed */
+    uint8_t *taken;                            /* one byte for each range, in the arena */
+    size_t count;                              /* number of ranges */
     const struct tt_item *pending[ASSIGN_MAX]; /* Nodes without a range */
-    size_t pending_count;                     /* further Nodes wait for the next pass */
+    size_t pending_count;                      /* further Nodes wait for the next pass */
 };
 
 static struct tt_str range_of(const struct tt_view *node)
@@ -53,7 +53,7 @@ static int visit(void *ctx, const struct tt_view *node, struct tt_err *err)
 }
 
 static int assign(struct cidr_pass *rec, const struct tt_view *node, size_t next,
-                struct tt_err *err)
+                  struct tt_err *err)
 {
     struct tt_object object;
     char text[TT_CIDR_TEXT_SIZE];
@@ -97,9 +97,10 @@ static void report_exhausted(struct cidr_pass *rec, const struct tt_view *node)
 {
     char text[TT_CIDR_TEXT_SIZE];
     tt_cidr_format(rec->self->all, text);
-    tt_pass_event(rec->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
-                  "The cluster's pod CIDR %s is fully allocated: only host-network pods can run on this node",
-                  text);
+    tt_pass_event(
+        rec->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
+        "The cluster's pod CIDR %s is fully allocated: only host-network pods can run on this node",
+        text);
 }
 
 /* Assigns free ranges to the pending Nodes, starting at index `start`. */
@@ -122,9 +123,8 @@ static int assign_all(struct cidr_pass *rec, size_t start, struct tt_err *err)
             rec->taken[next] = 1;
         }
     }
-    return r == TT_OK && rec->pass->write_count > 0
-               ? write_start(rec, (next + 1) % rec->count, err)
-               : r;
+    return r == TT_OK && rec->pass->write_count > 0 ? write_start(rec, (next + 1) % rec->count, err)
+                                                    : r;
 }
 
 static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,

@@ -52,7 +52,8 @@ static bool term_matches(yyjson_val *term, yyjson_val *node)
     size_t i, n;
     yyjson_arr_foreach(expressions, i, n, requirement)
     {
-        all = all && requirement_matches(requirement, label_of(node, tt_json_get_str(requirement, "key")));
+        all = all &&
+              requirement_matches(requirement, label_of(node, tt_json_get_str(requirement, "key")));
     }
     yyjson_arr_foreach(fields, i, n, requirement)
     {

@@ -134,9 +134,8 @@ static struct node_info *node_of(struct sched_cache *cache, struct tt_str name)
             free_node(node);
             return NULL;
         }
-        node->slot = cache->free_slot_count > 0
-                          ? cache->free_slots[--cache->free_slot_count]
-                          : cache->slot_count++;
+        node->slot = cache->free_slot_count > 0 ? cache->free_slots[--cache->free_slot_count]
+                                                : cache->slot_count++;
     }
     return node;
 }
@@ -158,8 +157,7 @@ static void drop_unused(struct sched_cache *cache, struct node_info *node)
 {
     if (node->arena == NULL && tt_list_empty(&node->pods) && tt_list_empty(&node->nominees)) {
         size_t count = cache->free_slot_count + 1;
-        cache->free_slots =
-            tt_xrealloc(cache->free_slots, count * sizeof *cache->free_slots);
+        cache->free_slots = tt_xrealloc(cache->free_slots, count * sizeof *cache->free_slots);
         cache->free_slots[cache->free_slot_count++] = node->slot;
         (void)tt_map_remove(cache->nodes_by_name, tt_str_c(node->name)); /* always present */
     }
@@ -198,7 +196,7 @@ static bool node_differs(const struct node_info *a, const struct node_info *b)
 }
 
 bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
-                        const struct tt_change *change, struct tt_str name)
+                             const struct tt_change *change, struct tt_str name)
 {
     struct node_info *node = node_of(cache, name);
     if (node == NULL) {
@@ -211,8 +209,7 @@ bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *obse
     if (exists) {
         fresh.index = cache->node_count++;
         *node = fresh;
-        cache->nodes =
-            tt_xrealloc(cache->nodes, cache->node_count * sizeof *cache->nodes);
+        cache->nodes = tt_xrealloc(cache->nodes, cache->node_count * sizeof *cache->nodes);
         cache->nodes[node->index] = node;
     } else {
         drop_unused(cache, node);
@@ -244,7 +241,7 @@ static bool keeps_labels(struct tt_observer *observer, const struct tt_change *c
 /* Reports whether a change leaves the pod's charge valid: a status update of an unfinished bound
  * pod, or the binding of an assumed pod. */
 static bool keeps_charge(const struct pod_info *pod, struct tt_observer *observer,
-                    const struct tt_change *change)
+                         const struct tt_change *change)
 {
     if (pod == NULL || pod->node == NULL || change->item == NULL || change->prev == NULL) {
         return false;
@@ -305,12 +302,13 @@ static bool needs_scheduling(const struct tt_view *view)
 
 /* Charges a bound pod. Bound pods acquire selector counts immediately and pending pods only when
  * scheduled, so after a relist the pending pods cannot use up the counts that bound pods need. */
-static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod,
-                       struct node_info *node, const struct tt_view *view)
+static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struct node_info *node,
+                          const struct tt_view *view)
 {
     if (!sched_cache_count_terms(cache, pod, view)) {
         TT_LOG(TT_LOG_WARN, "scheduler",
-               "a bound pod's anti-affinity may not be enforced: too many distinct affinity terms are in use",
+               "a bound pod's anti-affinity may not be enforced: too many distinct affinity terms "
+               "are in use",
                TT_F_STR("name", pod->key));
     }
     charge(node, pod);
@@ -321,7 +319,8 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
 {
     struct tt_str node = tt_view_str(view, "spec.nodeName");
     struct tt_str key = view->item->key;
-    if (is_finished(tt_view_str(view, "status.phase")) || (node.len == 0 && !needs_scheduling(view))) {
+    if (is_finished(tt_view_str(view, "status.phase")) ||
+        (node.len == 0 && !needs_scheduling(view))) {
         return;
     }
     struct tt_str owner, owner_name, owner_uid;
@@ -355,7 +354,7 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
 }
 
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
-                       const struct tt_change *change)
+                            const struct tt_change *change)
 {
     struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
     struct pod_info *pod = tt_map_get(cache->pods_by_key, key);
@@ -364,7 +363,8 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
         bool is_deleting =
             tt_observe_text(observer, change->item, TT_STR("metadata"), TT_STR("deletionTimestamp"))
                 .len > 0;
-        if (!tt_list_empty(&pod->link) || (is_deleting && (pod->is_preempted || !pod->is_deleting))) {
+        if (!tt_list_empty(&pod->link) ||
+            (is_deleting && (pod->is_preempted || !pod->is_deleting))) {
             retry_dependents(cache, pod);
         }
         tt_list_remove(&pod->link);
@@ -390,7 +390,7 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
 }
 
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
-                             const struct tt_change *change, struct tt_str name)
+                                  const struct tt_change *change, struct tt_str name)
 {
     struct tt_view view;
     bool exists = tt_observe_view(observer, change->item, &view);
@@ -460,14 +460,14 @@ struct pod_info *sched_cache_pop(struct sched_cache *cache)
 }
 
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
-                     const struct tt_view *view)
+                             const struct tt_view *view)
 {
     pod->is_counted = pod->is_counted || pod_terms_hold(&pod->counted, cache->counts, view);
     return pod->is_counted;
 }
 
 void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
-                       struct node_info *node)
+                        struct node_info *node)
 {
     TT_ASSERT(pod->node == NULL && run < SCHED_RUNS);
     tt_list_push_back(&cache->assumed[run], &pod->link);
@@ -483,8 +483,7 @@ void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
     if (!pod->is_counted) {
         push(&cache->waiting_for_counts, pod);
     } else {
-        push(pod->counted.holds.count > 0 ? &cache->waiting_for_others : &cache->waiting,
-             pod);
+        push(pod->counted.holds.count > 0 ? &cache->waiting_for_others : &cache->waiting, pod);
     }
 }
 

@@ -26,47 +26,47 @@
 enum { SCHED_RUNS = 4 };
 
 struct node_info {
-    char *name;              /* owned */
-    struct tt_arena *arena;  /* owned; holds view.root; NULL: no Node, only pods that name it */
-    struct tt_view view;     /* root only; as last observed */
-    bool is_ready;           /* Ready and not being deleted */
-    bool is_cordoned;          /* spec.unschedulable */
-    yyjson_val *taints;      /* NULL: none */
+    char *name;             /* owned */
+    struct tt_arena *arena; /* owned; holds view.root; NULL: no Node, only pods that name it */
+    struct tt_view view;    /* root only; as last observed */
+    bool is_ready;          /* Ready and not being deleted */
+    bool is_cordoned;       /* spec.unschedulable */
+    yyjson_val *taints;     /* NULL: none */
     struct resources allocatable;
-    struct resources requested;        /* by its unfinished bound and assumed pods */
-    size_t index;            /* in `nodes`, while the Node exists */
-    uint32_t slot;          /* its unique index in the selector counts */
-    struct tt_list pods;     /* by on_node; the pods summed in `requested` */
-    struct tt_list nominees; /* by nomination; pods that preempted others here */
+    struct resources requested; /* by its unfinished bound and assumed pods */
+    size_t index;               /* in `nodes`, while the Node exists */
+    uint32_t slot;              /* its unique index in the selector counts */
+    struct tt_list pods;        /* by on_node; the pods summed in `requested` */
+    struct tt_list nominees;    /* by nomination; pods that preempted others here */
 };
 struct pod_info {
-    struct tt_list link;            /* in a queue or assumed list; otherwise unlinked */
-    struct tt_list on_node;         /* in node->pods; otherwise unlinked */
-    struct tt_list nomination;      /* in nominee->nominees; otherwise unlinked */
+    struct tt_list link;       /* in a queue or assumed list; otherwise unlinked */
+    struct tt_list on_node;    /* in node->pods; otherwise unlinked */
+    struct tt_list nomination; /* in nominee->nominees; otherwise unlinked */
     struct node_info *node;    /* charged for its requests; NULL: none */
     struct node_info *nominee; /* its nominated node; NULL: none */
     struct resources requests;
-    struct counted_pod counted;       /* its entry in the selector counts */
-    int64_t priority;               /* higher is scheduled first */
-    bool is_deleting;                 /* it is being deleted */
-    bool is_preempted;                   /* by a run whose commit is not observed yet */
-    bool is_daemon;                 /* a DaemonSet pod, bound by its controller */
-    bool is_counted;                /* it holds the selector counts of its required terms */
-    struct tt_str key;              /* the store key, stored after the struct */
+    struct counted_pod counted; /* its entry in the selector counts */
+    int64_t priority;           /* higher is scheduled first */
+    bool is_deleting;           /* it is being deleted */
+    bool is_preempted;          /* by a run whose commit is not observed yet */
+    bool is_daemon;             /* a DaemonSet pod, bound by its controller */
+    bool is_counted;            /* it holds the selector counts of its required terms */
+    struct tt_str key;          /* the store key, stored after the struct */
 };
 struct sched_cache {
-    struct tt_map *pods_by_key;              /* owned; key to struct pod_info */
-    struct tt_map *nodes_by_name;            /* owned; name to struct node_info */
-    struct node_info **nodes;           /* owned; those whose Node exists, in no order */
+    struct tt_map *pods_by_key;   /* owned; key to struct pod_info */
+    struct tt_map *nodes_by_name; /* owned; name to struct node_info */
+    struct node_info **nodes;     /* owned; those whose Node exists, in no order */
     size_t node_count;
-    struct tt_list active;                    /* pods not attempted since they changed */
-    struct tt_list retry;                    /* unschedulable pods to attempt again */
-    struct tt_list waiting;                  /* currently unschedulable pods */
-    struct tt_list waiting_for_others;       /* unschedulable pods that other pods may unblock */
-    struct tt_list waiting_for_counts;   /* pods for which no selector count is left */
-    struct selector_counts *counts;                   /* owned */
-    uint32_t slot_count;                    /* node slots allocated so far */
-    uint32_t *free_slots;                   /* owned; unused node slots */
+    struct tt_list active;             /* pods not attempted since they changed */
+    struct tt_list retry;              /* unschedulable pods to attempt again */
+    struct tt_list waiting;            /* currently unschedulable pods */
+    struct tt_list waiting_for_others; /* unschedulable pods that other pods may unblock */
+    struct tt_list waiting_for_counts; /* pods for which no selector count is left */
+    struct selector_counts *counts;    /* owned */
+    uint32_t slot_count;               /* node slots allocated so far */
+    uint32_t *free_slots;              /* owned; unused node slots */
     size_t free_slot_count;
     struct tt_list assumed[SCHED_RUNS]; /* pods that a run wrote, not observed yet */
 };
@@ -76,11 +76,11 @@ void sched_cache_free(struct sched_cache *cache); /* accepts NULL */
 /* Apply one change of a node, pod or namespace. Each returns whether pods are ready to be
  * scheduled. */
 bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
-                        const struct tt_change *change, struct tt_str name);
-bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
-                       const struct tt_change *change);
-bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name);
+bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
+                            const struct tt_change *change);
+bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
+                                  const struct tt_change *change, struct tt_str name);
 /* Retries the unschedulable pods after a claim or StorageClass changed. Returns whether pods are
  * ready to be scheduled. */
 bool sched_cache_update_claim(struct sched_cache *cache);
@@ -96,11 +96,11 @@ struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Acquires the selector counts for the pod's terms. Returns false if too few are left, which makes
  * the pod unschedulable. */
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
-                     const struct tt_view *view);
+                             const struct tt_view *view);
 /* Records that the run writes the pod: it binds the pod and charges `node`, or, if node is NULL,
  * reports that the pod is unschedulable. */
 void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
-                       struct node_info *node);
+                        struct node_info *node);
 /* Nominates the pod for a node, which reserves the resources that its victims free. NULL clears the
  * nomination. */
 void sched_cache_nominate(struct pod_info *pod, struct node_info *node);

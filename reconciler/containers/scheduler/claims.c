@@ -19,7 +19,7 @@ static bool is_bound(const struct tt_view *claim)
 
 /* Reports whether the claim's volume is provisioned on the node of its first pod. */
 static int waits_for_consumer(struct tt_pass *pass, const struct tt_view *claim, bool *ret_waits,
-                        struct tt_err *err)
+                              struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
                                       .resource = TT_STR("storageclasses"),
@@ -27,37 +27,41 @@ static int waits_for_consumer(struct tt_pass *pass, const struct tt_view *claim,
     struct tt_view class = {.item = NULL};
     int r = ref.name.len > 0 ? tt_pass_get(pass, &ref, &class, err) : TT_OK;
     *ret_waits = class.item != NULL &&
-                   tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) &&
-                   tt_view_str(claim, "spec.volumeName").len == 0 &&
-                   tt_json_get(claim->root, "spec.selector") == NULL &&
-                   !tt_str_eq_c(tt_view_str(claim, "spec.volumeMode"), "Block");
+                 tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) &&
+                 tt_view_str(claim, "spec.volumeName").len == 0 &&
+                 tt_json_get(claim->root, "spec.selector") == NULL &&
+                 !tt_str_eq_c(tt_view_str(claim, "spec.volumeMode"), "Block");
     return r;
 }
 
 static int set_problem(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
-               const char *what, struct tt_err *err)
+                       const char *what, struct tt_err *err)
 {
     claims->problem = tt_arena_printf(pass->arena, "persistentvolumeclaim \"%.*s\" %s",
                                       TT_STR_ARG(claim->ref.name), what);
-    return claims->problem != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a claim's state: memory limit exceeded");
+    return claims->problem != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "report a claim's state: memory limit exceeded");
 }
 
 static int check_claim(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
-                   struct tt_err *err)
+                       struct tt_err *err)
 {
     bool waits = false;
     if (claim->item == NULL || tt_view_is_deleting(claim)) {
-        return set_problem(pass, claims, claim, claim->item == NULL ? "not found" : "is being deleted",
-                   err);
+        return set_problem(pass, claims, claim,
+                           claim->item == NULL ? "not found" : "is being deleted", err);
     }
     for (size_t i = 0; i < pass->write_count; i++) {
         if (tt_str_eq(pass->writes[i].key, claim->item->key)) {
-            return TT_FAIL(err, TT_EBUSY, "another pod in this pass selects the node of its volume");
+            return TT_FAIL(err, TT_EBUSY,
+                           "another pod in this pass selects the node of its volume");
         }
     }
     struct tt_str node = node_of(claim);
     if (node.len > 0 && claims->node.len > 0 && !tt_str_eq(node, claims->node)) {
-        return set_problem(pass, claims, claim, "is on a different node than the pod's other volumes", err);
+        return set_problem(pass, claims, claim,
+                           "is on a different node than the pod's other volumes", err);
     }
     claims->node = node.len > 0 ? node : claims->node;
     claims->items[claims->count++] = *claim;
@@ -101,15 +105,16 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
         if (ret_claims->items == NULL) {
             ret_claims->items = tt_arena_alloc(pass->arena, n * sizeof *ret_claims->items);
         }
-        r = ret_claims->items != NULL ? tt_pass_get(pass, &ref, &claim, err)
-                                      : TT_FAIL(err, TT_ETOOLARGE, "read the pod's claims: memory limit exceeded");
+        r = ret_claims->items != NULL
+                ? tt_pass_get(pass, &ref, &claim, err)
+                : TT_FAIL(err, TT_ETOOLARGE, "read the pod's claims: memory limit exceeded");
         r = r == TT_OK ? check_claim(pass, ret_claims, &claim, err) : r;
     }
     return r;
 }
 
 int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
-                  struct tt_err *err)
+                       struct tt_err *err)
 {
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < claims->count; i++) {
@@ -120,7 +125,8 @@ int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct
             continue;
         }
         r = tt_pass_edit(pass, claim, &object, err);
-        if (r == TT_OK && !put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node)) {
+        if (r == TT_OK &&
+            !put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node)) {
             r = TT_FAIL(err, TT_ETOOLARGE, "set the claim's node: memory limit exceeded");
         }
         r = r == TT_OK ? tt_pass_update(pass, claim, &object, TT_PART_MAIN, err) : r;

@@ -12,14 +12,14 @@
 struct claims {
     struct tt_view *items; /* distinct claims, in the arena */
     size_t count;
-    struct tt_str node;    /* the only eligible node; "": any */
-    const char *problem;   /* why the pod is unschedulable; NULL: no problem */
+    struct tt_str node;  /* the only eligible node; "": any */
+    const char *problem; /* why the pod is unschedulable; NULL: no problem */
 };
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
 /* Records `node` as the selected node of the unprovisioned claims, and relies on the other
  * claims. */
 int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
-                  struct tt_err *err) TT_MUST_USE;
+                       struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -2,10 +2,14 @@
  * to find those counts by the same text. */
 #include "reconciler/containers/scheduler/pod_terms.h"
 
-#define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
-#define PREFERRED   "preferredDuringSchedulingIgnoredDuringExecution"
+#define REQUIRED  "requiredDuringSchedulingIgnoredDuringExecution"
+#define PREFERRED "preferredDuringSchedulingIgnoredDuringExecution"
 
-enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, REQUIRED_RESERVE = 1024 /* selector counts reserved for required terms */ };
+enum {
+    TEXT_SIZE_MAX = 8 << 20,
+    TEXTS_SIZE_MAX = 64 << 20,
+    REQUIRED_RESERVE = 1024 /* selector counts reserved for required terms */
+};
 
 /* ---- the text of a selector count ---- */
 
@@ -130,7 +134,7 @@ static void read_constraints(struct pod_terms *terms, const struct tt_view *pod,
 }
 
 static void read_preferred(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *list,
-                        enum pod_term_kind kind)
+                           enum pod_term_kind kind)
 {
     yyjson_val *preferred;
     size_t i, n;
@@ -160,7 +164,8 @@ static void read_affinity(struct pod_terms *terms, const struct tt_view *pod, yy
     read_preferred(terms, pod, yyjson_obj_get(affinity, PREFERRED), POD_TERM_AFFINITY);
 }
 
-static void read_anti_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *anti_affinity)
+static void read_anti_affinity(struct pod_terms *terms, const struct tt_view *pod,
+                               yyjson_val *anti_affinity)
 {
     yyjson_val *term;
     size_t i, n;
@@ -228,8 +233,9 @@ static void hold(struct counted_pod *counted, const struct selector_counts *coun
         const struct pod_term *term = &terms->items[i];
         const struct tt_str texts[] = {term->text, term->anti_text};
         for (size_t k = 0; k < sizeof texts / sizeof texts[0]; k++) {
-            bool has_capacity = !is_preferred || counted_pod_quota_left(counted) > REQUIRED_RESERVE ||
-                            selector_counts_find(counts, texts[k]) != NULL;
+            bool has_capacity = !is_preferred ||
+                                counted_pod_quota_left(counted) > REQUIRED_RESERVE ||
+                                selector_counts_find(counts, texts[k]) != NULL;
             if ((term->weight != 0) == is_preferred && texts[k].len > 0 && has_capacity) {
                 bool is_held = counted_pod_hold(counted, texts[k]);
                 TT_ASSERT(is_held || is_preferred); /* pod_terms_hold checked the capacity */

@@ -9,7 +9,7 @@
 #include "reconciler/containers/scheduler/selector_counts.h"
 
 enum {
-    POD_TERMS_MAX = 64, /* selector counts per pod; more make it unschedulable */
+    POD_TERMS_MAX = 64,            /* selector counts per pod; more make it unschedulable */
     POD_TERMS_SPREAD_WEIGHT = 100, /* of a ScheduleAnyway constraint */
 };
 
@@ -21,13 +21,13 @@ enum pod_term_kind {
 };
 struct pod_term {
     enum pod_term_kind kind;
-    struct tt_str key;           /* topologyKey */
-    struct tt_str text;          /* identifies its selector count (counted_pod_hold) */
-    struct tt_str anti_text;       /* identifies the count of pods with this anti-affinity; "": none */
-    int64_t weight;              /* of a preferred term; 0: required */
+    struct tt_str key;       /* topologyKey */
+    struct tt_str text;      /* identifies its selector count (counted_pod_hold) */
+    struct tt_str anti_text; /* identifies the count of pods with this anti-affinity; "": none */
+    int64_t weight;          /* of a preferred term; 0: required */
     int64_t skew_max, domains_min; /* SPREAD: maxSkew, minDomains */
-    bool skips_unselected;       /* SPREAD: nodeAffinityPolicy is Honor */
-    bool skips_tainted;          /* SPREAD: nodeTaintsPolicy is Honor */
+    bool skips_unselected;         /* SPREAD: nodeAffinityPolicy is Honor */
+    bool skips_tainted;            /* SPREAD: nodeTaintsPolicy is Honor */
 };
 struct pod_terms {
     struct pod_term *items; /* owned */

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 struct cost {
-    size_t violations;  /* victims that violate a budget */
-    int64_t highest; /* highest victim priority */
-    tt_i128 sum;     /* of priorities, offset so that each victim adds cost */
+    size_t violations; /* victims that violate a budget */
+    int64_t highest;   /* highest victim priority */
+    tt_i128 sum;       /* of priorities, offset so that each victim adds cost */
 };
 
 static int by_priority(const void *left, const void *right)
@@ -37,7 +37,7 @@ bool preempt_is_pending(const struct pod_info *pod)
  * usage without them and without terminating lower-priority pods, plus the nominated pods of at
  * least equal priority. */
 static size_t list_candidates(const struct node_info *node, const struct demand *demand,
-                         struct pod_info ***ret_pods, struct resources *ret_used)
+                              struct pod_info ***ret_pods, struct resources *ret_used)
 {
     size_t count = 0, capacity = 0;
     struct pod_info **pods = NULL;
@@ -128,8 +128,7 @@ static bool is_less(const struct cost *a, const struct cost *b)
 }
 
 void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
-                    const struct preempt_guard *guard, struct preemption *ret_choice,
-                    size_t *work)
+                    const struct preempt_guard *guard, struct preemption *ret_choice, size_t *work)
 {
     struct cost least = {.violations = SIZE_MAX};
     size_t tried = 0;

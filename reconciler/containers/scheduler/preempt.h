@@ -17,7 +17,7 @@
 enum { PREEMPT_VICTIMS_MAX = 48, PREEMPT_NODES_MAX = 200 /* candidates examined in detail */ };
 
 struct preemption {
-    struct node_info *node;                        /* NULL: preemption would not help */
+    struct node_info *node; /* NULL: preemption would not help */
     struct pod_info *victims[PREEMPT_VICTIMS_MAX];
     size_t victim_count;
 };
@@ -30,8 +30,7 @@ struct preempt_guard {
 };
 /* Selects the node and the victims. Adds the number of pods and nodes examined to *work. */
 void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
-                    const struct preempt_guard *guard, struct preemption *ret_choice,
-                    size_t *work);
+                    const struct preempt_guard *guard, struct preemption *ret_choice, size_t *work);
 /* Reports whether lower-priority pods are still terminating on the pod's nominated node, so that
  * the pod only needs to wait. */
 bool preempt_is_pending(const struct pod_info *pod);

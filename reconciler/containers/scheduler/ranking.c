@@ -40,7 +40,7 @@ void rankings_begin(struct rankings *rankings)
 
 /* Sums the node's requests and those of nominated pods of at least equal priority. */
 static void sum_reserved(const struct ranking *ranking, const struct node_info *node,
-                       struct resources *ret_taken)
+                         struct resources *ret_taken)
 {
     *ret_taken = (struct resources){.cpu_milli = 0};
     resources_add(ret_taken, &node->requested);
@@ -55,21 +55,27 @@ static void sum_reserved(const struct ranking *ranking, const struct node_info *
 static enum filter_result filter_resources(struct ranking *ranking, const struct node_info *node)
 {
     static const enum filter_result lacks[] = {
-        [RESOURCES_FIT] = FITS,        [RESOURCES_NO_CPU] = NO_CPU,     [RESOURCES_NO_MEMORY] = NO_MEMORY,
-        [RESOURCES_NO_PODS] = NO_POD_SLOT, [RESOURCES_NO_EXTRA] = NO_EXTRA, [RESOURCES_NO_PORT] = PORT_TAKEN,
+        [RESOURCES_FIT] = FITS,
+        [RESOURCES_NO_CPU] = NO_CPU,
+        [RESOURCES_NO_MEMORY] = NO_MEMORY,
+        [RESOURCES_NO_PODS] = NO_POD_SLOT,
+        [RESOURCES_NO_EXTRA] = NO_EXTRA,
+        [RESOURCES_NO_PORT] = PORT_TAKEN,
     };
     if (tt_list_empty(&node->nominees)) {
-        return lacks[resources_check(&node->allocatable, &node->requested, &ranking->requests, &ranking->extra)];
+        return lacks[resources_check(&node->allocatable, &node->requested, &ranking->requests,
+                                     &ranking->extra)];
     }
     struct resources taken;
     sum_reserved(ranking, node, &taken);
-    enum resources_fit lack = resources_check(&node->allocatable, &taken, &ranking->requests, &ranking->extra);
+    enum resources_fit lack =
+        resources_check(&node->allocatable, &taken, &ranking->requests, &ranking->extra);
     resources_fini(&taken);
     return lacks[lack];
 }
 
 static enum filter_result filter_node(const struct node_info *node, const struct tt_view *pod,
-                               const struct affinity *affinity, struct tt_str only)
+                                      const struct affinity *affinity, struct tt_str only)
 {
     if (!node->is_ready) {
         return NOT_READY;
@@ -90,12 +96,15 @@ static enum filter_result filter_node(const struct node_info *node, const struct
 }
 
 static enum filter_result filter_topology(const struct topology *topology,
-                                   const struct node_info *node)
+                                          const struct node_info *node)
 {
     static const enum filter_result lacks[] = {
-        [TOPOLOGY_FITS] = FITS,         [TOPOLOGY_AFFINITY] = AFFINITY_MISMATCH,
-        [TOPOLOGY_ANTI_AFFINITY] = ANTI_AFFINITY_MISMATCH, [TOPOLOGY_EXISTING_ANTI] = EXISTING_ANTI_AFFINITY,
-        [TOPOLOGY_SKEW] = SKEW_EXCEEDED,     [TOPOLOGY_UNLABELLED] = UNLABELLED,
+        [TOPOLOGY_FITS] = FITS,
+        [TOPOLOGY_AFFINITY] = AFFINITY_MISMATCH,
+        [TOPOLOGY_ANTI_AFFINITY] = ANTI_AFFINITY_MISMATCH,
+        [TOPOLOGY_EXISTING_ANTI] = EXISTING_ANTI_AFFINITY,
+        [TOPOLOGY_SKEW] = SKEW_EXCEEDED,
+        [TOPOLOGY_UNLABELLED] = UNLABELLED,
     };
     return topology != NULL ? lacks[topology_filter(topology, node->index)] : FITS;
 }
@@ -125,7 +134,7 @@ static double score(const struct resources *requests, const struct node_info *no
 }
 
 static void count_rejection(struct ranking *ranking, const struct node_info *node,
-                          enum filter_result result)
+                            enum filter_result result)
 {
     tt_i128 cpu_milli = node->allocatable.cpu_milli - node->requested.cpu_milli;
     tt_i128 memory = node->allocatable.memory - node->requested.memory;
@@ -161,8 +170,7 @@ static void sift_down(struct ranking *ranking, size_t at)
     heap[at] = moved;
 }
 
-static void rank_nodes(struct ranking *ranking, const struct sched_cache *cache,
-                      struct tt_str only)
+static void rank_nodes(struct ranking *ranking, const struct sched_cache *cache, struct tt_str only)
 {
     if (ranking->heap_size < cache->node_count) {
         ranking->heap_size = cache->node_count;
@@ -178,8 +186,10 @@ static void rank_nodes(struct ranking *ranking, const struct sched_cache *cache,
             continue;
         }
         double preference = NODE_AFFINITY_SCORE * affinity_score(&affinity, node->view.root);
-        ranking->heap[ranking->count++] = (struct ranked){
-            .node = node, .score = score(&ranking->requests, node) + preference, .preference = preference};
+        ranking->heap[ranking->count++] =
+            (struct ranked){.node = node,
+                            .score = score(&ranking->requests, node) + preference,
+                            .preference = preference};
     }
     for (size_t i = ranking->count / 2; i-- > 0;) {
         sift_down(ranking, i);
@@ -193,7 +203,8 @@ static struct node_info *best_of(struct ranking *ranking, size_t *work)
     while (ranking->count > 0) {
         struct ranked *first = &ranking->heap[0];
         enum filter_result result = filter_resources(ranking, first->node);
-        double now = result == FITS ? score(&ranking->requests, first->node) + first->preference : 0;
+        double now =
+            result == FITS ? score(&ranking->requests, first->node) + first->preference : 0;
         ++*work;
         if (result == FITS && now >= first->score) {
             return first->node;
@@ -216,7 +227,8 @@ static struct node_info *best_with_topology(struct ranking *ranking, size_t *wor
     struct ranked best = {.node = NULL};
     *work += ranking->count;
     topology_count(ranking->topology);
-    memset(&ranking->rejections[AFFINITY_MISMATCH], 0, (FILTER_RESULTS - AFFINITY_MISMATCH) * sizeof *ranking->rejections);
+    memset(&ranking->rejections[AFFINITY_MISMATCH], 0,
+           (FILTER_RESULTS - AFFINITY_MISMATCH) * sizeof *ranking->rejections);
     for (size_t i = ranking->count; i-- > 0;) {
         struct ranked *at = &ranking->heap[i];
         enum filter_result result = filter_resources(ranking, at->node);
@@ -257,8 +269,8 @@ static bool has_same_topology(const struct ranking *ranking, const struct demand
 static bool serves(const struct ranking *ranking, const struct demand *demand)
 {
     return ranking->is_shared && ranking->requests.cpu_milli == demand->requests->cpu_milli &&
-           ranking->requests.memory == demand->requests->memory && has_same_topology(ranking, demand) &&
-           ranking->priority == demand->self->priority &&
+           ranking->requests.memory == demand->requests->memory &&
+           has_same_topology(ranking, demand) && ranking->priority == demand->self->priority &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.nodeSelector") &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.affinity") &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.tolerations");
@@ -275,8 +287,8 @@ static struct ranking *find(struct rankings *rankings, const struct demand *dema
 }
 
 struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
-                                       const struct demand *demand,
-                                       const struct ranking **ret_ranking, size_t *work)
+                                  const struct demand *demand, const struct ranking **ret_ranking,
+                                  size_t *work)
 {
     const struct resources *requests = demand->requests;
     bool is_shared = demand->node.len == 0 && requests->extras == NULL && requests->ports == NULL &&
@@ -302,6 +314,5 @@ struct node_info *rankings_choose(struct rankings *rankings, const struct sched_
         *work += cache->node_count;
     }
     *ret_ranking = ranking;
-    return ranking->topology != NULL ? best_with_topology(ranking, work)
-                                     : best_of(ranking, work);
+    return ranking->topology != NULL ? best_with_topology(ranking, work) : best_of(ranking, work);
 }

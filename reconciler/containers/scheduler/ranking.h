@@ -38,32 +38,34 @@ enum filter_result {
 /* The scheduling requirements of a pod. */
 struct demand {
     const struct tt_view *pod;        /* borrowed; for its selector and tolerations */
-    const struct resources *requests;          /* borrowed */
+    const struct resources *requests; /* borrowed */
     struct tt_str node;               /* the node of its volumes; "": any */
-    const struct pod_info *self; /* borrowed; its own nomination does not count as usage */
+    const struct pod_info *self;      /* borrowed; its own nomination does not count as usage */
     const struct topology *topology;  /* borrowed from its ranking; may be NULL */
 };
 struct ranked {
     struct node_info *node; /* borrowed */
-    double score;                /* when last evaluated; may be lower now */
-    double preference;                 /* the node affinity part of `score` */
+    double score;           /* when last evaluated; may be lower now */
+    double preference;      /* the node affinity part of `score` */
 };
 /* The ranked nodes for pods with the same requirements. */
 struct ranking {
-    struct tt_view pod;               /* the first of those pods */
-    struct resources requests;                 /* per pod; the maps are borrowed */
-    int64_t priority;                 /* nominations of lower priority are ignored */
+    struct tt_view pod;          /* the first of those pods */
+    struct resources requests;   /* per pod; the maps are borrowed */
+    int64_t priority;            /* nominations of lower priority are ignored */
     const struct pod_info *self; /* borrowed; the pod it was built for */
-    bool is_shared;                   /* other pods may use it */
-    struct topology *topology;        /* owned; NULL: no inter-pod terms apply */
-    size_t anti_affinity_count;             /* of its cohort when `topology` was built */
-    struct ranked *heap;              /* owned heap of feasible nodes; with a topology, an unordered list of nodes with enough resources */
-    size_t heap_size;                 /* capacity of `heap` */
+    bool is_shared;              /* other pods may use it */
+    struct topology *topology;   /* owned; NULL: no inter-pod terms apply */
+    size_t anti_affinity_count;  /* of its cohort when `topology` was built */
+    /* Owned heap of feasible nodes; with a topology, an unordered list of nodes with enough
+     * resources. */
+    struct ranked *heap;
+    size_t heap_size; /* capacity of `heap` */
     size_t count;
-    size_t rejections[FILTER_RESULTS];        /* nodes per filter result; exact if none fits */
-    struct tt_str extra;    /* an insufficient extended resource; may be empty */
-    tt_i128 cpu_milli_free; /* the most free CPU on a node that lacks CPU */
-    tt_i128 memory_free;    /* the most free bytes on a node that lacks memory */
+    size_t rejections[FILTER_RESULTS]; /* nodes per filter result; exact if none fits */
+    struct tt_str extra;               /* an insufficient extended resource; may be empty */
+    tt_i128 cpu_milli_free;            /* the most free CPU on a node that lacks CPU */
+    tt_i128 memory_free;               /* the most free bytes on a node that lacks memory */
 };
 
 /* Reports whether the node passes every filter except resources. */
@@ -79,7 +81,7 @@ void rankings_begin(struct rankings *rankings);
  * if none fits, with the reasons in *ret_ranking, which is valid until the next call. Adds the
  * number of nodes examined to *work. */
 struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
-                                       const struct demand *demand,
-                                       const struct ranking **ret_ranking, size_t *work);
+                                  const struct demand *demand, const struct ranking **ret_ranking,
+                                  size_t *work);
 
 #endif

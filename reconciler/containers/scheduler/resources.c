@@ -136,7 +136,8 @@ static void read_ports(yyjson_val *container, struct resources *res)
 }
 
 /* Raises `res` to at least `one` plus `others`. */
-static void raise_for(struct resources *res, const struct resources *one, const struct resources *others)
+static void raise_for(struct resources *res, const struct resources *one,
+                      const struct resources *others)
 {
     struct tt_str name;
     void *amount;
@@ -236,13 +237,14 @@ void resources_subtract(struct resources *sum, const struct resources *part)
 
 /* Reports whether an extended resource is insufficient, and returns the alphabetically first
  * one. */
-static bool lacks_extra(const struct resources *all, const struct resources *used, const struct resources *requests,
-                        struct tt_str *ret_name)
+static bool lacks_extra(const struct resources *all, const struct resources *used,
+                        const struct resources *requests, struct tt_str *ret_name)
 {
     struct tt_str name;
     void *amount;
     bool any = false;
-    for (size_t i = 0; requests->extras != NULL && tt_map_next(requests->extras, &i, &name, &amount);) {
+    for (size_t i = 0;
+         requests->extras != NULL && tt_map_next(requests->extras, &i, &name, &amount);) {
         tt_i128 left = count_of(all->extras, name) - count_of(used->extras, name);
         if (*(const tt_i128 *)amount > left && (!any || tt_str_cmp(name, *ret_name) < 0)) {
             *ret_name = name;
@@ -285,7 +287,7 @@ static bool lacks_port(const struct resources *used, const struct resources *req
 }
 
 enum resources_fit resources_check(const struct resources *all, const struct resources *used,
-                          const struct resources *requests, struct tt_str *ret_extra)
+                                   const struct resources *requests, struct tt_str *ret_extra)
 {
     if (requests->cpu_milli > all->cpu_milli - used->cpu_milli) {
         return RESOURCES_NO_CPU;

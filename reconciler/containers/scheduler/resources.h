@@ -15,26 +15,34 @@
 #include "reconciler/engine/pass.h"
 
 struct resources {
-    tt_i128 cpu_milli; /* thousandths of a core */
-    tt_i128 memory;    /* bytes */
-    tt_i128 pods;      /* a count; 1 for one pod */
-    struct tt_map
-        *extras; /* extended resources (devices, huge pages); may be NULL */
-    struct tt_map *ports; /* use count per host port; may be NULL */
+    tt_i128 cpu_milli;     /* thousandths of a core */
+    tt_i128 memory;        /* bytes */
+    tt_i128 pods;          /* a count; 1 for one pod */
+    struct tt_map *extras; /* extended resources (devices, huge pages); may be NULL */
+    struct tt_map *ports;  /* use count per host port; may be NULL */
 };
 /* Computes a pod's requests: the sum over its containers or, if larger, the largest init container,
  * plus its overhead. Negative amounts count as 0. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-void resources_of_node(const struct tt_view *node, struct resources *ret_res); /* status.allocatable */
-void resources_fini(struct resources *res);                                    /* leaves it empty and reusable */
+/* status.allocatable. */
+void resources_of_node(const struct tt_view *node, struct resources *ret_res);
+void resources_fini(struct resources *res); /* leaves it empty and reusable */
 void resources_add(struct resources *sum, const struct resources *part);
-void resources_subtract(struct resources *sum, const struct resources *part); /* `part` must have been added */
+/* `part` must have been added. */
+void resources_subtract(struct resources *sum, const struct resources *part);
 
-enum resources_fit { RESOURCES_FIT, RESOURCES_NO_CPU, RESOURCES_NO_MEMORY, RESOURCES_NO_PODS, RESOURCES_NO_EXTRA, RESOURCES_NO_PORT };
+enum resources_fit {
+    RESOURCES_FIT,
+    RESOURCES_NO_CPU,
+    RESOURCES_NO_MEMORY,
+    RESOURCES_NO_PODS,
+    RESOURCES_NO_EXTRA,
+    RESOURCES_NO_PORT
+};
 /* Returns the first resource of which `requests` exceeds `all` minus `used`. For
  * RESOURCES_NO_EXTRA, *ret_extra is the alphabetically first such name, borrowed from
  * `requests`. */
 enum resources_fit resources_check(const struct resources *all, const struct resources *used,
-                          const struct resources *requests, struct tt_str *ret_extra);
+                                   const struct resources *requests, struct tt_str *ret_extra);
 
 #endif

@@ -53,33 +53,33 @@ static const char uncounted_text[] =
     "too many different pod affinity terms and topology spread constraints are in use";
 
 struct scheduler {
-    struct tt_controller base;   /* first member */
+    struct tt_controller base; /* first member */
     struct sched_cache *cache; /* owned */
-    struct rankings *rankings;   /* owned; valid for one pass */
+    struct rankings *rankings; /* owned; valid for one pass */
 };
 struct schedule_pass {
-    struct sched_cache *cache; /* borrowed */
-    struct rankings *rankings;   /* borrowed */
-    struct tt_pass *pass;        /* borrowed */
-    size_t run;                  /* below SCHED_RUNS */
-    struct tt_view pod;          /* the current pod; item NULL: unreadable */
-    struct claims claims;        /* of the current pod */
-    struct resources *requests;           /* borrowed; of the current pod */
-    struct pod_info *self;  /* the current pod's cache entry */
-    const char *problem;         /* why no node was evaluated; NULL: nodes were */
-    const struct ranking *ranking;  /* filter results for the current pod */
-    struct budget *budgets;      /* in the pass's arena */
+    struct sched_cache *cache;     /* borrowed */
+    struct rankings *rankings;     /* borrowed */
+    struct tt_pass *pass;          /* borrowed */
+    size_t run;                    /* below SCHED_RUNS */
+    struct tt_view pod;            /* the current pod; item NULL: unreadable */
+    struct claims claims;          /* of the current pod */
+    struct resources *requests;    /* borrowed; of the current pod */
+    struct pod_info *self;         /* the current pod's cache entry */
+    const char *problem;           /* why no node was evaluated; NULL: nodes were */
+    const struct ranking *ranking; /* filter results for the current pod */
+    struct budget *budgets;        /* in the pass's arena */
     size_t budget_count;
-    bool has_budgets;            /* `budgets` was read in this pass */
-    size_t work;               /* node evaluations in this pass */
+    bool has_budgets; /* `budgets` was read in this pass */
+    size_t work;      /* node evaluations in this pass */
 };
 
 /* A PodDisruptionBudget. */
 struct budget {
     struct tt_str ns;
     const struct tt_label_selector *selector;
-    int64_t allowed;                          /* disruptions left after this pass's victims */
-    int64_t taken;                            /* used by the current set of victims */
+    int64_t allowed; /* disruptions left after this pass's victims */
+    int64_t taken;   /* used by the current set of victims */
 };
 
 /* Returns the key of a run: "0", "1" and so on. */
@@ -137,7 +137,7 @@ static void write_shortage(const struct schedule_pass *rec, enum filter_result r
         write_amounts(text, rec->requests->cpu_milli, rec->ranking->cpu_milli_free, "m");
     } else if (result == NO_MEMORY) {
         write_amounts(text, (rec->requests->memory + MEBIBYTE - 1) / MEBIBYTE,
-                   rec->ranking->memory_free / MEBIBYTE, "Mi");
+                      rec->ranking->memory_free / MEBIBYTE, "Mi");
     }
 }
 
@@ -158,7 +158,8 @@ static void write_reasons(const struct schedule_pass *rec, struct tt_buf *text)
     }
 }
 
-static int mark_unschedulable(struct schedule_pass *rec, const struct tt_view *pod, struct tt_err *err)
+static int mark_unschedulable(struct schedule_pass *rec, const struct tt_view *pod,
+                              struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 4096);
@@ -181,7 +182,8 @@ static int mark_unschedulable(struct schedule_pass *rec, const struct tt_view *p
         r = TT_FAIL(err, TT_ETOOLARGE, "set the PodScheduled condition: memory limit exceeded");
     }
     if (r == TT_OK && nominee[0] == '\0') {
-        (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* omit an empty value */
+        /* Omit an empty value. */
+        (void)tt_json_remove_path(object.root, "status.nominatedNodeName");
     }
     if (r == TT_OK) {
         r = tt_pass_update(rec->pass, pod, &object, TT_PART_STATUS, err);
@@ -205,7 +207,8 @@ static int bind(const struct schedule_pass *rec, const struct tt_view *pod,
         .type = "PodScheduled", .status = "True", .reason = "Bound", .message = TT_STR("")};
     if (!tt_json_set_str(object.doc, object.root, "spec.nodeName", tt_str_c(node->name)) ||
         !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "bind %.*s: memory limit exceeded", TT_STR_ARG(pod->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "bind %.*s: memory limit exceeded",
+                       TT_STR_ARG(pod->ref.name));
     }
     r = tt_pass_replace(rec->pass, pod, &object, err);
     if (r != TT_OK) {
@@ -241,9 +244,8 @@ static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *
     if (r == TT_OK) {
         *budget = (struct budget){.ns = kept.ref.ns,
                                   .allowed = tt_view_i64(&kept, "status.disruptionsAllowed", 0)};
-        rec->budget_count +=
-            tt_label_selector_ifrom(arena, tt_json_get(kept.root, "spec.selector"),
-                                    &budget->selector, NULL) == TT_OK;
+        rec->budget_count += tt_label_selector_ifrom(arena, tt_json_get(kept.root, "spec.selector"),
+                                                     &budget->selector, NULL) == TT_OK;
     }
     return r;
 }
@@ -292,7 +294,7 @@ static void charge_budgets(struct schedule_pass *rec, const struct preemption *c
 
 /* Deletes a victim gracefully and sets its DisruptionTarget condition. */
 static int evict_victim(const struct schedule_pass *rec, const struct pod_info *victim,
-                     const struct node_info *node, struct tt_err *err)
+                        const struct node_info *node, struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(rec->pass->version, victim->key);
     const struct tt_condition condition = {
@@ -326,7 +328,8 @@ static int evict_victim(const struct schedule_pass *rec, const struct pod_info *
 
 /* Evicts the victims and nominates the current pod, all or nothing, because a partial eviction
  * would be useless. */
-static int evict_victims(struct schedule_pass *rec, const struct preemption *choice, struct tt_err *err)
+static int evict_victims(struct schedule_pass *rec, const struct preemption *choice,
+                         struct tt_err *err)
 {
     size_t writes = rec->pass->write_count, events = rec->pass->event_count;
     int r = TT_OK;
@@ -376,7 +379,8 @@ static int preempt(struct schedule_pass *rec, const struct demand *demand, struc
         return r;
     }
     preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
-    return choice.node != NULL ? evict_victims(rec, &choice, err) : mark_unschedulable(rec, &rec->pod, err);
+    return choice.node != NULL ? evict_victims(rec, &choice, err)
+                               : mark_unschedulable(rec, &rec->pod, err);
 }
 
 static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, struct tt_err *err)
@@ -406,8 +410,7 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
     struct demand demand = {&rec->pod, rec->requests, rec->claims.node, waiting, NULL};
     struct node_info *node = NULL;
     if (rec->problem == NULL) {
-        node =
-            rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
+        node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
         demand.topology = rec->ranking->topology;
     }
     if (node != NULL) {
@@ -432,7 +435,7 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
 /* Drops a pod that cannot be scheduled, for example because it is too large to update, so that it
  * does not block the queue. */
 static void drop_pod(struct schedule_pass *rec, const struct pod_info *waiting,
-                      const struct tt_err *cause)
+                     const struct tt_err *cause)
 {
     TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be scheduled until it is changed",
            TT_F_STR("name", waiting->key), TT_F_ERR(cause));

@@ -20,21 +20,21 @@ struct selector_scope {
     const struct tt_label_selector *of; /* pod selector */
 };
 struct ns_counts {
-    struct selector_counts *counts;        /* borrowed */
-    struct tt_str name;           /* borrowed from the map */
-    struct tt_arena *arena;       /* owned; holds `labels`; NULL: no such Namespace */
-    yyjson_val *labels;           /* NULL: none */
-    struct tt_list cohorts;       /* struct cohort by link */
-    struct counter_list counters; /* those whose only_ns it is */
-    size_t quota_used;           /* selector counts charged to it */
+    struct selector_counts *counts; /* borrowed */
+    struct tt_str name;             /* borrowed from the map */
+    struct tt_arena *arena;         /* owned; holds `labels`; NULL: no such Namespace */
+    yyjson_val *labels;             /* NULL: none */
+    struct tt_list cohorts;         /* struct cohort by link */
+    struct counter_list counters;   /* those whose only_ns it is */
+    size_t quota_used;              /* selector counts charged to it */
 };
 struct selector_counts {
-    struct tt_map *spaces;     /* owned; name to struct ns_counts */
-    struct tt_map *cohorts;    /* owned; namespace, '\n', labels to struct cohort */
-    struct tt_map *counters; /* owned; text to struct selector_count */
-    struct counter_list wide;    /* those without only_ns */
-    struct tt_buf key;         /* scratch */
-    struct tt_arena *scratch;  /* owned; reset after each use */
+    struct tt_map *spaces;    /* owned; name to struct ns_counts */
+    struct tt_map *cohorts;   /* owned; namespace, '\n', labels to struct cohort */
+    struct tt_map *counters;  /* owned; text to struct selector_count */
+    struct counter_list wide; /* those without only_ns */
+    struct tt_buf key;        /* scratch */
+    struct tt_arena *scratch; /* owned; reset after each use */
 };
 
 static void add(struct counter_list *list, struct selector_count *counter)
@@ -208,7 +208,7 @@ static bool matches(const struct selector_count *counter, const struct ns_counts
     for (size_t i = 0; all && i < counter->scope_count; i++) {
         const struct selector_scope *scope = &counter->scopes[i];
         bool matches_ns = has_name(scope->in, space->name) ||
-                       (scope->by != NULL && tt_label_selector_imatch(scope->by, space->labels));
+                          (scope->by != NULL && tt_label_selector_imatch(scope->by, space->labels));
         all = matches_ns && tt_label_selector_imatch(scope->of, labels);
     }
     return all;
@@ -267,7 +267,8 @@ static void find_matchers(struct cohort *cohort, yyjson_val *labels)
     }
 }
 
-bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name, yyjson_val *root)
+bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name,
+                                      yyjson_val *root)
 {
     struct ns_counts *space = space_of(counts, name);
     yyjson_val *labels = tt_json_get(root, "metadata.labels");
@@ -328,7 +329,8 @@ static struct cohort *cohort_of(struct selector_counts *counts, const struct tt_
     return cohort;
 }
 
-void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts, const struct tt_view *pod)
+void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts,
+                     const struct tt_view *pod)
 {
     TT_ASSERT(counted->cohort == NULL);
     counted->cohort = cohort_of(counts, pod);
@@ -361,7 +363,7 @@ static void release_counter(struct selector_counts *counts, struct selector_coun
     }
     each_cohort(counts, counter, unlink);
     (void)drop(only_ns != NULL ? &only_ns->counters : &counts->wide, counter); /* always present */
-    (void)tt_map_remove(counts->counters, counter->text);                /* always present */
+    (void)tt_map_remove(counts->counters, counter->text);                      /* always present */
     if (only_ns != NULL && only_ns != quota_ns) {
         drop_unused(only_ns);
     }
@@ -472,7 +474,8 @@ bool counted_pod_hold(struct counted_pod *counted, struct tt_str text)
     return counter != NULL;
 }
 
-const struct selector_count *selector_counts_find(const struct selector_counts *counts, struct tt_str text)
+const struct selector_count *selector_counts_find(const struct selector_counts *counts,
+                                                  struct tt_str text)
 {
     return tt_map_get(counts->counters, text);
 }

@@ -25,52 +25,57 @@ struct ns_counts; /* the state of one namespace */
 
 /* The count on one node. */
 struct node_tally {
-    int32_t pods;   /* matching pods */
+    int32_t pods;     /* matching pods */
     int32_t deleting; /* those of them being deleted */
 };
 /* The per-node counts of the pods that match one selector. */
 struct selector_count {
-    struct tt_str text;          /* borrowed; its identity (counted_pod_hold) */
-    struct tt_arena *arena;      /* owned; holds the parsed text */
+    struct tt_str text;            /* borrowed; its identity (counted_pod_hold) */
+    struct tt_arena *arena;        /* owned; holds the parsed text */
     struct selector_scope *scopes; /* in the arena; a pod must match all */
     size_t scope_count;
-    struct ns_counts *only_ns;   /* the only namespace it can match; NULL: several */
-    struct ns_counts *quota_ns;  /* charged for it: the namespace of its first holder */
-    struct tt_str topology_key;  /* if set, it counts the pods with this anti-affinity, and its scopes match the pods that they repel */
-    size_t uses;                 /* pods that hold it */
-    struct node_tally *slots;         /* owned; indexed by node slot */
-    size_t slot_count;          /* later slots have no pods */
-    uint64_t changes;            /* number of updates so far */
+    struct ns_counts *only_ns;  /* the only namespace it can match; NULL: several */
+    struct ns_counts *quota_ns; /* charged for it: the namespace of its first holder */
+    /* If set, it counts the pods with this anti-affinity, and its scopes match the pods that they
+     * repel. */
+    struct tt_str topology_key;
+    size_t uses;              /* pods that hold it */
+    struct node_tally *slots; /* owned; indexed by node slot */
+    size_t slot_count;        /* later slots have no pods */
+    uint64_t changes;         /* number of updates so far */
 };
 struct counter_list {
     struct selector_count **items; /* owned array; borrowed items */
     size_t count;
 };
 struct cohort {
-    struct tt_list link;        /* in its namespace */
-    struct ns_counts *space; /* borrowed */
-    struct tt_str labels;       /* borrowed JSON; "": none */
-    struct tt_str key;          /* borrowed; its key in the map */
-    struct tt_list pods;   /* struct counted_pod by link */
+    struct tt_list link;          /* in its namespace */
+    struct ns_counts *space;      /* borrowed */
+    struct tt_str labels;         /* borrowed JSON; "": none */
+    struct tt_str key;            /* borrowed; its key in the map */
+    struct tt_list pods;          /* struct counted_pod by link */
     struct counter_list matchers; /* the counts that match its pods */
-    size_t anti_affinity_count;       /* matchers with a topology_key */
+    size_t anti_affinity_count;   /* matchers with a topology_key */
 };
 /* A pod's entry in the counts. A zeroed entry has not been added. */
 struct counted_pod {
-    struct tt_list link;     /* in cohort->residents */
-    struct cohort *cohort;   /* borrowed; NULL: not added */
+    struct tt_list link;       /* in cohort->residents */
+    struct cohort *cohort;     /* borrowed; NULL: not added */
     struct counter_list holds; /* owned array; the counts of its own terms */
-    uint32_t slot;          /* of its node, or NO_SLOT */
+    uint32_t slot;             /* of its node, or NO_SLOT */
     bool is_deleting;          /* it is being deleted */
 };
 
 struct selector_counts *selector_counts_new(void);
-void selector_counts_free(struct selector_counts *counts); /* requires that no pods remain; accepts NULL */
+/* Requires that no pods remain; accepts NULL. */
+void selector_counts_free(struct selector_counts *counts);
 /* Applies a Namespace's labels; root is NULL if it was deleted. Returns true if selectors may now
  * match different pods. */
-bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name, yyjson_val *root);
+bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name,
+                                      yyjson_val *root);
 
-void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts, const struct tt_view *pod);
+void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts,
+                     const struct tt_view *pod);
 void counted_pod_remove(struct counted_pod *counted); /* accepts an entry that was never added */
 void counted_pod_move(struct counted_pod *counted, uint32_t slot);
 void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
@@ -86,7 +91,8 @@ bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
 size_t counted_pod_quota_left(const struct counted_pod *counted);
 
 /* Returns the selector count with this text, or NULL if no pod holds it. */
-const struct selector_count *selector_counts_find(const struct selector_counts *counts, struct tt_str text);
+const struct selector_count *selector_counts_find(const struct selector_counts *counts,
+                                                  struct tt_str text);
 bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort);
 
 #endif

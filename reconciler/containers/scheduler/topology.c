@@ -18,28 +18,28 @@ struct partition {
     bool is_strict;        /* only nodes with the keys of all required constraints */
     bool skips_unselected; /* excludes nodes that fail the selector or affinity */
     bool skips_tainted;    /* excludes nodes with untolerated taints */
-    uint32_t *domain_of;     /* owned; by node; NO_DOMAIN: excluded */
-    uint32_t domain_count;   /* domains are numbered from 0 */
+    uint32_t *domain_of;   /* owned; by node; NO_DOMAIN: excluded */
+    uint32_t domain_count; /* domains are numbered from 0 */
 };
 struct term {
-    struct pod_term spec;              /* borrows from the pod until topology_new returns */
-    const struct partition *partition;   /* borrowed */
+    struct pod_term spec;                 /* borrows from the pod until topology_new returns */
+    const struct partition *partition;    /* borrowed */
     const struct selector_count *counter; /* borrowed; NULL: none, or several */
-    bool counts_itself;                /* the count matches this pod too */
-    uint64_t seen;                     /* change count at the last summation; 0: never */
-    int64_t *pods;                     /* owned; by domain */
-    int64_t total;                     /* in all domains */
-    int64_t least;                     /* minimum over the domains */
+    bool counts_itself;                   /* the count matches this pod too */
+    uint64_t seen;                        /* change count at the last summation; 0: never */
+    int64_t *pods;                        /* owned; by domain */
+    int64_t total;                        /* in all domains */
+    int64_t least;                        /* minimum over the domains */
 };
 struct topology {
     const struct cohort *cohort; /* borrowed; the pod's */
-    uint32_t *slots;            /* owned; each node's slot in the selector counts */
+    uint32_t *slots;             /* owned; each node's slot in the selector counts */
     size_t node_count;
-    struct term *terms;          /* owned */
+    struct term *terms; /* owned */
     size_t count;
-    struct partition *partitions;  /* owned; capacity for one per term */
+    struct partition *partitions; /* owned; capacity for one per term */
     size_t partition_count;
-    bool is_first;               /* the first pod of a group with affinity to itself */
+    bool is_first; /* the first pod of a group with affinity to itself */
 };
 
 void topology_free(struct topology *topology)
@@ -86,9 +86,10 @@ static bool has_all_labels(const struct topology *topology, const struct node_in
 }
 
 static void assign_domains(const struct topology *topology, const struct sched_cache *cache,
-                   const struct tt_view *pod, struct partition *partition)
+                           const struct tt_view *pod, struct partition *partition)
 {
-    struct tt_map *domains = tt_map_new(NODES_MAX, NULL); /* label value to its first node's domain_of */
+    /* Label value to its first node's domain_of. */
+    struct tt_map *domains = tt_map_new(NODES_MAX, NULL);
     partition->domain_of = tt_xcalloc(cache->node_count + 1, sizeof *partition->domain_of);
     struct affinity affinity = affinity_of(pod);
     for (size_t i = 0; i < cache->node_count; i++) {
@@ -111,13 +112,14 @@ static void assign_domains(const struct topology *topology, const struct sched_c
 /* Returns the partition for a term, sharing it with terms that partition the nodes in the same
  * way. */
 static const struct partition *partition_of(struct topology *topology,
-                                          const struct sched_cache *cache,
-                                          const struct tt_view *pod, const struct pod_term *spec)
+                                            const struct sched_cache *cache,
+                                            const struct tt_view *pod, const struct pod_term *spec)
 {
     const struct partition needed = {.key = spec->key,
-                                    .is_strict = spec->kind == POD_TERM_SPREAD && spec->weight == 0,
-                                    .skips_unselected = spec->skips_unselected,
-                                    .skips_tainted = spec->skips_tainted};
+                                     .is_strict =
+                                         spec->kind == POD_TERM_SPREAD && spec->weight == 0,
+                                     .skips_unselected = spec->skips_unselected,
+                                     .skips_tainted = spec->skips_tainted};
     for (size_t i = 0; i < topology->partition_count; i++) {
         const struct partition *partition = &topology->partitions[i];
         if (tt_str_eq(partition->key, needed.key) && partition->is_strict == needed.is_strict &&
@@ -216,7 +218,7 @@ static void add_up(const struct topology *topology, const struct term *term,
 
 /* Returns the term's i-th selector count, or NULL. Only existing anti-affinity has several. */
 static const struct selector_count *counter_at(const struct topology *topology,
-                                            const struct term *term, size_t i)
+                                               const struct term *term, size_t i)
 {
     const struct counter_list *matchers = &topology->cohort->matchers;
     if (term->spec.kind != POD_TERM_EXISTING_ANTI) {
@@ -271,8 +273,9 @@ static enum topology_result filter_spread(const struct term *term, uint32_t doma
         return TOPOLOGY_UNLABELLED;
     }
     int64_t least = term->partition->domain_count < term->spec.domains_min ? 0 : term->least;
-    bool is_even = term->counter != NULL &&
-                   term->pods[domain] + (term->counts_itself ? 1 : 0) - least <= term->spec.skew_max;
+    bool is_even =
+        term->counter != NULL &&
+        term->pods[domain] + (term->counts_itself ? 1 : 0) - least <= term->spec.skew_max;
     return is_even ? TOPOLOGY_FITS : TOPOLOGY_SKEW;
 }
 
@@ -288,7 +291,8 @@ enum topology_result topology_filter(const struct topology *topology, size_t nod
         }
         switch (term->spec.kind) {
         case POD_TERM_AFFINITY:
-            result = domain != NO_DOMAIN && (pods > 0 || topology->is_first) ? result : TOPOLOGY_AFFINITY;
+            result = domain != NO_DOMAIN && (pods > 0 || topology->is_first) ? result
+                                                                             : TOPOLOGY_AFFINITY;
             break;
         case POD_TERM_ANTI_AFFINITY:
             result = pods == 0 && term->counter != NULL ? result : TOPOLOGY_ANTI_AFFINITY;
@@ -317,9 +321,9 @@ double topology_score(const struct topology *topology, size_t node)
         } else if (domain == NO_DOMAIN && term->spec.kind == POD_TERM_SPREAD) {
             share = domains; /* as if it held all pods */
         }
-        score +=
-            (double)(term->spec.kind == POD_TERM_AFFINITY ? term->spec.weight : -term->spec.weight) *
-            share;
+        score += (double)(term->spec.kind == POD_TERM_AFFINITY ? term->spec.weight
+                                                               : -term->spec.weight) *
+                 share;
     }
     return score;
 }
@@ -328,8 +332,8 @@ bool topology_needs(const struct topology *topology, const struct counted_pod *o
 {
     for (size_t i = 0; i < topology->count; i++) {
         const struct term *term = &topology->terms[i];
-        if (term->spec.kind == POD_TERM_AFFINITY && term->spec.weight == 0 && term->counter != NULL &&
-            selector_count_matches(term->counter, other->cohort)) {
+        if (term->spec.kind == POD_TERM_AFFINITY && term->spec.weight == 0 &&
+            term->counter != NULL && selector_count_matches(term->counter, other->cohort)) {
             return true;
         }
     }

@@ -15,11 +15,11 @@
 
 enum topology_result {
     TOPOLOGY_FITS,
-    TOPOLOGY_AFFINITY,    /* required pod affinity */
-    TOPOLOGY_ANTI_AFFINITY,   /* required pod anti-affinity */
-    TOPOLOGY_EXISTING_ANTI,    /* an existing pod's anti-affinity */
-    TOPOLOGY_SKEW,     /* maxSkew of a spread constraint */
-    TOPOLOGY_UNLABELLED, /* the node lacks a spread constraint's topology key */
+    TOPOLOGY_AFFINITY,      /* required pod affinity */
+    TOPOLOGY_ANTI_AFFINITY, /* required pod anti-affinity */
+    TOPOLOGY_EXISTING_ANTI, /* an existing pod's anti-affinity */
+    TOPOLOGY_SKEW,          /* maxSkew of a spread constraint */
+    TOPOLOGY_UNLABELLED,    /* the node lacks a spread constraint's topology key */
 };
 
 /* Reports whether any inter-pod term applies to the pod. The check is cheap and usually false. */

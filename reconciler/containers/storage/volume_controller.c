@@ -20,7 +20,7 @@
 #define KEY "all"
 enum { OBJECTS_MAX = 200000, RETRY_MS = 30000 };
 
-struct storage {            /* a claim's request or a volume's capacity */
+struct storage {         /* a claim's request or a volume's capacity */
     struct tt_str class; /* "": none */
     struct tt_str node;  /* "": any */
     tt_i128 size;        /* in nanobytes */
@@ -35,10 +35,10 @@ struct claim {
     struct tt_str uid;          /* never empty */
     struct tt_str volume;       /* volume name; "": unbound */
     struct storage request;
-    bool is_bound;              /* its phase is Bound */
-    bool has_finalizer;               /* it has the protection finalizer */
+    bool is_bound;      /* its phase is Bound */
+    bool has_finalizer; /* it has the protection finalizer */
     bool is_deleting;
-    bool has_selector;          /* it has spec.selector */
+    bool has_selector; /* it has spec.selector */
 };
 struct volume {
     struct volume *next;        /* in name order */
@@ -48,12 +48,12 @@ struct volume {
     struct tt_str claim;        /* key of the bound or pre-bound claim; "": none */
     struct tt_str claim_uid;    /* "": only pre-bound */
     struct storage capacity;
-    bool is_provisioned;               /* tutti provisioned its directory */
-    bool deletes_data;                  /* reclaim policy Delete */
-    bool has_finalizer;               /* it has the protection finalizer */
+    bool is_provisioned; /* tutti provisioned its directory */
+    bool deletes_data;   /* reclaim policy Delete */
+    bool has_finalizer;  /* it has the protection finalizer */
     bool is_deleting;
-    bool is_removed;            /* its node has removed the directory */
-    bool is_written;            /* in this pass; further steps wait for the next */
+    bool is_removed; /* its node has removed the directory */
+    bool is_written; /* in this pass; further steps wait for the next */
 };
 struct volume_pass {
     struct tt_pass *pass;           /* borrowed */
@@ -104,9 +104,9 @@ static struct storage read_storage(struct volume_pass *rec, yyjson_val *spec, co
     struct tt_quantity quantity = {.nano = 0};
     (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* validated by the API */
     return (struct storage){.class = copy(rec, tt_json_get_str(spec, "storageClassName")),
-                         .size = quantity.nano,
-                         .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
-                         .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
+                            .size = quantity.nano,
+                            .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
+                            .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
 }
 
 static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -129,13 +129,14 @@ static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *e
                             .has_finalizer = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
                             .is_deleting = tt_view_is_deleting(view),
                             .has_selector = yyjson_obj_get(spec, "selector") != NULL};
-    claim->request.node = copy(rec, tt_json_str_of(yyjson_obj_get(annotations, TT_VOLUME_SELECTED_NODE)));
+    claim->request.node =
+        copy(rec, tt_json_str_of(yyjson_obj_get(annotations, TT_VOLUME_SELECTED_NODE)));
     claim->ns = tt_str_head(claim->key, view->ref.ns.len);
     claim->name = tt_str_skip(claim->key, view->ref.ns.len + 1);
     *rec->last_claim = claim;
     rec->last_claim = &claim->next;
     return rec->is_full ? TT_TOO_LARGE(err, "the volume list")
-                         : tt_map_set(rec->claims_by_key, claim->key, claim, err);
+                        : tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
 static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -156,7 +157,8 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .claim_uid = copy(rec, tt_json_get_str(spec, "claimRef.uid")),
         .capacity = read_storage(rec, spec, "capacity.storage"),
         .is_provisioned = tt_volume_is_provisioned(spec, view->ref.name),
-        .deletes_data = tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
+        .deletes_data =
+            tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
         .has_finalizer = tt_view_has_finalizer(view, TT_VOLUME_FINALIZER),
         .is_deleting = tt_view_is_deleting(view),
         .is_removed = tt_str_eq_c(tt_view_str(view, "status.reason"), TT_VOLUME_REMOVED)};
@@ -164,7 +166,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     *rec->last_volume = volume;
     rec->last_volume = &volume->next;
     return rec->is_full ? TT_TOO_LARGE(err, "the volume list")
-                         : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
+                        : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
 }
 
 /* ---- binding ---- */
@@ -188,7 +190,7 @@ static yyjson_mut_val *reference_to(yyjson_mut_doc *doc, const struct claim *cla
 
 /* Binds the claim to the volume with this name and spec, copying its capacity and access modes. */
 static int bind_claim(struct volume_pass *rec, const struct claim *claim, struct tt_str volume,
-                yyjson_val *spec, struct tt_err *err)
+                      yyjson_val *spec, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_object object;
@@ -203,7 +205,8 @@ static int bind_claim(struct volume_pass *rec, const struct claim *claim, struct
         TT_IN(yyjson_obj_get(spec, "accessModes")), TT_IN(yyjson_obj_get(spec, "capacity")));
     bool ok = status != NULL && tt_json_set(object.doc, object.root, "status", status) &&
               tt_json_set_str(object.doc, object.root, "spec.volumeName", volume) &&
-              (node.len == 0 || put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node));
+              (node.len == 0 ||
+               put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node));
     return ok ? put(rec->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
 }
 
@@ -223,11 +226,12 @@ static int bind(struct volume_pass *rec, const struct claim *claim, struct volum
         return TT_TOO_LARGE(err, "the volume list");
     }
     r = put(rec->pass, &view, &object, err);
-    return r == TT_OK ? bind_claim(rec, claim, volume->name, yyjson_obj_get(view.root, "spec"), err) : r;
+    return r == TT_OK ? bind_claim(rec, claim, volume->name, yyjson_obj_get(view.root, "spec"), err)
+                      : r;
 }
 
 static int matches_selector(struct volume_pass *rec, const struct claim *claim,
-                             const struct volume *volume, bool *ret_has, struct tt_err *err)
+                            const struct volume *volume, bool *ret_has, struct tt_err *err)
 {
     const struct tt_label_selector *selector;
     struct tt_view view;
@@ -250,7 +254,8 @@ static bool fits(const struct storage *request, const struct storage *capacity)
 {
     return tt_str_eq(request->class, capacity->class) && request->size <= capacity->size &&
            request->is_block == capacity->is_block && (request->modes & ~capacity->modes) == 0 &&
-           (request->node.len == 0 || capacity->node.len == 0 || tt_str_eq(request->node, capacity->node));
+           (request->node.len == 0 || capacity->node.len == 0 ||
+            tt_str_eq(request->node, capacity->node));
 }
 
 /* Reports whether the volume is unclaimed or pre-bound to this claim. */
@@ -294,8 +299,8 @@ static yyjson_mut_val *affinity_to(yyjson_mut_doc *doc, struct tt_str node)
                          TT_IN(expression));
 }
 
-static int provision(struct volume_pass *rec, const struct claim *claim, const struct tt_view *class,
-                struct tt_err *err)
+static int provision(struct volume_pass *rec, const struct claim *claim,
+                     const struct tt_view *class, struct tt_err *err)
 {
     struct tt_pass *pass = rec->pass;
     const struct tt_kind *kind =
@@ -327,7 +332,8 @@ static int provision(struct volume_pass *rec, const struct claim *claim, const s
     }
     yyjson_mut_doc_set_root(doc, root);
     r = tt_pass_create(pass, kind, TT_STR(""), doc, err);
-    r = r == TT_OK ? bind_claim(rec, claim, tt_str_c(name), yyjson_obj_get(frozen, "spec"), err) : r;
+    r = r == TT_OK ? bind_claim(rec, claim, tt_str_c(name), yyjson_obj_get(frozen, "spec"), err)
+                   : r;
     if (r == TT_OK) {
         tt_pass_event(pass, &view, TT_EVENT_NORMAL, "ProvisioningSucceeded",
                       "Successfully provisioned volume %s on node %.*s", name,
@@ -356,7 +362,7 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
 
 /* ---- claims ---- */
 
-struct user_query {             /* a search for pods that use a claim */
+struct user_query {         /* a search for pods that use a claim */
     struct tt_str ns, name; /* of the claim */
     uint64_t before;        /* pods created at or after this revision use a newer claim */
 };
@@ -368,9 +374,8 @@ static int check_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
     yyjson_val *volume;
     size_t i, n;
     (void)err; /* the return code ends the search */
-    if (pod->item->create_revision >= query->before ||
-        tt_view_str(pod, "spec.nodeName").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
-        tt_str_eq_c(phase, "Failed")) {
+    if (pod->item->create_revision >= query->before || tt_view_str(pod, "spec.nodeName").len == 0 ||
+        tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
         return TT_OK; /* no pod is scheduled with a claim that is being deleted */
     }
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
@@ -456,8 +461,8 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
         if (claim->is_bound) {
             return volume == NULL ? mark_lost(rec, claim, err) : TT_OK;
         }
-        bool is_fine =
-            volume != NULL && is_free_for(volume, claim) && fits(&claim->request, &volume->capacity);
+        bool is_fine = volume != NULL && is_free_for(volume, claim) &&
+                       fits(&claim->request, &volume->capacity);
         return is_fine ? bind(rec, claim, volume, err) : TT_OK;
     }
     int r = find(rec, claim, &volume, err);
@@ -469,7 +474,8 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
 
 /* Reconciles a claim. An error specific to it (an oversized selector, a rejected volume) becomes an
  * Event and does not block other claims. */
-static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
+static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim *claim,
+                                     struct tt_err *err)
 {
     size_t writes = rec->pass->write_count;
     struct tt_view view;
@@ -508,7 +514,8 @@ static int write_phase(struct volume_pass *rec, const struct volume *volume, str
     bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase);
     if (ok && tt_str_eq_c(phase, "Failed")) {
         ok = tt_json_set_str(object.doc, object.root, "status.message",
-                             TT_STR("The volume was not provisioned by tutti, so its data is not deleted: delete the data and the PersistentVolume"));
+                             TT_STR("The volume was not provisioned by tutti, so its data is not "
+                                    "deleted: delete the data and the PersistentVolume"));
     }
     return ok ? put(rec->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
 }
@@ -528,13 +535,14 @@ static struct tt_str phase_of(const struct volume *volume, bool is_bound, bool i
     if (!is_released) {
         return TT_STR("Available");
     }
-    return volume->deletes_data && !volume->is_provisioned && !volume->is_deleting ? TT_STR("Failed")
-                                                                  : TT_STR("Released");
+    return volume->deletes_data && !volume->is_provisioned && !volume->is_deleting
+               ? TT_STR("Failed")
+               : TT_STR("Released");
 }
 
 /* Reclaims an unbound volume. has_data means that its node must first remove a directory. */
 static int reclaim_volume(struct volume_pass *rec, const struct volume *volume, bool has_data,
-                      struct tt_err *err)
+                          struct tt_err *err)
 {
     if (has_data && !volume->is_deleting) {
         return delete_volume(rec, volume, err);
@@ -553,17 +561,17 @@ static int find_writer(struct volume_pass *rec, const struct volume *volume, boo
     bool is_marked = volume->is_deleting; /* its node then waits only for the phase */
     const struct claim *next = tt_map_get(rec->claims_by_key, volume->claim);
     struct user_query query = {.name = volume->claim,
-                            .before = next != NULL ? next->item->create_revision : UINT64_MAX};
+                               .before = next != NULL ? next->item->create_revision : UINT64_MAX};
     *ret_found = false;
     if (!tt_str_eq_c(volume->phase, is_marked ? "Bound" : "Released") ||
         (is_marked && next != NULL)) {
         return TT_OK; /* not at that step, or the name is bound again */
     }
-    return tt_str_cut(&query.name, '/', &query.ns) ? find_user(rec, query, ret_found, err)
-                                                     : TT_OK;
+    return tt_str_cut(&query.name, '/', &query.ns) ? find_user(rec, query, ret_found, err) : TT_OK;
 }
 
-static int reconcile_volume(struct volume_pass *rec, const struct volume *volume, struct tt_err *err)
+static int reconcile_volume(struct volume_pass *rec, const struct volume *volume,
+                            struct tt_err *err)
 {
     const struct claim *claim = tt_map_get(rec->claims_by_key, volume->claim);
     bool has_claim =
@@ -607,8 +615,8 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                              struct tt_err *err)
 {
     struct volume_pass rec = {.pass = pass,
-                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
-                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL)};
+                              .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
+                              .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL)};
     (void)self; /* the controller has no state */
     (void)key;  /* there is only one key */
     rec.last_claim = &rec.claims;

@@ -23,11 +23,11 @@ struct cronjob_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view cron;  /* the CronJob */
     yyjson_val *spec;
-    struct job *jobs;     /* owned Jobs, in the arena */
+    struct job *jobs; /* owned Jobs, in the arena */
     size_t job_count;
-    uint64_t success_ms;     /* time of the latest success */
-    int64_t scheduled;       /* latest scheduled time that has a Job; seconds */
-    bool is_replacing;    /* the running Jobs are being deleted */
+    uint64_t success_ms; /* time of the latest success */
+    int64_t scheduled;   /* latest scheduled time that has a Job; seconds */
+    bool is_replacing;   /* the running Jobs are being deleted */
 };
 
 /* ---- owned Jobs ---- */
@@ -44,8 +44,8 @@ static int collect_job(void *ctx, const struct tt_view *view, struct tt_err *err
     struct tt_str kind, name, uid;
     uint64_t at = 0;
     (void)err; /* cannot fail */
-    if (!tt_view_controller(view, &kind, &name, &uid) ||
-        !tt_str_eq(uid, tt_view_uid(&rec->cron)) || tt_view_is_deleting(view)) {
+    if (!tt_view_controller(view, &kind, &name, &uid) || !tt_str_eq(uid, tt_view_uid(&rec->cron)) ||
+        tt_view_is_deleting(view)) {
         return TT_OK;
     }
     if (rec->job_count == JOBS_MAX) {
@@ -175,8 +175,7 @@ static char *name_of(const struct cronjob_pass *rec, int64_t due)
 static int create_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
 {
     yyjson_val *template = yyjson_obj_get(rec->spec, "jobTemplate");
-    const struct tt_kind *kind =
-        tt_kinds_kind(rec->pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
+    const struct tt_kind *kind = tt_kinds_kind(rec->pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
     yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
     yyjson_mut_val *owner =
         owner_reference(doc, &rec->cron, tt_pass_kind(rec->pass, &rec->cron.ref));
@@ -199,8 +198,8 @@ static int create_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
     }
     int r = tt_pass_create(rec->pass, kind, rec->cron.ref.ns, doc, err);
     if (r == TT_OK) {
-        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulCreate",
-                      "Created job %s", name);
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulCreate", "Created job %s",
+                      name);
         rec->jobs[rec->job_count++] = (struct job){
             .name = tt_str_c(name), .uid = copy_str(rec, tt_json_mut_get_str(job, "metadata.uid"))};
         rec->scheduled = due;
@@ -230,8 +229,8 @@ static int find_existing(struct cronjob_pass *rec, int64_t due, struct tt_err *e
  * that old Jobs are still deleted, which may free quota. */
 static int report_rejection(struct cronjob_pass *rec, struct tt_err *err)
 {
-    tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "FailedCreate",
-                  "Error creating job: %s", tt_err_cause(err));
+    tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "FailedCreate", "Error creating job: %s",
+                  tt_err_cause(err));
     if (rec->pass->requeue_after_ms > RETRY_MS) {
         rec->pass->requeue_after_ms = RETRY_MS;
     }
@@ -321,8 +320,8 @@ static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
     int r = delete_jobs(rec, JOB_SUCCEEDED,
                         tt_json_get_i64(rec->spec, "successfulJobsHistoryLimit", 3), err);
     if (r == TT_OK) {
-        r = delete_jobs(rec, JOB_FAILED,
-                        tt_json_get_i64(rec->spec, "failedJobsHistoryLimit", 1), err);
+        r = delete_jobs(rec, JOB_FAILED, tt_json_get_i64(rec->spec, "failedJobsHistoryLimit", 1),
+                        err);
     }
     if (r != TT_OK || yyjson_is_true(yyjson_obj_get(rec->spec, "suspend"))) {
         return r;

@@ -26,24 +26,24 @@ struct member {
     struct tt_str node;         /* in the arena */
     struct tt_str hash;         /* revision hash; in the arena */
     bool is_deleting;
-    bool is_finished;             /* Succeeded or Failed */
+    bool is_finished; /* Succeeded or Failed */
     bool is_ready;
-    bool is_available;          /* Ready for minReadySeconds */
+    bool is_available; /* Ready for minReadySeconds */
 };
 struct daemonset_pass {
-    struct tt_pass *pass;                     /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view set;
-    struct tt_view template;                  /* the pod template, viewed as a pod */
+    struct tt_view template; /* the pod template, viewed as a pod */
     const struct tt_label_selector *selector;
     struct revisions revisions;
-    struct member *pods;                      /* sorted by node; in the arena */
-    struct tt_str *nodes;                     /* eligible nodes; in the arena */
+    struct member *pods;  /* sorted by node; in the arena */
+    struct tt_str *nodes; /* eligible nodes; in the arena */
     size_t pod_count, node_count;
-    size_t created, deleted;                  /* in this pass */
-    int64_t surge_max; /* nodes that may have both an old and a new pod */
+    size_t created, deleted; /* in this pass */
+    int64_t surge_max;       /* nodes that may have both an old and a new pod */
     int64_t current, misplaced, ready, updated, available; /* for the status */
-    bool owners_changed;                                            /* pods were adopted or released */
-    bool is_rejected;                                       /* a create was rejected: stop creating */
+    bool owners_changed;                                   /* pods were adopted or released */
+    bool is_rejected; /* a create was rejected: stop creating */
 };
 
 /* ---- pods ---- */
@@ -255,8 +255,8 @@ static int delete_finished(struct daemonset_pass *rec, struct member *pod, struc
     if (r != TT_OK) {
         return r;
     }
-    (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"),
-                        &created_ms); /* always present */
+    /* Always present. */
+    (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"), &created_ms);
     if (created_ms + REPLACE_DELAY_MS > rec->pass->now_ms) {
         rec->pass->requeue_after_ms = created_ms + REPLACE_DELAY_MS - rec->pass->now_ms;
         return TT_OK;
@@ -266,14 +266,14 @@ static int delete_finished(struct daemonset_pass *rec, struct member *pod, struc
 
 /* Reports whether a node's second pod may stay: during a surge, it has one old and one new pod. */
 static bool is_surge_pair(const struct daemonset_pass *rec, const struct member *first,
-                         const struct member *pod)
+                          const struct member *pod)
 {
     return rec->surge_max > 0 && is_new(rec, first) != is_new(rec, pod);
 }
 
 /* Reconciles the pods of one eligible node. */
 static int reconcile_node(struct daemonset_pass *rec, struct tt_str node, struct member *pods,
-                       size_t count, struct tt_err *err)
+                          size_t count, struct tt_err *err)
 {
     struct member *one = NULL, *other = NULL; /* the pods to keep */
     int r = count == 0 ? create(rec, node, err) : TT_OK;
@@ -306,7 +306,7 @@ static int reconcile_nodes(struct daemonset_pass *rec, struct tt_err *err)
     while (r == TT_OK && (at < rec->pod_count || next < rec->node_count)) {
         int order = at == rec->pod_count      ? 1
                     : next == rec->node_count ? -1
-                                               : tt_str_cmp(rec->pods[at].node, rec->nodes[next]);
+                                              : tt_str_cmp(rec->pods[at].node, rec->nodes[next]);
         size_t last = at;
         while (order <= 0 && last < rec->pod_count &&
                tt_str_eq(rec->pods[last].node, rec->pods[at].node)) {
@@ -354,7 +354,8 @@ static int rolling_update(struct daemonset_pass *rec, struct tt_err *err)
         struct member *pod = &rec->pods[i % rec->pod_count];
         bool is_unavailable_round = i < rec->pod_count;
         if (pod->is_deleting || pod->is_finished || is_new(rec, pod) ||
-            pod->is_available == is_unavailable_round || (!is_unavailable_round && missing >= missing_max)) {
+            pod->is_available == is_unavailable_round ||
+            (!is_unavailable_round && missing >= missing_max)) {
             continue;
         }
         missing += pod->is_available;
@@ -375,8 +376,7 @@ struct pair {
 static struct pair pair_at(const struct daemonset_pass *rec, size_t at)
 {
     struct pair pair = {.next = at};
-    while (pair.next < rec->pod_count &&
-           tt_str_eq(rec->pods[pair.next].node, rec->pods[at].node)) {
+    while (pair.next < rec->pod_count && tt_str_eq(rec->pods[pair.next].node, rec->pods[at].node)) {
         struct member *pod = &rec->pods[pair.next++];
         if (pod->is_finished) {
             pair.newer = pair.newer == NULL && is_new(rec, pod) ? pod : pair.newer;
@@ -454,13 +454,16 @@ static bool has_pods(void *ctx, const struct revision *revision)
     return false;
 }
 
-static int sync_set(const struct tt_controller *self, struct daemonset_pass *rec, struct tt_err *err)
+static int sync_set(const struct tt_controller *self, struct daemonset_pass *rec,
+                    struct tt_err *err)
 {
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
     int r = tt_controller_each_owned(self, rec->pass, &rec->set, claim_pod, rec, err);
     if (r == TT_OK && rec->owners_changed) { /* a pass writes each key only once */
         r = tt_pass_rely(rec->pass, &rec->set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
+        return r != TT_OK
+                   ? r
+                   : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);

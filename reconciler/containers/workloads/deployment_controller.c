@@ -35,17 +35,17 @@ static const char *const own_annotations[] = {
 enum { SETS_MAX = 256, HASH_SIZE = 11 };
 
 struct deployment_pass {
-    const struct tt_controller *controller;   /* borrowed */
-    struct tt_pass *pass;                     /* borrowed; its arena holds this struct */
+    const struct tt_controller *controller; /* borrowed */
+    struct tt_pass *pass;                   /* borrowed; its arena holds this struct */
     struct tt_view deployment;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
-    bool adopted; /* a set was adopted: continue after the commit */
-    yyjson_mut_doc *template_doc;  /* the Deployment's template, mutable */
-    struct tt_view sets[SETS_MAX]; /* owned sets, oldest first */
+    bool adopted;                             /* a set was adopted: continue after the commit */
+    yyjson_mut_doc *template_doc;             /* the Deployment's template, mutable */
+    struct tt_view sets[SETS_MAX];            /* owned sets, oldest first */
     size_t set_count;
-    size_t new_index;                  /* index of the new set; set_count: none */
-    int64_t revision_max;          /* over all sets */
-    struct rollout_limits limits;  /* resolved to pod counts by read_limits */
+    size_t new_index;             /* index of the new set; set_count: none */
+    int64_t revision_max;         /* over all sets */
+    struct rollout_limits limits; /* resolved to pod counts by read_limits */
 };
 
 /* Adopts an orphaned set if it matches the Deployment's selector. */
@@ -87,16 +87,17 @@ static int claim_set(void *ctx, const struct tt_view *set, struct tt_err *err)
 
 static int find_sets(struct deployment_pass *rec, struct tt_err *err)
 {
-    int r = tt_label_selector_ifrom(rec->pass->arena,
-                                    tt_json_get(rec->deployment.root, "spec.selector"),
-                                    &rec->selector, err);
+    int r = tt_label_selector_ifrom(
+        rec->pass->arena, tt_json_get(rec->deployment.root, "spec.selector"), &rec->selector, err);
     if (r == TT_OK) {
         r = tt_controller_each_owned(rec->controller, rec->pass, &rec->deployment, claim_set, rec,
                                      err);
     }
     if (r == TT_OK && rec->adopted) {
         r = tt_pass_rely(rec->pass, &rec->deployment, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rollout continues after the adoption commits");
+        return r != TT_OK
+                   ? r
+                   : TT_FAIL(err, TT_EBUSY, "the rollout continues after the adoption commits");
     }
     return r;
 }
@@ -105,8 +106,8 @@ static int64_t revision_of(const struct tt_view *set)
 {
     yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
     int64_t revision = 0;
-    (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, REVISION_LABEL)),
-                        &revision); /* 0 if absent or invalid */
+    /* 0 if absent or invalid. */
+    (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, REVISION_LABEL)), &revision);
     return revision;
 }
 
@@ -221,8 +222,8 @@ static yyjson_mut_val *new_annotations(struct deployment_pass *rec, yyjson_mut_d
 
 /* Builds the new set, with the hash in its name, selector and template. Returns NULL if the arena
  * is full. */
-static yyjson_mut_val *new_set(struct deployment_pass *rec, yyjson_mut_doc *doc,
-                               struct tt_str hash, int64_t replicas)
+static yyjson_mut_val *new_set(struct deployment_pass *rec, yyjson_mut_doc *doc, struct tt_str hash,
+                               int64_t replicas)
 {
     const struct tt_view *deployment = &rec->deployment;
     char *name = tt_arena_printf(rec->pass->arena, "%.*s-%.*s", TT_STR_ARG(deployment->ref.name),
@@ -283,8 +284,8 @@ static int name_is_taken(struct deployment_pass *rec, bool *ret_taken, struct tt
     if (name == NULL) {
         return TT_TOO_LARGE(err, "the new ReplicaSet");
     }
-    const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("replicasets"),
-                                      rec->deployment.ref.ns, tt_str_c(name)};
+    const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("replicasets"), rec->deployment.ref.ns,
+                                      tt_str_c(name)};
     struct tt_view existing;
     int r = tt_pass_get(rec->pass, &ref, &existing, err);
     *ret_taken = r == TT_OK && existing.item != NULL;
@@ -294,13 +295,12 @@ static int name_is_taken(struct deployment_pass *rec, bool *ret_taken, struct tt
 /* Syncs the new set's annotations and minReadySeconds with the Deployment. After a rollback, also
  * gives it the highest revision. */
 static bool sync_new_set(struct deployment_pass *rec, const struct tt_view *set,
-                   struct tt_object *object)
+                         struct tt_object *object)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     int64_t revision = revision_of(set);
     if (revision == 0 || revision < rec->revision_max) {
-        char *number =
-            tt_arena_printf(rec->pass->arena, "%lld", (long long)rec->revision_max + 1);
+        char *number = tt_arena_printf(rec->pass->arena, "%lld", (long long)rec->revision_max + 1);
         if (number == NULL ||
             !tt_json_put_str(object->doc, annotations, TT_STR(REVISION_LABEL), tt_str_c(number))) {
             return false;
@@ -334,7 +334,8 @@ static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_
         !put_size(rec, object.doc, annotations) ||
         !tt_json_set(object.doc, object.root, "metadata.annotations", annotations) ||
         (is_new && !sync_new_set(rec, set, &object))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded", TT_STR_ARG(set->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded",
+                       TT_STR_ARG(set->ref.name));
     }
     r = tt_pass_update(rec->pass, set, &object, TT_PART_MAIN, err);
     if (r == TT_OK && replicas_now != replicas) {
@@ -366,7 +367,8 @@ static int roll(struct deployment_pass *rec, bool may_create, struct tt_err *err
     }
     rollout_next(&rec->limits, sizes, count);
     if (views[0] == NULL && rec->limits.paused && count > 1) {
-        sizes[count - 1].next += sizes[0].next; /* paused without a new set: scale the newest old one */
+        /* Paused without a new set: scale the newest old one. */
+        sizes[count - 1].next += sizes[0].next;
     }
     int r = TT_OK;
     if (views[0] == NULL && may_create) {

@@ -12,14 +12,14 @@
 enum { OWNERS_MAX = 64, BATCH_DELAY_MS = 50, DISRUPTED_TTL_MS = 120000 };
 
 struct budget_pass {
-    struct tt_pass *pass;                     /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view budget;
     const struct tt_label_selector *selector;
     struct tt_str owners[OWNERS_MAX]; /* uids of controllers already counted; in the arena */
     size_t owner_count;
-    int64_t pods, replicas, healthy;    /* existing, expected and healthy pods */
-    yyjson_mut_doc *doc;              /* holds `disrupted` */
-    yyjson_mut_val *disrupted;          /* the new status.disruptedPods */
+    int64_t pods, replicas, healthy; /* existing, expected and healthy pods */
+    yyjson_mut_doc *doc;             /* holds `disrupted` */
+    yyjson_mut_val *disrupted;       /* the new status.disruptedPods */
 };
 
 static struct tt_str copy_str(const struct budget_pass *rec, struct tt_str text)
@@ -129,7 +129,7 @@ static int write_status(struct budget_pass *rec, struct tt_err *err)
         TT_IN(tt_json_get(rec->budget.root, "status.conditions")));
     if (status == NULL ||
         (disrupted != NULL && !tt_json_put(object.doc, status, TT_STR("disruptedPods"),
-                                         tt_json_copy(object.doc, disrupted))) ||
+                                           tt_json_copy(object.doc, disrupted))) ||
         !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
         !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
@@ -161,7 +161,9 @@ static const struct tt_controller declaration = {
     .resource = {.group = "policy",
                  .plural = "poddisruptionbudgets",
                  .predicate = tt_predicate_exists},
-    .watches = {{.plural = "pods", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = BATCH_DELAY_MS},
+    .watches = {{.plural = "pods",
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = BATCH_DELAY_MS},
                 {.plural = "replicationcontrollers",
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
                  .delay_ms = BATCH_DELAY_MS},

@@ -16,8 +16,9 @@ struct indexes {
 };
 bool indexes_init(struct indexes *set, struct tt_arena *arena, size_t size);
 bool indexes_has(const struct indexes *set, size_t index);
-void indexes_add(struct indexes *set, size_t index);        /* ignores an index out of range */
-void indexes_read(struct indexes *set, struct tt_str text); /* adds indexes; stops at invalid text */
+void indexes_add(struct indexes *set, size_t index); /* ignores an index out of range */
+/* Adds indexes; stops at invalid text. */
+void indexes_read(struct indexes *set, struct tt_str text);
 void indexes_write(const struct indexes *set, struct tt_buf *buf);
 
 #endif

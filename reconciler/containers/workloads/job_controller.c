@@ -27,7 +27,7 @@ enum {
 };
 
 struct job_pass {
-    struct tt_pass *pass;                     /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view job;
     yyjson_val *spec;
     const struct tt_label_selector *selector; /* in the arena */
@@ -35,18 +35,18 @@ struct job_pass {
     int64_t completions;                      /* -1: one success suffices once all pods finish */
     const struct tt_item **active;            /* pending and running pods; in the arena */
     size_t active_count, active_cap;
-    size_t terminating, ready;                     /* terminating and ready pods */
-    size_t counted;                           /* pods counted in this pass */
-    size_t surplus;                           /* pods deleted because their index is out of range */
-    int64_t succeeded, failed, restarts;      /* finished pods, and restarts of active ones */
-    struct indexes done, failed_indexes, busy;          /* succeeded, failed and active indexes */
-    uint32_t *tries;                          /* failures per index; in the arena */
-    uint64_t failures[FAILURES_MAX];          /* finish times of the latest failed pods */
-    uint64_t success_ms;                      /* finish time of the latest succeeded pod */
-    bool owners_changed;        /* pods were adopted or released: continue after the commit */
-    bool has_more;     /* uncounted pods remain: continue after the commit */
-    const char *outcome;   /* "Complete" or "Failed"; NULL: still running */
-    const char *reason;   /* of the outcome */
+    size_t terminating, ready;           /* terminating and ready pods */
+    size_t counted;                      /* pods counted in this pass */
+    size_t surplus;                      /* pods deleted because their index is out of range */
+    int64_t succeeded, failed, restarts; /* finished pods, and restarts of active ones */
+    struct indexes done, failed_indexes, busy; /* succeeded, failed and active indexes */
+    uint32_t *tries;                           /* failures per index; in the arena */
+    uint64_t failures[FAILURES_MAX];           /* finish times of the latest failed pods */
+    uint64_t success_ms;                       /* finish time of the latest succeeded pod */
+    bool owners_changed; /* pods were adopted or released: continue after the commit */
+    bool has_more;       /* uncounted pods remain: continue after the commit */
+    const char *outcome; /* "Complete" or "Failed"; NULL: still running */
+    const char *reason;  /* of the outcome */
     const char *message;
 };
 
@@ -68,7 +68,8 @@ static int mark_counted(struct job_pass *rec, const struct tt_view *pod, struct 
     return r == TT_OK ? tt_pass_update(rec->pass, pod, &object, TT_PART_MAIN, err) : r;
 }
 
-static void set_outcome(struct job_pass *rec, const char *outcome, const char *reason, const char *message)
+static void set_outcome(struct job_pass *rec, const char *outcome, const char *reason,
+                        const char *message)
 {
     if (rec->outcome == NULL) { /* the first outcome wins */
         rec->outcome = outcome;
@@ -93,11 +94,12 @@ static uint32_t record_failure(struct job_pass *rec, const struct tt_view *pod)
 }
 
 static int count_finished(struct job_pass *rec, const struct tt_view *pod, bool has_succeeded,
-                       struct tt_err *err)
+                          struct tt_err *err)
 {
     uint64_t index = UINT64_MAX;
     int64_t tries_max = tt_json_get_i64(rec->spec, "backoffLimitPerIndex", INT64_MAX);
-    enum job_failure_action verdict = has_succeeded ? JOB_COUNT : job_match_failure_policy(rec->spec, pod);
+    enum job_failure_action verdict =
+        has_succeeded ? JOB_COUNT : job_match_failure_policy(rec->spec, pod);
     (void)tt_str_to_u64(annotation_of(pod, INDEX), &index); /* absent unless the Job is indexed */
     rec->failed += !has_succeeded && verdict != JOB_IGNORE;
     if (has_succeeded) {
@@ -107,7 +109,8 @@ static int count_finished(struct job_pass *rec, const struct tt_view *pod, bool 
                (verdict == JOB_COUNT && record_failure(rec, pod) > tries_max)) {
         indexes_add(&rec->failed_indexes, index);
     } else if (verdict == JOB_FAIL) {
-        set_outcome(rec, "Failed", "PodFailurePolicy", "A pod failure matched a FailJob rule of the pod failure policy");
+        set_outcome(rec, "Failed", "PodFailurePolicy",
+                    "A pod failure matched a FailJob rule of the pod failure policy");
     }
     return mark_counted(rec, pod, err);
 }
@@ -217,7 +220,8 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     }
     if (tt_view_is_deleting(pod)) {
         uint64_t index;
-        bool keeps_index = tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed");
+        bool keeps_index =
+            tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed");
         if (keeps_index && tt_str_to_u64(annotation_of(pod, INDEX), &index)) {
             indexes_add(&rec->busy, index);
         }
@@ -242,18 +246,20 @@ static void check_failure(struct job_pass *rec)
     uint64_t start_ms = 0;
     if (rec->failed > most ||
         (rec->restarts > 0 && (most == 0 || rec->failed + rec->restarts >= most))) {
-        set_outcome(rec, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
+        set_outcome(rec, "Failed", "BackoffLimitExceeded",
+                    "Job has reached the specified backoff limit");
     }
     if ((int64_t)rec->failed_indexes.count > most_indexes) {
         set_outcome(rec, "Failed", "MaxFailedIndexesExceeded",
-            "Job has exceeded the specified maximal number of failed indexes");
+                    "Job has exceeded the specified maximal number of failed indexes");
     }
     if (limit_ms <= 0 || !tt_time_parse(tt_view_str(&rec->job, "status.startTime"), &start_ms)) {
         return;
     }
     uint64_t due_ms = start_ms + (uint64_t)limit_ms;
     if (due_ms <= rec->pass->now_ms) {
-        set_outcome(rec, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
+        set_outcome(rec, "Failed", "DeadlineExceeded",
+                    "Job was active longer than specified deadline");
     } else {
         rec->pass->requeue_after_ms = due_ms - rec->pass->now_ms;
     }
@@ -265,8 +271,9 @@ static void check_success(struct job_pass *rec)
     if (rec->is_indexed && job_has_succeeded(rec->spec, &rec->done, rec->pass->arena)) {
         set_outcome(rec, "Complete", "SuccessPolicy", "Matched rules of the success policy");
     } else if (rec->completions < 0 ? rec->succeeded > 0 && is_idle
-                                     : rec->succeeded >= rec->completions) {
-        set_outcome(rec, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
+                                    : rec->succeeded >= rec->completions) {
+        set_outcome(rec, "Complete", "CompletionsReached",
+                    "Reached expected number of succeeded pods");
     } else if (rec->is_indexed && rec->failed_indexes.count > 0 &&
                (int64_t)(rec->done.count + rec->failed_indexes.count) >= rec->completions) {
         set_outcome(rec, "Failed", "FailedIndexes", "Job has failed indexes");
@@ -283,7 +290,7 @@ static void restore_outcome(struct job_pass *rec)
         if (tt_view_condition_true(&rec->job, targets[i][0], NULL)) {
             /* Stored strings are NUL-terminated. */
             set_outcome(rec, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
-                yyjson_get_str(yyjson_obj_get(condition, "message")));
+                        yyjson_get_str(yyjson_obj_get(condition, "message")));
         }
     }
 }
@@ -357,8 +364,7 @@ static bool set_pod_index(struct job_pass *rec, yyjson_mut_doc *doc, size_t inde
 
 static int create_pod(struct job_pass *rec, struct tt_err *err)
 {
-    yyjson_mut_doc *pod =
-        pod_of_template(rec->pass, &rec->job, tt_json_get(rec->spec, "template"));
+    yyjson_mut_doc *pod = pod_of_template(rec->pass, &rec->job, tt_json_get(rec->spec, "template"));
     char *prefix = tt_arena_printf(rec->pass->arena, "%.*s-", TT_STR_ARG(rec->job.ref.name));
     size_t index = 0;
     while (rec->is_indexed &&
@@ -391,7 +397,8 @@ static int create_pods(struct job_pass *rec, int64_t count, struct tt_err *err)
                             : TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         rec->active_count += r == TT_OK;
     }
-    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) { /* pod_create has recorded an Event */
+    /* pod_create has recorded an Event. */
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
         rec->pass->requeue_after_ms = RETRY_MS;
         tt_err_init(err);
         return TT_OK;
@@ -452,7 +459,8 @@ static bool put_outcome(struct job_pass *rec, struct tt_object *object)
     const char *target = has_succeeded ? "SuccessCriteriaMet" : "FailureTarget";
     bool is_idle = rec->active_count == 0 && rec->terminating == 0;
     return set_condition(rec, object, target, "True", rec->reason, rec->message) &&
-           (!is_idle || set_condition(rec, object, rec->outcome, "True", rec->reason, rec->message)) &&
+           (!is_idle ||
+            set_condition(rec, object, rec->outcome, "True", rec->reason, rec->message)) &&
            (!is_idle || !has_succeeded || put_now(rec, object, "status.completionTime"));
 }
 
@@ -465,7 +473,8 @@ static bool set_start(struct job_pass *rec, struct tt_object *object)
         return was_suspended ||
                set_condition(rec, object, "Suspended", "True", "JobSuspended", "Job suspended");
     }
-    if (was_suspended && !set_condition(rec, object, "Suspended", "False", "JobResumed", "Job resumed")) {
+    if (was_suspended &&
+        !set_condition(rec, object, "Suspended", "False", "JobResumed", "Job resumed")) {
         return false;
     }
     return (!was_suspended && tt_view_str(&rec->job, "status.startTime").len > 0) ||
@@ -525,8 +534,9 @@ static int expire_job(struct job_pass *rec, struct tt_err *err)
 {
     uint64_t ended_ms = 0;
     int64_t seconds = tt_json_get_i64(rec->spec, "ttlSecondsAfterFinished", -1);
+    /* One of them is true. */
     (void)(tt_view_condition_true(&rec->job, "Complete", &ended_ms) ||
-           tt_view_condition_true(&rec->job, "Failed", &ended_ms)); /* one of them is true */
+           tt_view_condition_true(&rec->job, "Failed", &ended_ms));
     if (seconds < 0) {
         return TT_OK;
     }
@@ -549,7 +559,8 @@ static int read_job(struct job_pass *rec, struct tt_err *err)
     size_t size = rec->is_indexed && rec->completions > 0 ? (size_t)rec->completions : 0;
     rec->tries = tt_arena_alloc(arena, (size + 1) * sizeof *rec->tries);
     if (rec->tries == NULL || !indexes_init(&rec->done, arena, size) ||
-        !indexes_init(&rec->failed_indexes, arena, size) || !indexes_init(&rec->busy, arena, size)) {
+        !indexes_init(&rec->failed_indexes, arena, size) ||
+        !indexes_init(&rec->busy, arena, size)) {
         return TT_FAIL(err, TT_ETOOLARGE, "track %zu indexes: memory limit exceeded", size);
     }
     memset(rec->tries, 0, (size + 1) * sizeof *rec->tries);
@@ -568,7 +579,8 @@ static bool is_managed_externally(const struct job_pass *rec)
 
 static int sync_job(struct job_pass *rec, struct tt_err *err)
 {
-    if (rec->owners_changed || rec->has_more || rec->surplus > 0) { /* a pass writes each key only once */
+    /* A pass writes each key only once. */
+    if (rec->owners_changed || rec->has_more || rec->surplus > 0) {
         return TT_FAIL(err, TT_EBUSY, "reconciling continues after the commit");
     }
     restore_outcome(rec);
@@ -600,8 +612,10 @@ static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
         return r;
     }
     int status = write_status(&rec, err);
-    if (status == TT_EBUSY && rec.counted > 0) { /* the annotations must not commit without the counts */
-        return TT_FAIL(err, TT_ETOOLARGE, "the status and the counted pods exceed the transaction size limit");
+    /* The annotations must not commit without the counts. */
+    if (status == TT_EBUSY && rec.counted > 0) {
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the status and the counted pods exceed the transaction size limit");
     }
     return status != TT_OK ? status : r;
 }

@@ -16,10 +16,10 @@ enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000 }
 /* The data kept about one pod during a scan. */
 struct member {
     const struct tt_item *item; /* borrowed from the version */
-    int rank;             /* lower is deleted first */
+    int rank;                   /* lower is deleted first */
 };
 struct replicaset_pass {
-    struct tt_pass *pass;                     /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view set;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
     struct member *pods;                      /* active owned pods; in the arena */
@@ -28,8 +28,8 @@ struct replicaset_pass {
     int64_t ready;                            /* pods with condition Ready */
     int64_t available;                        /* pods ready for min_ready_seconds */
     int64_t min_ready_seconds;
-    struct tt_str rejection;                    /* why admission rejected a pod; "": no rejection */
-    bool owners_changed; /* pods were adopted or released: scale after the commit */
+    struct tt_str rejection; /* why admission rejected a pod; "": no rejection */
+    bool owners_changed;     /* pods were adopted or released: scale after the commit */
 };
 
 /* Ranks a pod for deletion, lowest first: unscheduled, not running, not ready, ready. compare_rank
@@ -177,8 +177,8 @@ static int write_status(struct replicaset_pass *rec, struct tt_err *err)
                                          .reason = "FailedCreate",
                                          .message = rec->rejection};
     bool has_failed = rec->rejection.len > 0;
-    bool is_reported =
-        tt_view_condition_true(&rec->set, failure.type, NULL); /* keep it: the message varies per attempt */
+    /* Keep it: the message varies per attempt. */
+    bool is_reported = tt_view_condition_true(&rec->set, failure.type, NULL);
     int64_t count = (int64_t)rec->pod_count;
     yyjson_mut_val *status =
         TT_JSON_BUILD(object.doc,
@@ -225,7 +225,8 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     }
     if (r == TT_OK && rec.owners_changed) { /* a pass writes each key only once */
         r = tt_pass_rely(pass, &rec.set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling continues after the adoption commits");
+        return r != TT_OK ? r
+                          : TT_FAIL(err, TT_EBUSY, "scaling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = scale(&rec, err);

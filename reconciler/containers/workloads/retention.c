@@ -16,7 +16,8 @@ void retention_init(struct retention *retention, struct tt_pass *pass, const str
     int64_t first = tt_view_i64(set, "spec.ordinals.start", 0);
     *retention = (struct retention){.pass = pass,
                                     .set = set,
-                                    .deletes_with_set = tt_str_eq_c(deleted, "Delete"), /* or Retain */
+                                    /* Or Retain. */
+                                    .deletes_with_set = tt_str_eq_c(deleted, "Delete"),
                                     .deletes_with_pod = tt_str_eq_c(scaled, "Delete"),
                                     .first = first,
                                     .end = first + tt_view_i64(set, "spec.replicas", 1)};
@@ -65,7 +66,7 @@ static bool read_name(const struct retention *retention, struct tt_str name, str
 
 /* Reports whether an owner reference points to the set or to the claim's pod. */
 static bool is_managed(const struct retention *retention, struct tt_str pod, struct tt_str kind,
-                    struct tt_str name, struct tt_str uid)
+                       struct tt_str name, struct tt_str uid)
 {
     return tt_str_eq(uid, tt_view_uid(retention->set)) ||
            (tt_str_eq_c(kind, "Pod") && tt_str_eq(name, pod));
@@ -74,7 +75,7 @@ static bool is_managed(const struct retention *retention, struct tt_str pod, str
 /* Reports whether `owner` is the claim's only managed owner or, if owner is NULL, whether it has
  * none. */
 static bool has_desired_owner(const struct retention *retention, const struct tt_view *claim,
-                       struct tt_str pod, const struct tt_view *owner)
+                              struct tt_str pod, const struct tt_view *owner)
 {
     size_t i, n, managed = 0;
     yyjson_val *one;
@@ -82,15 +83,15 @@ static bool has_desired_owner(const struct retention *retention, const struct tt
     yyjson_arr_foreach(tt_json_get(claim->root, "metadata.ownerReferences"), i, n, one)
     {
         struct tt_str uid = tt_json_get_str(one, "uid");
-        managed += is_managed(retention, pod, tt_json_get_str(one, "kind"), tt_json_get_str(one, "name"),
-                        uid);
+        managed += is_managed(retention, pod, tt_json_get_str(one, "kind"),
+                              tt_json_get_str(one, "name"), uid);
         has_owner |= owner != NULL && tt_str_eq(uid, tt_view_uid(owner));
     }
     return has_owner && managed == (owner != NULL ? 1 : 0);
 }
 
-static int set_owner(const struct retention *retention, const struct tt_view *claim, struct tt_str pod,
-                const struct tt_view *owner, struct tt_err *err)
+static int set_owner(const struct retention *retention, const struct tt_view *claim,
+                     struct tt_str pod, const struct tt_view *owner, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(retention->pass, claim, &object, err);
@@ -102,7 +103,7 @@ static int set_owner(const struct retention *retention, const struct tt_view *cl
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(list);
     while ((one = yyjson_mut_arr_iter_next(&iter)) != NULL) {
         if (is_managed(retention, pod, tt_json_mut_get_str(one, "kind"),
-                    tt_json_mut_get_str(one, "name"), tt_json_mut_get_str(one, "uid"))) {
+                       tt_json_mut_get_str(one, "name"), tt_json_mut_get_str(one, "uid"))) {
             tt_json_remove_item(&iter);
         }
     }
@@ -156,7 +157,8 @@ static int reconcile_claim(void *ctx, const struct tt_view *claim, struct tt_err
     if (ordinal < retention->first || ordinal >= retention->end) { /* condemned */
         r = tt_pass_get(retention->pass, &ref, &pod, err);
         bool pod_exists = r == TT_OK && has_pod(retention, &pod);
-        if (r != TT_OK || (!pod_exists && (retention->deletes_with_set || is_owned_by_pod(claim, ref.name)))) {
+        if (r != TT_OK ||
+            (!pod_exists && (retention->deletes_with_set || is_owned_by_pod(claim, ref.name)))) {
             return r;
         }
         owner = pod_exists && retention->deletes_with_pod ? &pod : owner;

@@ -13,8 +13,8 @@
 struct retention {
     struct tt_pass *pass;      /* borrowed */
     const struct tt_view *set; /* borrowed */
-    bool deletes_with_set;        /* whenDeleted: Delete */
-    bool deletes_with_pod;        /* whenScaled: Delete */
+    bool deletes_with_set;     /* whenDeleted: Delete */
+    bool deletes_with_pod;     /* whenScaled: Delete */
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
 };
 void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);

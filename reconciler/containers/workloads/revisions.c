@@ -12,7 +12,7 @@ struct history {
     const struct tt_view *owner; /* borrowed */
     struct revisions *found;     /* the output */
     struct tt_str data;          /* revision data of the current template */
-    yyjson_val *desired;          /* `data`, parsed */
+    yyjson_val *desired;         /* `data`, parsed */
 };
 
 static struct tt_str copy_str(struct tt_pass *pass, struct tt_str text)
@@ -140,8 +140,8 @@ static int create(struct history *history, int64_t number, struct tt_err *err)
     if (!put_metadata_entry(doc, "labels", REVISION_LABEL, hash)) {
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
-    history->found->newest =
-        (struct revision){tt_str_c(name), hash, number, tt_json_get(history->desired, "spec.template")};
+    history->found->newest = (struct revision){tt_str_c(name), hash, number,
+                                               tt_json_get(history->desired, "spec.template")};
     struct tt_view existing;
     int r = view_revision(history, &history->found->newest, &existing, err);
     if (r != TT_OK || existing.item != NULL) {
@@ -173,8 +173,9 @@ static int newest_first(const void *left, const void *right)
     return (a->number < b->number) - (a->number > b->number);
 }
 
-static int trim(struct history *history, bool (*is_used)(void *ctx, const struct revision *revision),
-                void *ctx, struct tt_err *err)
+static int trim(struct history *history,
+                bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
+                struct tt_err *err)
 {
     struct revisions *found = history->found;
     int64_t limit = tt_view_i64(history->owner, "spec.revisionHistoryLimit", LIMIT_DEFAULT);
@@ -196,8 +197,8 @@ static int trim(struct history *history, bool (*is_used)(void *ctx, const struct
 }
 
 int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
-                     bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
-                     struct revisions *ret, struct tt_err *err)
+                        bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
+                        struct revisions *ret, struct tt_err *err)
 {
     const struct tt_object_ref all = {
         .group = TT_STR("apps"), .resource = TT_STR("controllerrevisions"), .ns = owner->ref.ns};

@@ -24,13 +24,13 @@ enum { REVISIONS_MAX = 128 };
 struct revisions {
     struct revision items[REVISIONS_MAX]; /* existing revisions, in no order */
     size_t count;
-    struct revision newest;               /* matches the owner's current template */
+    struct revision newest; /* matches the owner's current template */
 };
 /* Reads the owner's revisions and creates or renumbers the one for its current template. Deletes
  * the oldest beyond spec.revisionHistoryLimit, except those for which is_used returns true. */
 int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
-                     bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
-                     struct revisions *ret, struct tt_err *err) TT_MUST_USE;
+                        bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
+                        struct revisions *ret, struct tt_err *err) TT_MUST_USE;
 /* Returns the revision with this name, or NULL. */
 const struct revision *revisions_find(const struct revisions *revisions, struct tt_str name);
 

@@ -36,7 +36,8 @@ static void grow_new(const struct rollout_limits *limits, struct rollout_set *se
         return;
     }
     int64_t headroom = limits->desired + limits->surge_max - total(sets, count, false);
-    fresh->next = fresh->replicas + least(not_negative(headroom), limits->desired - fresh->replicas);
+    fresh->next =
+        fresh->replicas + least(not_negative(headroom), limits->desired - fresh->replicas);
 }
 
 static int64_t take(struct rollout_set *set, int64_t at_most)
@@ -72,7 +73,8 @@ static bool scales_before(const struct rollout_set *sets, size_t a, size_t b, bo
     if (sets[a].replicas != sets[b].replicas) {
         return sets[a].replicas > sets[b].replicas;
     }
-    bool is_newer = a == 0 || (b != 0 && a > b); /* index 0 is the newest; the others are oldest first */
+    /* Index 0 is the newest; the others are oldest first. */
+    bool is_newer = a == 0 || (b != 0 && a > b);
     return is_newer == grows;
 }
 

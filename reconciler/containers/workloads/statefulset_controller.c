@@ -23,27 +23,27 @@ enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, RETRY_MS = 5000 };
 struct member {
     const struct tt_item *item; /* borrowed from the version; NULL: missing */
     int64_t ordinal;
-    struct tt_str revision;     /* its revision label; in the arena */
-    bool is_unscheduled;           /* it has no node yet */
+    struct tt_str revision; /* its revision label; in the arena */
+    bool is_unscheduled;    /* it has no node yet */
     bool is_deleting;
-    bool is_finished;             /* Succeeded or Failed */
+    bool is_finished; /* Succeeded or Failed */
     bool is_ready;
-    bool is_available;          /* Ready for minReadySeconds */
+    bool is_available; /* Ready for minReadySeconds */
 };
 struct statefulset_pass {
-    struct tt_pass *pass;                     /* borrowed */
+    struct tt_pass *pass; /* borrowed */
     struct tt_view set;
     const struct tt_label_selector *selector;
     struct revisions revisions;
     struct retention retention;
-    struct member *pods;                      /* indexed by ordinal - first; in the arena */
-    struct member *condemned;                    /* outside the desired ordinals; in the arena */
+    struct member *pods;      /* indexed by ordinal - first; in the arena */
+    struct member *condemned; /* outside the desired ordinals; in the arena */
     size_t pod_count, condemned_count;
-    int64_t first;                            /* spec.ordinals.start */
-    bool is_ordered;                          /* podManagementPolicy OrderedReady */
-    bool owners_changed;                               /* pods were adopted or released */
-    bool waits;                               /* waiting for a pod: no more changes in this pass */
-    size_t changes;                           /* pods created or deleted in this pass */
+    int64_t first;       /* spec.ordinals.start */
+    bool is_ordered;     /* podManagementPolicy OrderedReady */
+    bool owners_changed; /* pods were adopted or released */
+    bool waits;          /* waiting for a pod: no more changes in this pass */
+    size_t changes;      /* pods created or deleted in this pass */
 };
 
 /* ---- pods ---- */
@@ -68,7 +68,7 @@ static int64_t ordinal_of(const struct statefulset_pass *rec, struct tt_str name
 }
 
 static int add_member(struct statefulset_pass *rec, const struct tt_view *pod, int64_t ordinal,
-                    struct tt_err *err)
+                      struct tt_err *err)
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
     yyjson_val *labels = tt_json_get(pod->root, "metadata.labels");
@@ -103,7 +103,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     int64_t ordinal = ordinal_of(rec, pod->ref.name);
     bool owned = tt_view_controller(pod, &kind, &name, &uid);
     bool matches = ordinal >= 0 && tt_label_selector_imatch(
-                                      rec->selector, tt_json_get(pod->root, "metadata.labels"));
+                                       rec->selector, tt_json_get(pod->root, "metadata.labels"));
     if (owned && !tt_str_eq(uid, tt_view_uid(&rec->set))) {
         return TT_OK;
     }
@@ -175,8 +175,9 @@ static int ensure_claims(struct statefulset_pass *rec, struct tt_str pod_name, b
                                           .name = tt_str_c(name != NULL ? name : "")};
         struct tt_view claim = {.item = NULL};
         if (r == TT_OK) {
-            r = name != NULL ? tt_pass_get(rec->pass, &ref, &claim, err)
-                             : TT_FAIL(err, TT_ETOOLARGE, "build claim name: memory limit exceeded");
+            r = name != NULL
+                    ? tt_pass_get(rec->pass, &ref, &claim, err)
+                    : TT_FAIL(err, TT_ETOOLARGE, "build claim name: memory limit exceeded");
         }
         if (r == TT_OK && claim.item == NULL) {
             r = create_claim(rec, template, name, err);
@@ -250,12 +251,13 @@ static int create(struct statefulset_pass *rec, int64_t ordinal, struct tt_err *
     }
     struct tt_str text = tt_str_c(name);
     struct tt_str index = tt_str_skip(text, rec->set.ref.name.len + 1);
-    bool ok =
-        tt_json_set_str(pod, root, "metadata.name", text) &&
-        tt_json_set_str(pod, root, "spec.hostname", text) &&
-        (service.len == 0 || tt_json_set_str(pod, root, "spec.subdomain", service)) &&
-        put_metadata_entry(pod, "labels", POD_NAME, text) && put_metadata_entry(pod, "labels", POD_INDEX, index) &&
-        put_metadata_entry(pod, "labels", REVISION_LABEL, revision->name) && add_claims(rec, pod, text);
+    bool ok = tt_json_set_str(pod, root, "metadata.name", text) &&
+              tt_json_set_str(pod, root, "spec.hostname", text) &&
+              (service.len == 0 || tt_json_set_str(pod, root, "spec.subdomain", service)) &&
+              put_metadata_entry(pod, "labels", POD_NAME, text) &&
+              put_metadata_entry(pod, "labels", POD_INDEX, index) &&
+              put_metadata_entry(pod, "labels", REVISION_LABEL, revision->name) &&
+              add_claims(rec, pod, text);
     return ok ? pod_create(rec->pass, &rec->set, pod, err)
               : TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
 }
@@ -273,9 +275,9 @@ static int create_if_free(struct statefulset_pass *rec, int64_t ordinal, struct 
     int r = name != NULL ? tt_pass_get(rec->pass, &ref, &other, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "build pod name: memory limit exceeded");
     if (r == TT_OK && other.item != NULL) {
-        tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
-                      "create Pod %s failed: a pod with this name exists and is not owned by the set",
-                      name);
+        tt_pass_event(
+            rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
+            "create Pod %s failed: a pod with this name exists and is not owned by the set", name);
         rec->pass->requeue_after_ms = RETRY_MS;
         return TT_OK;
     }
@@ -305,10 +307,11 @@ static bool is_healthy(const struct member *pod)
 
 /* Recreates claims that were deleted before their pod was scheduled, because the pod would wait for
  * them forever. */
-static int recreate_claims(struct statefulset_pass *rec, const struct member *pod, struct tt_err *err)
+static int recreate_claims(struct statefulset_pass *rec, const struct member *pod,
+                           struct tt_err *err)
 {
-    const char *name = tt_arena_printf(rec->pass->arena, "%.*s-%lld",
-                                       TT_STR_ARG(rec->set.ref.name), (long long)pod->ordinal);
+    const char *name = tt_arena_printf(rec->pass->arena, "%.*s-%lld", TT_STR_ARG(rec->set.ref.name),
+                                       (long long)pod->ordinal);
     bool ready;
     if (yyjson_arr_size(tt_json_get(rec->set.root, "spec.volumeClaimTemplates")) == 0) {
         return TT_OK;
@@ -381,7 +384,7 @@ static int scale_down(struct statefulset_pass *rec, struct tt_err *err)
 /* How many pods of old revisions a rolling update may delete. */
 struct update_budget {
     int64_t left;
-    bool is_counted;  /* all unhealthy pods are already deducted from `left` */
+    bool is_counted;     /* all unhealthy pods are already deducted from `left` */
     bool unhealthy_only; /* over the limit: only an unhealthy pod may be deleted */
 };
 
@@ -431,7 +434,7 @@ static int rolling_update(struct statefulset_pass *rec, struct tt_err *err)
 
 struct counts {
     int64_t all, ready, available;
-    int64_t old, updated;          /* by revision */
+    int64_t old, updated; /* by revision */
 };
 
 static void count(const struct member *pods, size_t size, struct tt_str old, struct tt_str newest,
@@ -460,8 +463,9 @@ static int write_status(struct statefulset_pass *rec, struct tt_err *err)
     count(rec->condemned, rec->condemned_count, old, newest, &counts);
     bool is_rolling =
         tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate");
+    /* The update is complete. */
     if (is_rolling && counts.updated == counts.all && counts.ready == counts.all &&
-        counts.all == (int64_t)rec->pod_count) { /* the update is complete */
+        counts.all == (int64_t)rec->pod_count) {
         old = newest;
         counts.old = counts.updated;
     }
@@ -511,12 +515,12 @@ static int read_set(struct statefulset_pass *rec, struct tt_err *err)
     }
     rec->pod_count = (size_t)replicas;
     rec->first = tt_view_i64(&rec->set, "spec.ordinals.start", 0);
-    rec->is_ordered =
-        !tt_str_eq_c(tt_view_str(&rec->set, "spec.podManagementPolicy"), "Parallel");
+    rec->is_ordered = !tt_str_eq_c(tt_view_str(&rec->set, "spec.podManagementPolicy"), "Parallel");
     rec->pods = tt_arena_alloc(arena, (rec->pod_count + 1) * sizeof *rec->pods);
     rec->condemned = tt_arena_alloc(arena, REPLICAS_MAX * sizeof *rec->condemned);
     if (rec->pods == NULL || rec->condemned == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "track %lld pods: memory limit exceeded", (long long)replicas);
+        return TT_FAIL(err, TT_ETOOLARGE, "track %lld pods: memory limit exceeded",
+                       (long long)replicas);
     }
     memset(rec->pods, 0, (rec->pod_count + 1) * sizeof *rec->pods);
     retention_init(&rec->retention, rec->pass, &rec->set);
@@ -524,12 +528,15 @@ static int read_set(struct statefulset_pass *rec, struct tt_err *err)
                                    &rec->selector, err);
 }
 
-static int sync_set(const struct tt_controller *self, struct statefulset_pass *rec, struct tt_err *err)
+static int sync_set(const struct tt_controller *self, struct statefulset_pass *rec,
+                    struct tt_err *err)
 {
     int r = tt_controller_each_owned(self, rec->pass, &rec->set, claim_pod, rec, err);
     if (r == TT_OK && rec->owners_changed) { /* a pass writes each key only once */
         r = tt_pass_rely(rec->pass, &rec->set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
+        return r != TT_OK
+                   ? r
+                   : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);

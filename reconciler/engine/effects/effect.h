@@ -38,8 +38,7 @@ enum tt_effect_state {
 struct tt_effect_row {
     const struct tt_item *item; /* NULL: no row */
     enum tt_effect_state state;
-    struct tt_str
-        token; /* idempotency token, the same for every attempt */
+    struct tt_str token;      /* idempotency token, the same for every attempt */
     struct tt_str class;      /* selects the effector */
     struct tt_str controller; /* the requesting controller */
     struct tt_str key;        /* its key to reconcile on completion */
@@ -48,7 +47,7 @@ struct tt_effect_row {
     uint32_t timeout_ms;      /* per attempt */
     uint32_t failures;        /* consecutive earlier failures of the same request */
     yyjson_val *request;
-    yyjson_val *result;       /* when done: the effector's output; may be NULL */
+    yyjson_val *result;    /* when done: the effector's output; may be NULL */
     int code;              /* when done: 0 or an error; TT_ETIMEOUT: outcome unknown */
     struct tt_str message; /* when done: human-readable explanation */
     uint64_t ended_ms;     /* when done: the leader's wall clock at the end */

@@ -41,8 +41,8 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
     }
     r = decode_entry(call->arena, yyjson_doc_get_root(doc), entry, ret_value);
     return r == TT_OK ? TT_OK
-                      : TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s has no key %.*s",
-                                TT_STR_ARG(name), TT_STR_ARG(entry));
+                      : TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s has no key %.*s", TT_STR_ARG(name),
+                                TT_STR_ARG(entry));
 }
 
 /* ---- encrypted effector state ---- */

@@ -36,17 +36,17 @@ struct tt_effect_call {
 struct tt_effect_preview_request {
     struct tt_arena *arena;  /* scratch memory; freed once the request is serialized */
     yyjson_mut_val *request; /* for `start`; must have no side effects; NULL: none */
-    struct tt_str key; /* of the object's row, if any; decrypts its state */
+    struct tt_str key;       /* of the object's row, if any; decrypts its state */
 };
 
 /* An effector with state embeds this struct as its first member. Only `start` and `cancel` are
  * required callbacks. */
 struct tt_effector {
-    const char *class;     /* static; matches tt_effect.class */
-    uint32_t running_max;  /* concurrent calls */
-    uint32_t namespace_max;    /* concurrent calls per namespace */
-    uint32_t starts_per_s; /* rate limit */
-    struct tt_loop *loop;  /* set by the dispatcher before `open`; valid until `close` returns */
+    const char *class;      /* static; matches tt_effect.class */
+    uint32_t running_max;   /* concurrent calls */
+    uint32_t namespace_max; /* concurrent calls per namespace */
+    uint32_t starts_per_s;  /* rate limit */
+    struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
     /* Acquires resources on the loop before the first call. */
     void (*open)(struct tt_effector *self);
     /* Starts a call. The effector may call tt_effect_done immediately or later. */
@@ -58,14 +58,14 @@ struct tt_effector {
     /* Builds the preview request for an object of preview_group that is about to be written. Any
      * thread may call it. */
     int (*prepare_preview)(struct tt_effector *self, const struct tt_preview_subject *about,
-                   struct tt_effect_preview_request *request, struct tt_err *err);
+                           struct tt_effect_preview_request *request, struct tt_err *err);
     void (*close)(struct tt_effector *self); /* after the last call; closes its loop handles */
     void (*free)(struct tt_effector *self);  /* after the loop has ended; NULL: tt_free(self) */
 };
 
 /* The outcome of a call. tt_effect_done copies all of it. */
 struct tt_effect_end {
-    int code; /* 0 or an error; TT_ETIMEOUT: outcome unknown */
+    int code;              /* 0 or an error; TT_ETIMEOUT: outcome unknown */
     struct tt_str result;  /* JSON text for the controller; may be empty */
     struct tt_str message; /* human-readable; must not contain secrets */
 };

@@ -48,7 +48,7 @@ struct class_lane {
 
 struct run {
     struct tt_list link;          /* in effects->runs */
-    struct lane_entry entry;       /* queued in WAITING; running from CLAIMING to RUNNING */
+    struct lane_entry entry;      /* queued in WAITING; running from CLAIMING to RUNNING */
     struct tt_sm sm;              /* enum run_state */
     struct tt_effects *effects;   /* borrowed */
     struct class_lane *lane;      /* borrowed; NULL: no effector for this class */
@@ -77,13 +77,13 @@ struct tt_effects {
     struct tt_list runs;                       /* all runs that have not ended */
     struct tt_map *by_key;                     /* owned; key to run */
     uint64_t term;                             /* 0: not leading */
-    bool is_scan_due;           /* the store may hold open intents without a run */
-    uint64_t next_scan_ms;      /* monotonic; earliest next scan */
-    struct tt_buf scanned;      /* next key of the current scan; empty: no scan */
-    bool is_stopping;           /* stops when the last call has ended */
-    struct tt_timer tick;       /* runs while there is work */
-    bool is_ticking;            /* `tick` is started */
-    atomic_size_t running;      /* running calls, for other threads */
+    bool is_scan_due;                          /* the store may hold open intents without a run */
+    uint64_t next_scan_ms;                     /* monotonic; earliest next scan */
+    struct tt_buf scanned;                     /* next key of the current scan; empty: no scan */
+    bool is_stopping;                          /* stops when the last call has ended */
+    struct tt_timer tick;                      /* runs while there is work */
+    bool is_ticking;                           /* `tick` is started */
+    atomic_size_t running;                     /* running calls, for other threads */
     struct preview_runner previews;
 };
 
@@ -224,8 +224,8 @@ static void record(struct run *run)
     tt_sm_move(&run->sm, RECORDING);
     int r = put_row(run, recorded, &err);
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "effects", "cannot write an effect's result; retrying", TT_F_STR("name", run->key),
-               TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "effects", "cannot write an effect's result; retrying",
+               TT_F_STR("name", run->key), TT_F_ERR(&err));
         tt_sm_move(&run->sm, DELAYED);
     }
 }
@@ -257,8 +257,8 @@ static void on_call_done(struct tt_effect_call *call, const struct tt_effect_end
     TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
     TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
     bool fits = outcome->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
-    struct tt_str message =
-        fits ? tt_str_head(outcome->message, MESSAGE_SIZE_MAX) : TT_STR("the result exceeds the size limit");
+    struct tt_str message = fits ? tt_str_head(outcome->message, MESSAGE_SIZE_MAX)
+                                 : TT_STR("the result exceeds the size limit");
     char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
     run->code = fits ? outcome->code : TT_ETOOLARGE;
     run->message = copy != NULL ? tt_str(copy, message.len) : TT_STR("");
@@ -710,7 +710,8 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     for (size_t i = 0; i < config->effector_count; i++) {
         effects->lanes[i].effector = config->effectors[i];
         const struct tt_effector *effector = config->effectors[i];
-        lane_init(&effects->lanes[i].queue, LANE_MAX, effector->running_max, effector->namespace_max);
+        lane_init(&effects->lanes[i].queue, LANE_MAX, effector->running_max,
+                  effector->namespace_max);
     }
     const struct tt_loop_config loop = {.name = config->name,
                                         .mailbox_max = MAILBOX_MAX,

@@ -23,7 +23,7 @@ struct lane {
     uint32_t share_max;    /* running entries per namespace */
 };
 struct lane_entry {
-    struct tt_list link;     /* in its share while waiting */
+    struct tt_list link;      /* in its share while waiting */
     struct lane_share *share; /* set from lane_join to lane_leave */
     bool is_running;          /* taken and not ended */
 };
@@ -31,7 +31,7 @@ struct lane_entry {
 void lane_init(struct lane *lane, size_t entries_max, uint32_t running_max, uint32_t share_max);
 void lane_fini(struct lane *lane); /* the lane must be empty */
 bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns);
-void lane_leave(struct lane_entry *entry); /* in any state */
+void lane_leave(struct lane_entry *entry);   /* in any state */
 void lane_enqueue(struct lane_entry *entry); /* queues it last in its namespace */
 /* Returns the next entry and marks it as running. Returns NULL if none is waiting or the limits are
  * reached. */

@@ -8,8 +8,8 @@
 #include "reconciler/engine/effects/effects.h"
 
 enum {
-    CALLS_MAX = 32,    /* concurrent */
-    USER_DIVISOR = 2,     /* one user gets half of the calls and previews */
+    CALLS_MAX = 32,     /* concurrent */
+    USER_DIVISOR = 2,   /* one user gets half of the calls and previews */
     TIMEOUT_MS = 20000, /* then a preview completes with partial results */
     TICK_MS = 100,
     ARENA_CHUNK = 16 << 10,
@@ -17,17 +17,17 @@ enum {
 };
 
 struct job {
-    struct tt_list link;           /* in runner->previews */
-    struct tt_preview *preview;  /* owned until it completes */
+    struct tt_list link;          /* in runner->previews */
+    struct tt_preview *preview;   /* owned until it completes */
     struct tt_preview_item *next; /* next item to start; NULL: none left */
-    uint32_t call_count;           /* in progress */
-    uint64_t deadline_ms;          /* monotonic */
+    uint32_t call_count;          /* in progress */
+    uint64_t deadline_ms;         /* monotonic */
 };
 struct preview_call {
     struct tt_list link;           /* in runner->calls */
-    struct preview_runner *runner;          /* borrowed */
-    struct job *job;           /* borrowed */
-    struct tt_preview_item *part; /* borrowed */
+    struct preview_runner *runner; /* borrowed */
+    struct job *job;               /* borrowed */
+    struct tt_preview_item *part;  /* borrowed */
     struct tt_effect_call call;    /* lent to the effector */
     bool is_cancelled;             /* `cancel` was called */
     atomic_bool is_ended;          /* set by tt_effect_done, on any thread */
@@ -66,8 +66,7 @@ static void call_ended(struct tt_msg *msg)
     struct preview_call *task = TT_CONTAINER_OF(msg, struct preview_call, ended);
     struct preview_runner *runner = task->runner;
     struct tt_preview_item *part = task->part;
-    char *copy =
-        tt_arena_strndup(task->job->preview->arena, task->text, task->text_size);
+    char *copy = tt_arena_strndup(task->job->preview->arena, task->text, task->text_size);
     part->has_response = copy != NULL && !task->is_cancelled;
     part->code = task->code;
     part->text = tt_str(copy, copy != NULL ? task->text_size : 0);
@@ -108,10 +107,10 @@ static void start_call(struct preview_runner *runner, struct job *job)
     task->job = job;
     task->part = part;
     task->call = (struct tt_effect_call){.token = TT_STR(""),
-                                             .arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX),
-                                             .config = runner->config,
-                                             .key = part->key,
-                                             .done = on_call_done};
+                                         .arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX),
+                                         .config = runner->config,
+                                         .key = part->key,
+                                         .done = on_call_done};
     tt_list_push_back(&runner->calls, &task->link);
     if (tt_json_read(task->call.arena, part->request, &request, NULL) != TT_OK) {
         const struct tt_effect_end end = {.code = TT_ETOOLARGE,
@@ -164,8 +163,7 @@ static void go_on(struct preview_runner *runner)
 static void end_overdue(struct preview_runner *runner, uint64_t now_ms)
 {
     struct tt_list *next;
-    for (struct tt_list *at = runner->previews.next; at != &runner->previews;
-         at = at->next) {
+    for (struct tt_list *at = runner->previews.next; at != &runner->previews; at = at->next) {
         struct job *job = TT_CONTAINER_OF(at, struct job, link);
         job->next = now_ms < job->deadline_ms ? job->next : NULL;
     }
@@ -196,8 +194,7 @@ static void on_submitted(struct tt_msg *msg)
     struct preview_runner *runner = preview->handler;
     struct job *job = TT_NEW(struct job);
     preview->msg.run = on_complete;
-    preview->is_rejected =
-        usage_of(runner, preview->user).previews >= PREVIEWS_MAX / USER_DIVISOR;
+    preview->is_rejected = usage_of(runner, preview->user).previews >= PREVIEWS_MAX / USER_DIVISOR;
     job->preview = preview;
     job->next = runner->is_stopping || preview->is_rejected ? NULL : preview->first;
     job->deadline_ms = tt_loop_now_ms(runner->loop) + TIMEOUT_MS;
@@ -225,7 +222,7 @@ static int submit(struct tt_previewer *previewer, struct tt_preview *preview)
 /* Serializes a request into a new preview item. The effectors' thread parses it when the call
  * starts. */
 static int create_item(struct tt_preview *preview, const struct tt_effect_preview_request *input,
-                struct tt_preview_item **ret_part, struct tt_err *err)
+                       struct tt_preview_item **ret_part, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_EFFECT_REQUEST_SIZE_MAX);
@@ -237,7 +234,7 @@ static int create_item(struct tt_preview *preview, const struct tt_effect_previe
         return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to preview");
     }
     *part = (struct tt_preview_item){.key = tt_str(key, input->key.len),
-                                      .request = tt_str(request, text.len)};
+                                     .request = tt_str(request, text.len)};
     *ret_part = part;
     return TT_OK;
 }
@@ -255,11 +252,13 @@ static void append(struct tt_preview *preview, struct tt_preview_item *part)
 static int add(struct tt_previewer *previewer, struct tt_preview *preview,
                const struct tt_preview_subject *about, struct tt_err *err)
 {
-    const struct preview_runner *runner = TT_CONTAINER_OF(previewer, struct preview_runner, previewer);
+    const struct preview_runner *runner =
+        TT_CONTAINER_OF(previewer, struct preview_runner, previewer);
     const struct tt_effects_config *config = runner->config;
     for (size_t i = 0; i < config->effector_count; i++) {
         struct tt_effector *effector = config->effectors[i];
-        if (effector->preview_group == NULL || !tt_str_eq_c(about->ref->group, effector->preview_group)) {
+        if (effector->preview_group == NULL ||
+            !tt_str_eq_c(about->ref->group, effector->preview_group)) {
             continue;
         }
         TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -284,10 +283,10 @@ static int add(struct tt_previewer *previewer, struct tt_preview *preview,
 /* ---- lifecycle ---- */
 
 void preview_runner_init(struct preview_runner *runner, const struct tt_effects_config *config,
-                    struct tt_loop *loop)
+                         struct tt_loop *loop)
 {
-    *runner =
-        (struct preview_runner){.previewer = {.add = add, .submit = submit}, .config = config, .loop = loop};
+    *runner = (struct preview_runner){
+        .previewer = {.add = add, .submit = submit}, .config = config, .loop = loop};
     tt_list_init(&runner->previews);
     tt_list_init(&runner->calls);
 }

@@ -13,19 +13,19 @@
 enum { PREVIEWS_MAX = 32 }; /* concurrent; each may hold a large plan for seconds */
 
 struct preview_runner {
-    struct tt_previewer previewer;        /* the public interface */
+    struct tt_previewer previewer;          /* the public interface */
     const struct tt_effects_config *config; /* kept; provides the effectors */
     struct tt_loop *loop;                   /* kept; the effectors' loop */
-    struct tt_list previews;               /* previews in progress */
+    struct tt_list previews;                /* previews in progress */
     atomic_uint held;                       /* previews accepted and not yet returned */
     struct tt_list calls;                   /* effector calls in progress */
     uint32_t call_count;
-    struct tt_timer tick;                   /* runs while there are previews */
-    bool is_stopping;                       /* no new calls start */
+    struct tt_timer tick; /* runs while there are previews */
+    bool is_stopping;     /* no new calls start */
 };
 /* Initializes the runner. Call it before the previewer is used. */
 void preview_runner_init(struct preview_runner *runner, const struct tt_effects_config *config,
-                    struct tt_loop *loop);
+                         struct tt_loop *loop);
 void preview_runner_open(struct preview_runner *runner); /* on the running loop */
 void preview_runner_stop(struct preview_runner *runner); /* cancels all previews */
 bool preview_runner_is_idle(const struct preview_runner *runner);

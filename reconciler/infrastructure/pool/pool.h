@@ -23,22 +23,22 @@ struct member_check {
 };
 /* A Server of the pool and its dependent objects, which share its name. */
 struct member {
-    struct tt_view server;     /* always exists */
-    struct tt_view software;   /* item is NULL if there is no Software */
-    struct tt_view backend;    /* item is NULL if there is no LoadBalancerBackend */
+    struct tt_view server;   /* always exists */
+    struct tt_view software; /* item is NULL if there is no Software */
+    struct tt_view backend;  /* item is NULL if there is no LoadBalancerBackend */
     struct tt_str name;
     struct tt_str address;     /* "" until known */
     struct tt_str message;     /* progress or error; may be empty */
     struct tt_str since;       /* start of the current step, as text */
     struct tt_str health;      /* last port check: Healthy, Unhealthy or empty */
     struct tt_str failure;     /* why its health check fails; may be empty */
-    bool is_healthy;              /* passes its health checks, if any */
+    bool is_healthy;           /* passes its health checks, if any */
     bool is_health_known;      /* is_healthy is certain */
     bool is_new_step;          /* the step changed in this pass */
-    uint64_t unpublished_ms;       /* when it was removed from DNS; 0: not yet */
-    int64_t location;             /* index of its template, or POOL_NO_LOCATION */
+    uint64_t unpublished_ms;   /* when it was removed from DNS; 0: not yet */
+    int64_t location;          /* index of its template, or POOL_NO_LOCATION */
     struct member_check check; /* the pool's; an outdated member keeps its old one */
-    struct pool_member state;     /* input of pool_decide */
+    struct pool_member state;  /* input of pool_decide */
 };
 struct pool {
     struct tt_pass *pass;    /* borrowed */
@@ -56,13 +56,14 @@ enum { POOL_NO_LOCATION = -1 };
 /* pool_members.c: Loads the members and determines the step of each. */
 int pool_load_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
-bool pool_is_stale(const struct tt_view *view);          /* the status is for an older spec */
-bool pool_has_ip(const struct member *member);            /* not a host name, and not empty */
-struct tt_str pool_leaving_message(const struct member *member); /* what a leaving member waits for */
+bool pool_is_stale(const struct tt_view *view); /* the status is for an older spec */
+bool pool_has_ip(const struct member *member);  /* not a host name, and not empty */
+/* What a leaving member waits for. */
+struct tt_str pool_leaving_message(const struct member *member);
 /* Formats a time with millisecond precision, because grace periods are measured from it. Returns ""
  * for 0. */
 struct tt_str pool_time(const struct pool *pool, uint64_t ms);
-extern const char *const pool_step_names[]; /* status names, by enum pool_step */
+extern const char *const pool_step_names[];                    /* status names, by enum pool_step */
 void pool_requeue(const struct pool *pool, uint64_t after_ms); /* keeps an earlier requeue */
 
 /* Returns a Server template: spec.server for index 0, then spec.additionalLocations, then NULL. */
@@ -76,7 +77,7 @@ yyjson_val *pool_best_location(const struct pool *pool);
  * running for the members that should respond. */
 int pool_load_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
-                    struct tt_err *err) TT_MUST_USE;
+                     struct tt_err *err) TT_MUST_USE;
 int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
 /* pool_create.c: pool_create_server adds a Server. pool_advance creates or updates the objects for

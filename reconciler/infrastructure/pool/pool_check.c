@@ -44,7 +44,7 @@ static void load_result(const struct pool *pool, struct member *member, yyjson_v
 }
 
 static int check_agent(struct pool *pool, const struct member *member, bool *ret_is_good,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), member->name};
     struct tt_view node;
@@ -74,7 +74,8 @@ static struct member_check check_of(const struct pool *pool, const struct member
     return check;
 }
 
-int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known, struct tt_err *err)
+int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
+                     struct tt_err *err)
 {
     member->check = check_of(pool, member, known);
     bool has_port = member->check.port > 0, is_good = true;
@@ -145,7 +146,8 @@ static uint32_t duration_ms(const struct pool *pool)
     int64_t successes = tt_json_get_i64(check_spec(pool), "successThreshold", 1);
     int64_t rounds = 1 + (failures > successes ? failures : successes);
     int64_t all_ms = rounds * tt_json_get_i64(check_spec(pool), "periodSeconds", 1) * 1000;
-    return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS); /* the schema limits this to 101 hours */
+    /* The schema limits this to 101 hours. */
+    return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS);
 }
 
 int pool_sync_checks(struct pool *pool, struct tt_err *err)

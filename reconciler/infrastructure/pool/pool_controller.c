@@ -110,8 +110,8 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
     const struct tt_view *records = &pool->records;
-    const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving", (long long)serving,
-                                       (long long)replicas);
+    const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving",
+                                       (long long)serving, (long long)replicas);
     struct tt_condition ready = {"Ready", "True", "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
     if (records->item != NULL && !pool_owns(pool, records)) {
@@ -167,7 +167,8 @@ static void start_leaving(struct pool *pool, int64_t leaving)
     if (member != NULL && !pool_is_unpublished(pool, leaving)) {
         member->message = TT_STR("waiting for DNS to resolve only to the other members");
     } else if (member != NULL && pool_may_be_cached(pool, member)) {
-        member->message = TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
+        member->message =
+            TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
     } else if (member != NULL) {
         member->state.step = POOL_LEAVING;
         member->is_new_step = true;
@@ -217,7 +218,7 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
         r = member->state.step == POOL_LEAVING ? remove_member(pool, member, err)
-                                            : pool_advance(pool, member, err);
+                                               : pool_advance(pool, member, err);
         r = handle_rejection(pool, r, err);
     }
     if (r == TT_OK && choice.needs_new && pool->count < POOL_MEMBERS_MAX) {

@@ -79,7 +79,7 @@ static int update_backend(struct pool *pool, const struct member *member, struct
         return r;
     }
     int64_t port = member->state.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
-                                          : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+                                             : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
     int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
     if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
         !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
@@ -104,12 +104,13 @@ static bool copy_field(struct tt_object *object, yyjson_mut_val *spec, const cha
         (void)tt_json_remove(spec, tt_str_c(name)); /* may be absent */
         return true;
     }
-    return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, desired));
+    return tt_json_put(object->doc, spec, tt_str_c(name),
+                       yyjson_val_mut_copy(object->doc, desired));
 }
 
 /* Copies the template's mutable fields to a Server or Software. */
 static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yyjson_val *template,
-                        struct tt_err *err)
+                               struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_object object;
@@ -135,10 +136,12 @@ int pool_advance(struct pool *pool, const struct member *member, struct tt_err *
 {
     int r = TT_OK;
     if (member->location != POOL_NO_LOCATION) {
-        r = sync_mutable_fields(pool, &member->server, pool_location(pool, (size_t)member->location), err);
+        r = sync_mutable_fields(pool, &member->server,
+                                pool_location(pool, (size_t)member->location), err);
     }
     if (r == TT_OK && member->software.item != NULL && !member->state.is_outdated) {
-        r = sync_mutable_fields(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
+        r = sync_mutable_fields(pool, &member->software, yyjson_obj_get(pool->spec, "software"),
+                                err);
     }
     if (r != TT_OK) {
         return r;
@@ -151,7 +154,8 @@ int pool_advance(struct pool *pool, const struct member *member, struct tt_err *
     if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {
         return TT_OK;
     }
-    return member->backend.item == NULL ? create_backend(pool, member, err) : update_backend(pool, member, err);
+    return member->backend.item == NULL ? create_backend(pool, member, err)
+                                        : update_backend(pool, member, err);
 }
 
 /* ---- records ---- */
@@ -168,7 +172,8 @@ static yyjson_mut_val *addresses(const struct pool *pool, int64_t excluded, yyjs
     yyjson_mut_val *list = yyjson_mut_arr(doc);
     for (size_t i = 0; list != NULL && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
-        bool is_published = member->state.step == POOL_SERVING || member->state.step == POOL_FAILING;
+        bool is_published =
+            member->state.step == POOL_SERVING || member->state.step == POOL_FAILING;
         if ((int64_t)i != excluded && is_published && has_v4(member) &&
             !yyjson_mut_arr_add_strncpy(doc, list, member->address.ptr, member->address.len)) {
             return NULL;
@@ -257,8 +262,9 @@ int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err)
     if (!pool_owns(pool, &pool->records) || tt_view_is_deleting(&pool->records)) {
         return TT_OK;
     }
-    return is_obsolete || have_records_moved(pool) ? tt_pass_delete(pool->pass, &pool->records, -1, err)
-                                               : update_records(pool, excluded, err);
+    return is_obsolete || have_records_moved(pool)
+               ? tt_pass_delete(pool->pass, &pool->records, -1, err)
+               : update_records(pool, excluded, err);
 }
 
 /* Reports whether the member's address is in `values`: "spec.values" (may be published at any time)
@@ -293,7 +299,8 @@ bool pool_is_unpublished(const struct pool *pool, int64_t leaving)
             return false;
         }
     }
-    return !has_address(pool, "spec.values", member) && !has_address(pool, "status.values", member) &&
+    return !has_address(pool, "spec.values", member) &&
+           !has_address(pool, "status.values", member) &&
            tt_view_condition_true(&pool->records, "Ready", NULL);
 }
 

@@ -71,7 +71,7 @@ static unsigned removal_rank(const struct pool_member *member)
  * be serving now. To replace a failed one, they need only have served: if one fails too, it is
  * replaced next. */
 static bool can_remove(const struct pool_desired *desired, const struct pool_member *member,
-                   const struct counts *counts)
+                       const struct counts *counts)
 {
     bool is_obsolete = member->is_outdated || member->step == POOL_FAILED;
     if (member->is_stuck && !is_obsolete) {
@@ -91,20 +91,23 @@ static bool can_remove(const struct pool_desired *desired, const struct pool_mem
  * name. */
 static bool is_removed_first(const struct pool_member *a, const struct pool_member *b)
 {
-    return removal_rank(a) != removal_rank(b) ? removal_rank(a) > removal_rank(b) : a->failed_ms >= b->failed_ms;
+    return removal_rank(a) != removal_rank(b) ? removal_rank(a) > removal_rank(b)
+                                              : a->failed_ms >= b->failed_ms;
 }
 
-struct pool_decision pool_decide(const struct pool_desired *desired, const struct pool_member *members,
-                               size_t count)
+struct pool_decision pool_decide(const struct pool_desired *desired,
+                                 const struct pool_member *members, size_t count)
 {
     struct counts counts = count_members(members, count);
     struct pool_decision choice = {
-        .needs_new = counts.good < desired->replicas && (counts.stuck == 0 || desired->has_other_location) &&
-                     (counts.all < desired->replicas || counts.preparing < desired->max_replacements),
+        .needs_new =
+            counts.good < desired->replicas && (counts.stuck == 0 || desired->has_other_location) &&
+            (counts.all < desired->replicas || counts.preparing < desired->max_replacements),
         .leaving = POOL_NO_MEMBER};
     for (size_t i = 0; i < count; i++) {
         if (members[i].step != POOL_LEAVING && can_remove(desired, &members[i], &counts) &&
-            (choice.leaving == POOL_NO_MEMBER || is_removed_first(&members[i], &members[choice.leaving]))) {
+            (choice.leaving == POOL_NO_MEMBER ||
+             is_removed_first(&members[i], &members[choice.leaving]))) {
             choice.leaving = (int64_t)i;
         }
     }

@@ -27,28 +27,28 @@ enum pool_step {
 };
 
 struct pool_observation {
-    bool is_leaving;       /* chosen for removal, or its Server is being deleted */
-    bool is_server_ready;  /* its machine is usable */
-    bool is_installed;     /* its Software, if any, is ready */
-    bool is_joined;        /* receives traffic, if there is a load balancer */
-    bool is_known;         /* is_joined is certain */
-    bool was_failing;      /* the previous step was FAILING */
-    bool had_failed;       /* the previous step was FAILED */
-    bool has_served;       /* at least once */
-    bool is_grace_over; /* not serving for longer than the grace period */
+    bool is_leaving;      /* chosen for removal, or its Server is being deleted */
+    bool is_server_ready; /* its machine is usable */
+    bool is_installed;    /* its Software, if any, is ready */
+    bool is_joined;       /* receives traffic, if there is a load balancer */
+    bool is_known;        /* is_joined is certain */
+    bool was_failing;     /* the previous step was FAILING */
+    bool had_failed;      /* the previous step was FAILED */
+    bool has_served;      /* at least once */
+    bool is_grace_over;   /* not serving for longer than the grace period */
 };
 enum pool_step pool_step(const struct pool_observation *state);
 
 struct pool_member {
     enum pool_step step;
-    bool is_outdated;    /* created from an older template */
-    bool has_served;     /* at least once */
+    bool is_outdated;   /* created from an older template */
+    bool has_served;    /* at least once */
     bool is_unknown;    /* unknown whether it serves */
-    bool is_stuck;       /* creation keeps failing; other locations exist */
-    uint64_t failed_ms;  /* start of its latest failure; 0: never */
+    bool is_stuck;      /* creation keeps failing; other locations exist */
+    uint64_t failed_ms; /* start of its latest failure; 0: never */
 };
 struct pool_desired {
-    size_t replicas;      /* members that should serve */
+    size_t replicas;         /* members that should serve */
     size_t max_replacements; /* concurrent replacements while the pool is full */
     bool has_other_location; /* a location has no stuck member */
 };
@@ -57,7 +57,7 @@ struct pool_decision {
     bool needs_new;  /* create another member */
     int64_t leaving; /* index of the member to remove, or POOL_NO_MEMBER */
 };
-struct pool_decision pool_decide(const struct pool_desired *desired, const struct pool_member *members,
-                               size_t count);
+struct pool_decision pool_decide(const struct pool_desired *desired,
+                                 const struct pool_member *members, size_t count);
 
 #endif

@@ -126,8 +126,9 @@ static bool is_outdated(const struct pool *pool, const struct member *member)
         return true; /* a backend's load balancer is immutable */
     }
     return member->location == POOL_NO_LOCATION ||
-           (has_software && !matches_template(software, yyjson_obj_get(member->software.root, "spec"),
-                                          1 /* spec.server */)) ||
+           (has_software &&
+            !matches_template(software, yyjson_obj_get(member->software.root, "spec"),
+                              1 /* spec.server */)) ||
            (!has_software && software != NULL && member->state.has_served);
 }
 
@@ -165,14 +166,15 @@ static bool is_in_doubt(const struct member *member, bool has_balancer)
 }
 
 static struct pool_observation observe_member(const struct pool *pool, const struct member *member,
-                                 yyjson_val *known)
+                                              yyjson_val *known)
 {
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
     bool has_served = member->state.has_served;
+    /* Its replacement gets it. */
     bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
                         is_ready(&member->software) ||
-                        (has_served && member->software.item == NULL); /* its replacement gets it */
+                        (has_served && member->software.item == NULL);
     return (struct pool_observation){
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
@@ -220,7 +222,8 @@ static struct tt_str message_of(const struct member *member)
         if (member->failure.len > 0) {
             return member->failure;
         }
-        return ready_field(member->backend.item != NULL ? &member->backend : &member->server, "message");
+        return ready_field(member->backend.item != NULL ? &member->backend : &member->server,
+                           "message");
     case POOL_LEAVING:
         return pool_leaving_message(member);
     case POOL_SERVING:
@@ -285,10 +288,11 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     struct pool_observation observed = observe_member(pool, member, known);
     bool was_failing = observed.was_failing || observed.had_failed;
     (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* absent: never */
-    (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"),
-                        &member->unpublished_ms); /* absent: never */
+    /* Absent: never. */
+    (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"), &member->unpublished_ms);
     uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
-    observed.is_grace_over = now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
+    observed.is_grace_over =
+        now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
     member->state.has_served = observed.has_served || member->state.step == POOL_SERVING;
@@ -301,7 +305,7 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
 }
 
 static int get_dependent(struct pool *pool, struct tt_str name, const char *resource,
-                    struct tt_view *ret, struct tt_err *err)
+                         struct tt_view *ret, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(POOL_GROUP), tt_str_c(resource), pool->view.ref.ns,
                                       name};
@@ -324,7 +328,8 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
         r = get_dependent(pool, member->server.ref.name, "software", &member->software, err);
     }
     if (r == TT_OK) {
-        r = get_dependent(pool, member->server.ref.name, "loadbalancerbackends", &member->backend, err);
+        r = get_dependent(pool, member->server.ref.name, "loadbalancerbackends", &member->backend,
+                          err);
     }
     if (r != TT_OK) {
         return r;

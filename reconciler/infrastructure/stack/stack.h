@@ -28,34 +28,34 @@ struct stack_state {
     struct tt_str kind;       /* of its object */
     struct tt_object_ref ref; /* of its object */
     enum stack_step step;
-    struct tt_str message;    /* progress or error; may be empty */
-    struct tt_str waits_for;  /* the dependency that is not ready, or "" */
-    bool is_complete;  /* written in this pass and usable immediately */
-    bool is_stale;    /* not up to date: values read from it will change */
-    bool is_drifted;   /* drifted, and waiting for a repair slot */
-    bool is_repairing; /* repaired but not ready again yet */
-    bool is_rejected;   /* FAILED by admission or a quota; may be transient */
+    struct tt_str message;   /* progress or error; may be empty */
+    struct tt_str waits_for; /* the dependency that is not ready, or "" */
+    bool is_complete;        /* written in this pass and usable immediately */
+    bool is_stale;           /* not up to date: values read from it will change */
+    bool is_drifted;         /* drifted, and waiting for a repair slot */
+    bool is_repairing;       /* repaired but not ready again yet */
+    bool is_rejected;        /* FAILED by admission or a quota; may be transient */
 };
 struct stack_pass {
-    struct tt_pass *pass;        /* borrowed */
-    struct tt_view view;         /* the Stack */
-    struct tt_str key;           /* the engine's queue key */
+    struct tt_pass *pass; /* borrowed */
+    struct tt_view view;  /* the Stack */
+    struct tt_str key;    /* the engine's queue key */
     struct tt_stack_id id;
     yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
     struct tt_graph graph;       /* of the active spec */
     struct tt_stack_world world; /* its arena holds one resource at a time */
-    struct tt_map *caches;     /* borrowed from the controller; stack_memory.h */
-    bool *is_cached;              /* cached as ready, by resource index; may be NULL */
+    struct tt_map *caches;       /* borrowed from the controller; stack_memory.h */
+    bool *is_cached;             /* cached as ready, by resource index; may be NULL */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
-    int64_t generation;          /* of the Stack */
-    int64_t last_ready;                /* last fully ready generation; 0: none */
-    struct tt_str failure;       /* why this generation was rolled back, or "" */
-    bool is_rollback;                /* this Stack or a parent Stack is rolling back */
-    bool has_moved;       /* a resource changed objects: prune the old one next pass */
-    bool awaits_parent;     /* deletions wait for a parent Stack */
-    size_t ready_count;   /* READY resources */
-    size_t settled_count; /* READY or DRIFTED resources */
+    int64_t generation;    /* of the Stack */
+    int64_t last_ready;    /* last fully ready generation; 0: none */
+    struct tt_str failure; /* why this generation was rolled back, or "" */
+    bool is_rollback;      /* this Stack or a parent Stack is rolling back */
+    bool has_moved;        /* a resource changed objects: prune the old one next pass */
+    bool awaits_parent;    /* deletions wait for a parent Stack */
+    size_t ready_count;    /* READY resources */
+    size_t settled_count;  /* READY or DRIFTED resources */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
@@ -90,6 +90,7 @@ uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *s
 uint64_t stack_start_time(const struct stack_pass *stack);
 /* stack_status.c: Writes the status. `idle` is the reason why nothing is reconciled (an invalid or
  * suspended spec), or "". */
-int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err) TT_MUST_USE;
+int stack_write_status(struct stack_pass *stack, struct tt_str idle,
+                       struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -22,10 +22,10 @@ enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource a
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
-    struct tt_controller base;    /* the embedded engine controller */
+    struct tt_controller base;  /* the embedded engine controller */
     struct tt_map *caches;      /* owned; stack_memory.h */
     struct stack_parsed parsed; /* the parsed Stack that is being applied */
-    size_t stack_count;           /* Stacks in the cluster */
+    size_t stack_count;         /* Stacks in the cluster */
 };
 
 /* ---- shared helpers ---- */
@@ -45,8 +45,8 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
 {
-    bool is_full =
-        stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX || tt_pass_is_full(stack->pass);
+    bool is_full = stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX ||
+                   tt_pass_is_full(stack->pass);
     return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
 }
 
@@ -58,7 +58,8 @@ static enum tt_propagation propagation_of(const struct tt_object *object)
 
 /* Annotates a nested Stack that is about to be deleted with whether this is a rollback, and with
  * the latest retention settings of its resources. */
-static int annotate_nested(const struct stack_pass *stack, struct tt_object *nested, struct tt_err *err)
+static int annotate_nested(const struct stack_pass *stack, struct tt_object *nested,
+                           struct tt_err *err)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(nested->root, "metadata.annotations");
     (void)tt_json_remove(annotations, TT_STR(TT_STACK_ROLLBACK)); /* may be absent */
@@ -210,8 +211,8 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
         r = stack_prune(stack, &left, err);
     }
     r = r == TT_OK ? stack_evaluate(stack, err) : r;
-    bool is_done = stack->ready_count == stack->graph.resource_count && left == 0 && !stack->has_moved &&
-                   !stack->awaits_parent;
+    bool is_done = stack->ready_count == stack->graph.resource_count && left == 0 &&
+                   !stack->has_moved && !stack->awaits_parent;
     stack->pass->requeue_after_ms = is_done ? RESYNC_MS : POLL_MS;
     r = r == TT_OK && is_done ? record_settled(stack, err) : r;
     return r == TT_OK ? stack_write_status(stack, TT_STR(""), err) : r;
@@ -244,11 +245,13 @@ static void keep_latest_retention(struct stack_pass *stack)
 static int keep_recorded_retention(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
-    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         const struct tt_stack_resource *found = tt_graph_find_object(&stack->graph, &entry->ref);
-        struct tt_stack_resource *resource = found != NULL ? &stack->graph.resources[found - stack->graph.resources] : NULL;
+        struct tt_stack_resource *resource =
+            found != NULL ? &stack->graph.resources[found - stack->graph.resources] : NULL;
         if (resource != NULL) {
             resource->is_protected |= entry->is_protected;
             resource->is_retained |= entry->is_retained;
@@ -276,7 +279,7 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
         keep_latest_retention(stack);
     }
     r = r == TT_OK ? tt_inventory_bind(stack->pass->version, stack->pass->arena, &stack->id,
-                                        &stack->graph, &cause)
+                                       &stack->graph, &cause)
                    : r;
     r = r == TT_OK && stack->failure.len > 0 ? keep_recorded_retention(stack, &cause) : r;
     if (r == TT_EINVALID) {
@@ -293,7 +296,8 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
 static int remove_inventory(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         r = tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
     }
@@ -308,7 +312,8 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
         return remove_inventory(stack, err);
     }
     if (stack->view.root == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt the stack: its encryption key is missing");
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "cannot decrypt the stack: its encryption key is missing");
     }
     stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
     if (tt_view_is_deleting(&stack->view)) {
@@ -339,11 +344,11 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     int r = stack_parsed_get(&controller->parsed, stack, &ref, err);
     stack->id = (struct tt_stack_id){ref.ns, ref.name};
     stack->world = (struct tt_stack_world){.version = pass->version,
-                                          .arena = scratch,
-                                          .graph = &stack->graph,
-                                          .stack = stack->id,
-                                          .text = text_of,
-                                          .ctx = pass};
+                                           .arena = scratch,
+                                           .graph = &stack->graph,
+                                           .stack = stack->id,
+                                           .text = text_of,
+                                           .ctx = pass};
     r = r == TT_OK ? reconcile_view(stack, err) : r;
     stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);
     if (r != TT_EBUSY || stack->view.item == NULL) {

@@ -17,16 +17,17 @@ enum { NESTING_MAX = 8 };
 /* An inventory entry to prune. */
 struct removal {
     struct tt_inventory_entry *entry; /* borrowed */
-    uint32_t dependents;        /* among the entries to prune */
-    bool is_done;               /* in this pass or earlier */
-    bool is_kept;               /* not deleted, and blocks nothing */
-    bool is_held;               /* a kept entry depends on it */
-    struct tt_str needed;       /* why it is not deleted, or "" */
+    uint32_t dependents;              /* among the entries to prune */
+    bool is_done;                     /* in this pass or earlier */
+    bool is_kept;                     /* not deleted, and blocks nothing */
+    bool is_held;                     /* a kept entry depends on it */
+    struct tt_str needed;             /* why it is not deleted, or "" */
 };
 
 /* Reports whether a resource of another name manages the object, so that only the row is
  * removed. */
-static bool is_managed_elsewhere(const struct stack_pass *stack, const struct tt_inventory_entry *entry)
+static bool is_managed_elsewhere(const struct stack_pass *stack,
+                                 const struct tt_inventory_entry *entry)
 {
     return tt_graph_find_object(&stack->graph, &entry->ref) != NULL;
 }
@@ -34,12 +35,12 @@ static bool is_managed_elsewhere(const struct stack_pass *stack, const struct tt
 /* Checks whether the resource has returned to this former object, which its current row then tracks
  * too. */
 static int check_reused(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
-                            bool *ret_reused, struct tt_err *err)
+                        bool *ret_reused, struct tt_err *err)
 {
     ptrdiff_t at = tt_str_find(entry->name, '@'); /* named by stack_up.c */
     struct tt_inventory_entry own = {.item = NULL};
     int r = at > 0 ? tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id,
-                                    tt_str_head(entry->name, (size_t)at), &own, err)
+                                      tt_str_head(entry->name, (size_t)at), &own, err)
                    : TT_OK;
     *ret_reused = r == TT_OK && own.item != NULL && tt_is_same_object(&own.ref, &entry->ref);
     return r;
@@ -51,10 +52,12 @@ static bool is_current(const struct stack_pass *stack, const struct tt_inventory
     return resource != NULL && tt_graph_find_object(&stack->graph, &entry->ref) == resource;
 }
 
-static int remove_entry(struct stack_pass *stack, const struct tt_inventory_entry *entry, struct tt_err *err)
+static int remove_entry(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                        struct tt_err *err)
 {
     if (tt_pass_has_written(stack->pass, entry->item->key)) { /* a resource has adopted it */
-        return TT_FAIL(err, TT_EBUSY, "an inventory row was just written: continuing in the next pass");
+        return TT_FAIL(err, TT_EBUSY,
+                       "an inventory row was just written: continuing in the next pass");
     }
     return tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, err);
 }
@@ -69,8 +72,9 @@ static int release(struct stack_pass *stack, const struct tt_inventory_entry *en
     if (r != TT_OK) {
         return r;
     }
+    /* Known to exist. */
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
-                         TT_STR(TT_STACK_ANNOTATION)); /* known to exist */
+                         TT_STR(TT_STACK_ANNOTATION));
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s is retained",
                   TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
     r = tt_pass_update(stack->pass, &view, &object, TT_PART_MAIN, err);
@@ -163,7 +167,8 @@ static bool has_undecided_parent(const struct stack_pass *stack)
             return false;
         }
         if (r != TT_OK || parent.root == NULL ||
-            (!tt_view_is_deleting(&parent) && (is_stale(&parent, nested) || may_roll_back(&parent)))) {
+            (!tt_view_is_deleting(&parent) &&
+             (is_stale(&parent, nested) || may_roll_back(&parent)))) {
             return true;
         }
     }
@@ -202,8 +207,7 @@ static bool has_protected(const struct stack_pass *stack, const struct tt_object
         const struct tt_inventory_entry *entry = &inventory.items[i];
         bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
                         tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
-        is_any =
-            entry->is_protected || (is_stack && has_protected(stack, &entry->ref, depth + 1));
+        is_any = entry->is_protected || (is_stack && has_protected(stack, &entry->ref, depth + 1));
     }
     return is_any;
 }
@@ -233,8 +237,8 @@ static bool holds_protected(const struct stack_pass *stack, const struct tt_inve
 
 enum disposition { DELETED, RELEASED, KEPT };
 
-static enum disposition disposition_of(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
-                         yyjson_val *object)
+static enum disposition disposition_of(const struct stack_pass *stack,
+                                       const struct tt_inventory_entry *entry, yyjson_val *object)
 {
     bool was_adopted = (entry->flags & TT_INVENTORY_ADOPTED) != 0;
     if (entry->is_retained || retains_all(stack) || (stack->is_rollback && was_adopted)) {
@@ -263,7 +267,7 @@ static int delete (struct stack_pass *stack, struct removal *removal, const stru
 
 /* Deletes, releases or keeps the entry's object. Sets *ret_left if deletion is still pending. */
 static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *ret_left,
-                     struct tt_err *err)
+                       struct tt_err *err)
 {
     const struct tt_inventory_entry *entry = removal->entry;
     const struct tt_item *item = NULL;
@@ -278,11 +282,13 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         return remove_entry(stack, entry, err);
     }
     if (tt_pass_has_written(stack->pass, item->key)) {
-        return TT_FAIL(err, TT_EBUSY, "two inventory rows refer to one object: continuing in the next pass");
+        return TT_FAIL(err, TT_EBUSY,
+                       "two inventory rows refer to one object: continuing in the next pass");
     }
     if (stack->awaits_parent) {
         removal->is_kept = true;
-        removal->needed = TT_STR("kept for now: the parent stack has not finished applying its newest spec and may still need it");
+        removal->needed = TT_STR("kept for now: the parent stack has not finished applying its "
+                                 "newest spec and may still need it");
         return TT_OK;
     }
     enum disposition disposition = disposition_of(stack, entry, object);
@@ -291,7 +297,8 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
     }
     if (disposition == KEPT) {
         removal->is_kept = true;
-        removal->needed = TT_STR("kept: the active spec does not list it, but it or a nested resource is protected");
+        removal->needed = TT_STR(
+            "kept: the active spec does not list it, but it or a nested resource is protected");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
@@ -300,21 +307,19 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
 
 static int by_name(const void *name, const void *removal)
 {
-    return tt_str_cmp(*(const struct tt_str *)name,
-                      ((const struct removal *)removal)->entry->name);
+    return tt_str_cmp(*(const struct tt_str *)name, ((const struct removal *)removal)->entry->name);
 }
 
 /* The entries to prune, and their order. */
 struct pruning {
-    struct removal *all;    /* sorted by name */
+    struct removal *all; /* sorted by name */
     size_t count;
     struct removal **ready; /* queue of entries without remaining dependents */
     size_t ready_count;
 };
 
 /* Adds `change` to the dependent count of each of the entry's dependencies. */
-static void change_dependents(struct pruning *pruning, const struct removal *removal,
-                              int change)
+static void change_dependents(struct pruning *pruning, const struct removal *removal, int change)
 {
     yyjson_val *need;
     size_t i, n;
@@ -389,7 +394,8 @@ static void merge_duplicates(struct pruning *pruning)
 static int find_removals(struct stack_pass *stack, struct pruning *ret, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     if (r != TT_OK) {
         return r;
     }
@@ -418,7 +424,7 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
         }
     }
     return extend_states(stack, ret->count) ? TT_OK
-                                         : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+                                            : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err)

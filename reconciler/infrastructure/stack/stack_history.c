@@ -73,7 +73,8 @@ static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err
     }
     *ret_kept = true;
     bool ok = root != NULL && tt_json_set_str(doc, root, "metadata.name", ref.name) &&
-              set_owner(stack, doc, root) && tt_json_put_str(doc, root, TT_STR("stack"), stack->id.name) &&
+              set_owner(stack, doc, root) &&
+              tt_json_put_str(doc, root, TT_STR("stack"), stack->id.name) &&
               tt_json_put_i64(doc, root, TT_STR("generation"), stack->generation) &&
               tt_json_put(doc, root, TT_STR("spec"), yyjson_val_mut_copy(doc, spec));
     if (!ok) {
@@ -85,7 +86,7 @@ static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err
 
 /* The revisions to keep, oldest first. */
 struct history {
-    struct stack_pass *stack;               /* borrowed */
+    struct stack_pass *stack;              /* borrowed */
     const struct tt_item *items[KEPT_MAX]; /* borrowed from the version; oldest first */
     int64_t generations[KEPT_MAX];
     size_t count;
@@ -116,7 +117,8 @@ static int add_revision(void *ctx, const struct tt_view *view, struct tt_err *er
         }
         history->count--;
         memmove(history->items, history->items + 1, history->count * sizeof *history->items);
-        memmove(history->generations, history->generations + 1, history->count * sizeof *history->generations);
+        memmove(history->generations, history->generations + 1,
+                history->count * sizeof *history->generations);
     }
     size_t at = history->count++;
     for (; at > 0 && history->generations[at - 1] > generation; at--) {
@@ -138,8 +140,8 @@ static int drop_if_owned(void *ctx, const struct tt_view *view, struct tt_err *e
 
 int stack_delete_history(struct stack_pass *stack, struct tt_err *err)
 {
-    const struct tt_object_ref all = {TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"), stack->id.ns,
-                                      TT_STR("")};
+    const struct tt_object_ref all = {TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"),
+                                      stack->id.ns, TT_STR("")};
     return tt_pass_each(stack->pass, &all, drop_if_owned, stack, err);
 }
 
@@ -172,7 +174,8 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
         bool is_late = has_deadline(state, stack->graph.resources[i].kind) &&
                        time_in_step(stack, state) > (uint64_t)limit_s * 1000;
         /* Quota usage may not have been recalculated since the object's predecessor was deleted. */
-        bool may_be_transient = state->is_rejected && time_in_step(stack, state) < REJECTED_GRACE_MS;
+        bool may_be_transient =
+            state->is_rejected && time_in_step(stack, state) < REJECTED_GRACE_MS;
         if ((state->step == STACK_FAILED && !may_be_transient) || is_late) {
             return state;
         }
@@ -183,8 +186,8 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
 {
     struct history history = {.stack = stack};
-    const struct tt_object_ref all = {TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"), stack->id.ns,
-                                      TT_STR("")};
+    const struct tt_object_ref all = {TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"),
+                                      stack->id.ns, TT_STR("")};
     if (stack->failure.len > 0 || stack->last_ready == stack->generation) {
         return TT_OK;
     }
@@ -197,10 +200,11 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     const struct stack_state *failed = stack->last_ready > 0 ? find_failed(stack) : NULL;
-    if (failed != NULL && tt_str_eq_c(tt_view_str(&stack->view, "spec.failurePolicy"), "Rollback")) {
+    if (failed != NULL &&
+        tt_str_eq_c(tt_view_str(&stack->view, "spec.failurePolicy"), "Rollback")) {
         stack->failure = stack_printf(stack, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
-                                  failed->step == STACK_WAITING ? "still waiting " : "",
-                                  TT_STR_ARG(failed->message));
+                                      failed->step == STACK_WAITING ? "still waiting " : "",
+                                      TT_STR_ARG(failed->message));
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_WARNING, "RollingBack",
                       "generation %lld failed, rolling back to %lld: %.*s",
                       (long long)stack->generation, (long long)stack->last_ready,

@@ -15,10 +15,10 @@ struct stack_cache {
     uint64_t created;   /* create revision; detects a recreated Stack */
     int64_t generation; /* of the spec */
     uint64_t kinds;     /* generation of the kinds */
-    bool is_rollback;       /* passed to nested Stacks; set by a parent too */
+    bool is_rollback;   /* passed to nested Stacks; set by a parent too */
     uint64_t revision;  /* store revision for which it is valid */
     uint32_t count;
-    bool is_settled[];  /* by resource index */
+    bool is_settled[]; /* by resource index */
 };
 
 struct tt_map *stack_caches_new(void)
@@ -35,8 +35,8 @@ static bool is_valid_for(const struct stack_cache *cache, const struct stack_pas
 }
 
 /* Returns the resource whose object or inventory row has this key, or NULL. */
-static const struct tt_stack_resource *resource_at(const struct stack_pass *stack, struct tt_str rows,
-                                     struct tt_str key)
+static const struct tt_stack_resource *resource_at(const struct stack_pass *stack,
+                                                   struct tt_str rows, struct tt_str key)
 {
     struct tt_object_ref ref;
     if (tt_key_parse(key, &ref)) {

@@ -12,7 +12,7 @@ static bool holds(const struct stack_parsed *parsed, const struct tt_item *item,
 }
 
 int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
-                      const struct tt_object_ref *ref, struct tt_err *err)
+                     const struct tt_object_ref *ref, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
@@ -74,7 +74,7 @@ static void keep(struct stack_parsed *parsed, const struct stack_pass *stack)
 }
 
 void stack_parsed_end(struct stack_parsed *parsed, const struct stack_pass *stack,
-                       bool is_cut_short)
+                      bool is_cut_short)
 {
     /* During deletion or rollback, the pass's graph is not that of the Stack's spec. */
     bool should_cache = is_cut_short && stack->graph.resource_count > 0 && stack->failure.len == 0;

@@ -23,10 +23,10 @@ struct stack_parsed {
 };
 /* Loads the Stack into stack->view, and also its graph if it is cached. */
 int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
-                      const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
+                     const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
 /* Caches the Stack at the end of a pass that was cut short, and otherwise evicts it. */
 void stack_parsed_end(struct stack_parsed *parsed, const struct stack_pass *stack,
-                       bool is_cut_short);
+                      bool is_cut_short);
 void stack_parsed_drop(struct stack_parsed *parsed); /* accepts an empty cache */
 
 #endif

@@ -56,8 +56,8 @@ static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
     yyjson_mut_val *item = yyjson_mut_obj(doc);
     bool is_local = state->ref.ns.len == 0 || tt_str_eq(state->ref.ns, stack->id.ns);
     struct tt_str object = is_local ? state->ref.name
-                                   : stack_printf(stack, "%.*s/%.*s", TT_STR_ARG(state->ref.ns),
-                                               TT_STR_ARG(state->ref.name));
+                                    : stack_printf(stack, "%.*s/%.*s", TT_STR_ARG(state->ref.ns),
+                                                   TT_STR_ARG(state->ref.name));
     return tt_json_put_str(doc, item, TT_STR("name"), state->name) &&
            tt_json_put_str(doc, item, TT_STR("kind"), state->kind) &&
            tt_json_put_str(doc, item, TT_STR("object"), object) &&
@@ -95,13 +95,13 @@ static struct tt_condition summary(const struct stack_pass *stack)
         return (struct tt_condition){
             "Ready", "False", "RolledBack",
             stack_printf(stack, "rolled back to generation %lld because %lld failed: %.*s",
-                      (long long)stack->last_ready, (long long)stack->generation,
-                      TT_STR_ARG(stack->failure))};
+                         (long long)stack->last_ready, (long long)stack->generation,
+                         TT_STR_ARG(stack->failure))};
     }
     const struct stack_state *first = NULL;
     static const enum stack_step by_severity[] = {STACK_FAILED,      STACK_DELETING, STACK_DRIFTED,
-                                                STACK_REPLACING,   STACK_CREATING, STACK_UPDATING,
-                                                STACK_PROGRESSING, STACK_WAITING};
+                                                  STACK_REPLACING,   STACK_CREATING, STACK_UPDATING,
+                                                  STACK_PROGRESSING, STACK_WAITING};
     for (size_t w = 0; first == NULL && w < sizeof by_severity / sizeof by_severity[0]; w++) {
         for (size_t i = 0; first == NULL && i < stack->state_count; i++) {
             first = stack->states[i].step == by_severity[w] ? &stack->states[i] : NULL;
@@ -114,7 +114,7 @@ static struct tt_condition summary(const struct stack_pass *stack)
     return (struct tt_condition){
         "Ready", "False", stack_step_names[first->step],
         first->message.len > 0 ? stack_printf(stack, "%.*s: %.*s", TT_STR_ARG(first->name),
-                                           TT_STR_ARG(tt_utf8_head(first->message, MESSAGE_MAX)))
+                                              TT_STR_ARG(tt_utf8_head(first->message, MESSAGE_MAX)))
                                : first->name};
 }
 
@@ -142,9 +142,9 @@ static int put_outputs(const struct stack_pass *stack, struct tt_object *object,
 /* Writes the rollback state: the last ready generation, and whether this one has failed. */
 static bool put_history(const struct stack_pass *stack, struct tt_object *object)
 {
-    bool ok =
-        stack->last_ready == 0 || tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
-                                       yyjson_mut_sint(object->doc, stack->last_ready));
+    bool ok = stack->last_ready == 0 ||
+              tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
+                          yyjson_mut_sint(object->doc, stack->last_ready));
     if (stack->failure.len == 0) {
         (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* may be absent */
         (void)tt_json_remove_path(object->root, "status.failure");

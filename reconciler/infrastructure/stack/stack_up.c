@@ -13,7 +13,8 @@
 
 enum { ROW_SIZE_MAX = 64 << 10 };
 
-static struct stack_state *state_of(struct stack_pass *stack, const struct tt_stack_resource *resource)
+static struct stack_state *state_of(struct stack_pass *stack,
+                                    const struct tt_stack_resource *resource)
 {
     return &stack->states[resource - stack->graph.resources];
 }
@@ -27,7 +28,8 @@ static void set_step(struct stack_state *state, enum stack_step next, struct tt_
 /* ---- inventory rows ---- */
 
 /* Reports whether the entry's object has the resource's kind and base name. */
-static bool is_predecessor(const struct tt_stack_resource *resource, const struct tt_inventory_entry *entry)
+static bool is_predecessor(const struct tt_stack_resource *resource,
+                           const struct tt_inventory_entry *entry)
 {
     struct tt_stack_resource old = *resource;
     tt_graph_bind(&old, &entry->ref, entry->base_name);
@@ -41,7 +43,8 @@ static int set_aside(struct stack_pass *stack, const struct tt_stack_resource *r
                      const struct tt_inventory_entry *entry, struct tt_err *err)
 {
     struct tt_str row = entry->item->value.bytes;
-    bool is_newly_retained = resource->is_retained && !entry->is_retained && is_predecessor(resource, entry);
+    bool is_newly_retained =
+        resource->is_retained && !entry->is_retained && is_predecessor(resource, entry);
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     TT_ASSERT(row.len > 2 && row.ptr[row.len - 1] == '}');
@@ -60,13 +63,13 @@ static int get_row(const struct stack_pass *stack, const struct tt_stack_resourc
                    struct tt_inventory_entry *ret_entry, struct tt_err *err)
 {
     return tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id, resource->name,
-                          ret_entry, err);
+                            ret_entry, err);
 }
 
 /* Reports whether the resource has moved to another object and no other resource manages the old
  * one. */
 static bool is_abandoned(const struct stack_pass *stack, const struct tt_stack_resource *resource,
-                    const struct tt_inventory_entry *entry)
+                         const struct tt_inventory_entry *entry)
 {
     if (entry->item == NULL || tt_is_same_object(&entry->ref, &resource->ref)) {
         return false;
@@ -78,13 +81,14 @@ static bool is_abandoned(const struct stack_pass *stack, const struct tt_stack_r
 /* Takes over an object from another resource of this Stack: inherits its ADOPTED flag and removes
  * the rows of unlisted resources. Only one row can be removed per call; of several, the one with
  * the flag remains for the next pass. */
-static int inherit_object(struct stack_pass *stack, const struct tt_stack_resource *resource, unsigned *ret_flags,
-                     struct tt_err *err)
+static int inherit_object(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                          unsigned *ret_flags, struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
     const struct tt_inventory_entry *old = NULL;
     size_t count = 0;
-    int r = tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
     *ret_flags = 0;
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
@@ -100,14 +104,16 @@ static int inherit_object(struct stack_pass *stack, const struct tt_stack_resour
     if (r == TT_OK && old != NULL) {
         r = tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), old->id, err);
     }
-    return r == TT_OK && count > 1 ? TT_FAIL(err, TT_EBUSY, "more inventory rows to remove: continuing in the next pass")
-                                   : r;
+    return r == TT_OK && count > 1
+               ? TT_FAIL(err, TT_EBUSY,
+                         "more inventory rows to remove: continuing in the next pass")
+               : r;
 }
 
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. */
-static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource, unsigned flags,
-                    struct tt_err *err)
+static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                     unsigned flags, struct tt_err *err)
 {
     struct tt_inventory_entry entry;
     TT_AUTO_BUF struct tt_buf id;
@@ -120,7 +126,8 @@ static int write_row(struct stack_pass *stack, const struct tt_stack_resource *r
     }
     bool is_same = entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref);
     unsigned before = is_same ? entry.flags & TT_INVENTORY_ADOPTED : 0;
-    if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) { /* already managed by this Stack */
+    /* Already managed by this Stack. */
+    if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) {
         r = stack_check_capacity(stack, err);
         r = r == TT_OK ? inherit_object(stack, resource, &before, err) : r;
     }
@@ -149,7 +156,8 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    int r = tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         if (!tt_is_same_object(&entry->ref, &resource->ref) ||
@@ -170,7 +178,8 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
 
 /* Updates the row's retention and dependencies even if the object is not written, because the
  * resource may be removed from the spec before it is. */
-static int sync_row(struct stack_pass *stack, const struct tt_stack_change *change, struct tt_err *err)
+static int sync_row(struct stack_pass *stack, const struct tt_stack_change *change,
+                    struct tt_err *err)
 {
     struct tt_inventory_entry entry;
     const struct tt_stack_resource *resource = change->resource;
@@ -198,7 +207,7 @@ static bool has_namespace(const struct stack_pass *stack, struct tt_str ns, stru
 
 /* Marks a newly written object as complete, unless it has a controller. */
 static int mark_written(struct stack_pass *stack, const struct tt_stack_resource *resource,
-                       struct stack_state *state, struct tt_err *err)
+                        struct stack_state *state, struct tt_err *err)
 {
     TT_ASSERT(stack->pass->write_count > 0);
     const struct tt_pass_write *write = &stack->pass->writes[stack->pass->write_count - 1];
@@ -217,7 +226,7 @@ static int mark_written(struct stack_pass *stack, const struct tt_stack_resource
 
 /* Marks the resource as failed because its write returned `r` with `cause`. */
 static int handle_rejection(struct stack_pass *stack, const struct tt_stack_change *change, int r,
-                       const struct tt_err *cause, struct tt_err *err)
+                            const struct tt_err *cause, struct tt_err *err)
 {
     struct stack_state *state = state_of(stack, change->resource);
     if (r == TT_EBUSY) {
@@ -229,18 +238,19 @@ static int handle_rejection(struct stack_pass *stack, const struct tt_stack_chan
     return sync_row(stack, change, err);
 }
 
-static int create(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
-                  struct tt_err *err)
+static int create(struct stack_pass *stack, struct tt_stack_change *change,
+                  struct stack_state *state, struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
     if (!has_namespace(stack, change->resource->ref.ns, err)) {
-        set_step(state, STACK_WAITING,
+        set_step(
+            state, STACK_WAITING,
             stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(change->resource->ref.ns)));
         return TT_OK;
     }
-    int r =
-        tt_pass_create(stack->pass, change->resource->kind, change->resource->ref.ns, change->desired.doc, &cause);
+    int r = tt_pass_create(stack->pass, change->resource->kind, change->resource->ref.ns,
+                           change->desired.doc, &cause);
     if (r == TT_OK) {
         set_step(state, STACK_CREATING, TT_STR(""));
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL,
@@ -253,8 +263,8 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change, stru
     return handle_rejection(stack, change, r, &cause, err);
 }
 
-static int update(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
-                  struct tt_err *err)
+static int update(struct stack_pass *stack, struct tt_stack_change *change,
+                  struct stack_state *state, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_err cause;
@@ -274,31 +284,33 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change, stru
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL,
                   change->is_adoption ? "Adopted"
                   : change->is_drift  ? "Repaired"
-                                    : "Updated",
+                                      : "Updated",
                   "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                   TT_STR_ARG(state->ref.name));
-    return r == TT_OK ? write_row(stack, change->resource, change->is_adoption ? TT_INVENTORY_ADOPTED : 0, err)
+    return r == TT_OK ? write_row(stack, change->resource,
+                                  change->is_adoption ? TT_INVENTORY_ADOPTED : 0, err)
                       : r;
 }
 
-static int replace(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
-                   struct tt_err *err)
+static int replace(struct stack_pass *stack, const struct tt_stack_change *change,
+                   struct stack_state *state, struct tt_err *err)
 {
     bool is_deleted = false; /* the next pass creates the replacement */
     struct tt_str needed = TT_STR("");
     struct tt_inventory_entry entry;
     int r = get_row(stack, change->resource, &entry, err);
     if (r == TT_OK && stack->is_rollback && (entry.flags & TT_INVENTORY_ADOPTED)) {
-        set_step(state, STACK_FAILED,
+        set_step(
+            state, STACK_FAILED,
             stack_printf(stack,
-                      "%s cannot be reverted, and a rollback does not replace an adopted object",
-                      change->why));
+                         "%s cannot be reverted, and a rollback does not replace an adopted object",
+                         change->why));
         return sync_row(stack, change, err);
     }
     r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_REPLACED, err) : r;
     r = r == TT_OK ? stack_delete_object(stack, change->item, &is_deleted, &needed, err) : r;
     set_step(state, STACK_REPLACING,
-        needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
+             needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
     if (needed.len == 0) {
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing",
                       "%.*s: %s cannot be changed", TT_STR_ARG(state->name), change->why);
@@ -309,7 +321,8 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
 /* ---- successors ---- */
 
 /* Reports whether set_aside created the entry for this resource. */
-static bool is_set_aside(const struct tt_inventory_entry *entry, const struct tt_stack_resource *resource)
+static bool is_set_aside(const struct tt_inventory_entry *entry,
+                         const struct tt_stack_resource *resource)
 {
     return tt_str_starts(entry->name, resource->name) && entry->name.len > resource->name.len &&
            entry->name.ptr[resource->name.len] == '@';
@@ -317,11 +330,12 @@ static bool is_set_aside(const struct tt_inventory_entry *entry, const struct tt
 
 /* Finds a former object of the resource that can be reused, as when a change is reverted before it
  * becomes ready. Leaves *ret_name unchanged if there is none. */
-static int find_reusable(struct stack_pass *stack, const struct tt_stack_resource *resource, struct tt_str *ret_name,
-                      struct tt_err *err)
+static int find_reusable(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                         struct tt_str *ret_name, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
+    int r =
+        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         struct tt_stack_resource former = *resource;
@@ -341,22 +355,25 @@ static int find_reusable(struct stack_pass *stack, const struct tt_stack_resourc
 /* Points the resource's row at its successor, which the next pass applies. The old object remains
  * until everything else is ready, like an unlisted one. *ret_moved is false if there is no
  * successor. */
-static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_change *change, bool *ret_moved,
-                   struct tt_err *err)
+static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_change *change,
+                               bool *ret_moved, struct tt_err *err)
 {
     struct stack_state *state = state_of(stack, change->resource);
     struct tt_stack_resource next = *change->resource;
     struct tt_inventory_entry entry;
     next.ref.name = change->successor;
     int r = get_row(stack, change->resource, &entry, err);
-    r = r == TT_OK && entry.item != NULL ? find_reusable(stack, change->resource, &next.ref.name, err) : r;
+    r = r == TT_OK && entry.item != NULL
+            ? find_reusable(stack, change->resource, &next.ref.name, err)
+            : r;
     *ret_moved = r == TT_OK && entry.item != NULL && next.ref.name.len > 0;
     if (!*ret_moved) {
         return r;
     }
-    set_step(state, STACK_REPLACING,
+    set_step(
+        state, STACK_REPLACING,
         stack_printf(stack, "%s%sreplacing it with %.*s", change->why != NULL ? change->why : "",
-                  change->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
+                     change->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
                   TT_STR_ARG(state->name), TT_STR_ARG(state->message));
     return write_row(stack, &next, TT_INVENTORY_REPLACED, err);
@@ -370,7 +387,8 @@ static bool is_settled(const struct stack_state *state)
 }
 
 /* Reports whether the resource must wait for a dependency or a value, and records which. */
-static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state)
+static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *change,
+                      struct stack_state *state)
 {
     const struct tt_stack_resource *resource = change->resource;
     for (uint32_t i = 0; i < resource->need_count; i++) {
@@ -382,19 +400,21 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
         }
     }
     if (change->unknown_count > 0) {
-        set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
+        set_step(state, STACK_WAITING,
+                 stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     }
     return change->unknown_count > 0;
 }
 
 /* Reports whether no dependency is written in this pass or about to be, so that references resolve
  * to stored values. */
-static bool has_stored_needs(const struct stack_pass *stack, const struct tt_stack_resource *resource)
+static bool has_stored_needs(const struct stack_pass *stack,
+                             const struct tt_stack_resource *resource)
 {
     bool is_stored = true;
     for (uint32_t i = 0; is_stored && i < resource->need_count; i++) {
-        is_stored =
-            stack->world.planned[resource->needs[i]] == NULL && !stack->states[resource->needs[i]].is_stale;
+        is_stored = stack->world.planned[resource->needs[i]] == NULL &&
+                    !stack->states[resource->needs[i]].is_stale;
     }
     return is_stored;
 }
@@ -408,7 +428,8 @@ static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_r
 
 /* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do
  * not use stale values. */
-static bool has_stale_needs(struct stack_pass *stack, const struct tt_stack_resource *resource, struct stack_state *state)
+static bool has_stale_needs(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                            struct stack_state *state)
 {
     for (uint32_t i = 0; i < resource->need_count; i++) {
         const struct stack_state *need = &stack->states[resource->needs[i]];
@@ -422,8 +443,8 @@ static bool has_stale_needs(struct stack_pass *stack, const struct tt_stack_reso
     return false;
 }
 
-static int settle(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
-                  struct tt_err *err)
+static int settle(struct stack_pass *stack, const struct tt_stack_change *change,
+                  struct stack_state *state, struct tt_err *err)
 {
     char missing[TT_MISSING_SIZE];
     const struct tt_stack_resource *resource = change->resource;
@@ -434,10 +455,10 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     struct tt_str group = resource->kind->group, kind = resource->kind->kind;
     bool is_ready = tt_object_is_ready(group, kind, change->stored, missing);
     set_step(state,
-        is_ready                                          ? STACK_READY
-        : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
-                                                          : STACK_PROGRESSING,
-        stack_printf(stack, "%s", missing));
+             is_ready                                            ? STACK_READY
+             : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
+                                                                 : STACK_PROGRESSING,
+             stack_printf(stack, "%s", missing));
     int r = write_row(stack, resource, 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
@@ -461,15 +482,15 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
         return create(stack, change, state, err);
     }
     return change->kind == TT_STACK_UPDATE ? update(stack, change, state, err)
-                                        : replace(stack, change, state, err);
+                                           : replace(stack, change, state, err);
 }
 
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
-static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
-                     struct tt_err *err)
+static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state, struct tt_err *err)
 {
     const struct tt_drift_state drift = {.differs = true,
-                                          .policy = tt_drift_policy_of(stack->view.root)};
+                                         .policy = tt_drift_policy_of(stack->view.root)};
     enum tt_drift_action action = tt_drift_decide(&drift);
     bool exists = change->item != NULL;
     if (action == TT_DRIFT_ACTION_IGNORE && exists) {
@@ -477,20 +498,21 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
     }
     if (action == TT_DRIFT_ACTION_REPORT || action == TT_DRIFT_ACTION_IGNORE) {
         set_step(state, STACK_DRIFTED,
-            exists ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
+                 exists
+                     ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
         return sync_row(stack, change, err);
     }
     state->is_drifted = true;
     set_step(state, STACK_WAITING,
-        exists ? TT_STR("for a repair slot: changed outside the stack")
-                 : TT_STR("for a repair slot: deleted outside the stack"));
+             exists ? TT_STR("for a repair slot: changed outside the stack")
+                    : TT_STR("for a repair slot: deleted outside the stack"));
     return TT_OK;
 }
 
 /* Applies one resource. Drift is repaired only if `may_repair` is set. */
-static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource, bool may_repair,
-                    struct tt_err *err)
+static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                          bool may_repair, struct tt_err *err)
 {
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
@@ -513,7 +535,8 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
         set_step(state, STACK_FAILED, stack_printf(stack, "%s", change.why));
         return sync_row(stack, &change, err);
     case TT_STACK_CREATE:
-        r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation, &change, err);
+        r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation,
+                                          &change, err);
         break;
     case TT_STACK_UPDATE:
     case TT_STACK_REPLACE:
@@ -526,7 +549,8 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
     if (change.is_drift && !may_repair) {
         return handle_drift(stack, &change, state, err);
     }
-    return must_wait(stack, &change, state) ? sync_row(stack, &change, err) : act(stack, &change, state, err);
+    return must_wait(stack, &change, state) ? sync_row(stack, &change, err)
+                                            : act(stack, &change, state, err);
 }
 
 /* ---- all resources ---- */
@@ -561,7 +585,8 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
         const struct tt_stack_resource *resource = &stack->graph.resources[stack->graph.order[i]];
         struct stack_state *state = state_of(stack, resource);
         if (state->is_drifted && busy >= limit) {
-            const struct tt_stack_change none = {.resource = resource}; /* its row already names its object */
+            /* Its row already names its object. */
+            const struct tt_stack_change none = {.resource = resource};
             r = sync_row(stack, &none, err);
         } else if (state->is_drifted) {
             r = apply_resource(stack, resource, true, err);
@@ -578,8 +603,10 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err)
     int r = TT_OK;
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         const struct tt_stack_resource *resource = &stack->graph.resources[i];
-        stack->states[i] = (struct stack_state){
-            .name = resource->name, .kind = resource->kind->kind, .ref = resource->ref, .step = STACK_WAITING};
+        stack->states[i] = (struct stack_state){.name = resource->name,
+                                                .kind = resource->kind->kind,
+                                                .ref = resource->ref,
+                                                .step = STACK_WAITING};
     }
     stack->state_count = stack->graph.resource_count;
     for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {

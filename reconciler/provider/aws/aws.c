@@ -27,10 +27,10 @@ enum {
     TREE_SIZE_MAX = 8 << 20,
     BACKOFF_MS = 200,
     BACKOFF_MS_MAX = 4000,
-    WAITS_MAX = 16,   /* about half a minute without progress */
-    LOSSES_MAX = 2,   /* restarts after a lost response */
-    THROTTLES_MAX = 4,   /* retries of a throttled request */
-    REASON_MAX = 400, /* of AWS's error message */
+    WAITS_MAX = 16,    /* about half a minute without progress */
+    LOSSES_MAX = 2,    /* restarts after a lost response */
+    THROTTLES_MAX = 4, /* retries of a throttled request */
+    REASON_MAX = 400,  /* of AWS's error message */
 };
 enum state { READY, ASKING, WAITING, CLOSING };
 
@@ -43,29 +43,29 @@ struct account {
     struct tt_str ca_pem;   /* the endpoint's CA; empty: the system's CAs */
 };
 struct aws_work {
-    struct tt_web_effector *self;         /* borrowed */
-    struct tt_effect_call *call;          /* the dispatcher's, until tt_effect_done */
-    struct tt_sm sm;                      /* enum state */
-    struct account account;               /* in the call's arena */
-    struct tt_web_call *web;              /* while ASKING */
-    struct tt_timer timer;                /* open until tt_effect_done */
-    struct tt_arena *tree;                /* holds the parsed response */
-    struct tt_buf url, body;              /* of the request */
-    const char *service;                  /* of the current request */
-    const char *action;                   /* of the current request, for messages */
-    const char *method;                   /* of the current request */
-    const char *expected;                 /* errors that `then` handles */
-    aws_then then;                        /* receives the response */
-    void (*next)(struct aws_work *work);  /* continuation after a wait */
-    void *state;                          /* the chain's state */
-    void (*chain)(struct aws_work *work); /* the chain's first function */
+    struct tt_web_effector *self;               /* borrowed */
+    struct tt_effect_call *call;                /* the dispatcher's, until tt_effect_done */
+    struct tt_sm sm;                            /* enum state */
+    struct account account;                     /* in the call's arena */
+    struct tt_web_call *web;                    /* while ASKING */
+    struct tt_timer timer;                      /* open until tt_effect_done */
+    struct tt_arena *tree;                      /* holds the parsed response */
+    struct tt_buf url, body;                    /* of the request */
+    const char *service;                        /* of the current request */
+    const char *action;                         /* of the current request, for messages */
+    const char *method;                         /* of the current request */
+    const char *expected;                       /* errors that `then` handles */
+    aws_then then;                              /* receives the response */
+    void (*next)(struct aws_work *work);        /* continuation after a wait */
+    void *state;                                /* the chain's state */
+    void (*chain)(struct aws_work *work);       /* the chain's first function */
     unsigned waits, throttles, losses, backoff; /* counters; backoff resets after a mutation */
-    bool is_changed;                      /* a mutation may have been executed */
-    bool is_cancelled;                    /* timed out */
-    const char *awaited;                  /* reason for the wait; in the call's arena */
-    int code;                             /* outcome of the call */
-    struct tt_str result;                 /* result of the call; in the call's arena */
-    struct tt_err err;                    /* error of the call */
+    bool is_changed;                            /* a mutation may have been executed */
+    bool is_cancelled;                          /* timed out */
+    const char *awaited;                        /* reason for the wait; in the call's arena */
+    int code;                                   /* outcome of the call */
+    struct tt_str result;                       /* result of the call; in the call's arena */
+    struct tt_err err;                          /* error of the call */
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -201,10 +201,10 @@ static bool is_one_of(struct tt_str word, const char *list)
     return false;
 }
 
-#define THROTTLE_ERRORS                                                                                      \
+#define THROTTLE_ERRORS                                                                            \
     "RequestLimitExceeded Throttling ThrottlingException ThrottledException SlowDown "             \
     "RequestThrottled TooManyRequestsException PriorRequestNotComplete"
-#define CREDENTIAL_ERRORS                                                                                       \
+#define CREDENTIAL_ERRORS                                                                          \
     "AuthFailure InvalidClientTokenId SignatureDoesNotMatch UnrecognizedClientException "          \
     "InvalidAccessKeyId ExpiredToken ExpiredTokenException InvalidToken IncompleteSignature "      \
     "MissingAuthenticationToken RequestExpired RequestTimeTooSkewed"
@@ -223,8 +223,7 @@ static void fail_rejected(struct aws_work *work, const struct aws_response *resp
     struct tt_str message = response->message;
     struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
     if (is_one_of(response->error, CREDENTIAL_ERRORS)) {
-        aws_fail(work, TT_EFORBIDDEN,
-                 "AWS rejected the access key in the Secret %.*s: %.*s (%.*s)",
+        aws_fail(work, TT_EFORBIDDEN, "AWS rejected the access key in the Secret %.*s: %.*s (%.*s)",
                  TT_STR_ARG(secret), TT_STR_ARG(message), TT_STR_ARG(response->error));
     } else if (is_one_of(response->error, PERMISSION_ERRORS)) {
         aws_fail(work, TT_EFORBIDDEN,
@@ -256,8 +255,8 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
     bool is_read =
         end->body.len == 0 || xml_read(work->tree, end->body, &response.root, &err) == TT_OK;
     if (!is_read && !is_bad) {
-        aws_fail(work, TT_EPROTO, "invalid AWS response to %s:%s: %s", work->service,
-                 work->action, tt_err_cause(&err));
+        aws_fail(work, TT_EPROTO, "invalid AWS response to %s:%s: %s", work->service, work->action,
+                 tt_err_cause(&err));
         return;
     }
     if (is_bad) {
@@ -266,7 +265,8 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
         response.message = tt_str_head(xml_text(error_of(response.root), "Message"), REASON_MAX);
         response.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
     }
-    if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) && work->throttles < THROTTLES_MAX) {
+    if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) &&
+        work->throttles < THROTTLES_MAX) {
         back_off(work, 1 + work->throttles++, send_request);
     } else if (response.error.len == 0 || is_expected(work, response.error)) {
         work->then(work, &response);
@@ -303,8 +303,9 @@ static void done(void *ctx, const struct tt_web_result *end)
         back_off(work, work->losses++, work->chain);
         return;
     }
-    aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code, "no response to %s:%s: %s",
-             work->service, work->action, end->message != NULL ? end->message : "timed out");
+    aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code,
+             "no response to %s:%s: %s", work->service, work->action,
+             end->message != NULL ? end->message : "timed out");
 }
 
 /* ---- requests ---- */
@@ -426,7 +427,8 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
 
 /* ---- credentials ---- */
 
-static int read_entry(struct aws_work *work, const char *entry, bool is_required, struct tt_str *ret)
+static int read_entry(struct aws_work *work, const char *entry, bool is_required,
+                      struct tt_str *ret)
 {
     yyjson_val *secret = yyjson_obj_get(work->call->request, "secret");
     struct tt_str value = TT_STR("");
@@ -480,7 +482,8 @@ static int read_account(struct aws_work *work)
     }
     if (account->endpoint.len > 0 && !tt_egress_allows(account->endpoint, work->self->hosts)) {
         return TT_FAIL(&work->err, TT_EFORBIDDEN,
-                       "the endpoint https://%.*s is not allowed: add the host to the servers' --egress option",
+                       "the endpoint https://%.*s is not allowed: add the host to the servers' "
+                       "--egress option",
                        TT_STR_ARG(tt_egress_host(account->endpoint)));
     }
     return TT_OK;
@@ -492,11 +495,11 @@ static const struct {
     const char *what;                     /* the request's `do` */
     void (*begin)(struct aws_work *work); /* the chain's first function */
 } chains[] = {
-    {"apply server", aws_server_apply}, {"delete server", aws_server_delete},
-    {"look server", aws_server_refresh},   {"apply bucket", aws_bucket_apply},
-    {"look bucket", aws_bucket_refresh},   {"delete bucket", aws_bucket_delete},
-    {"look records", aws_records},      {"write records", aws_records},
-    {"remove records", aws_records},    {"watch targets", aws_targets},
+    {"apply server", aws_server_apply},  {"delete server", aws_server_delete},
+    {"look server", aws_server_refresh}, {"apply bucket", aws_bucket_apply},
+    {"look bucket", aws_bucket_refresh}, {"delete bucket", aws_bucket_delete},
+    {"look records", aws_records},       {"write records", aws_records},
+    {"remove records", aws_records},     {"watch targets", aws_targets},
     {"write targets", aws_targets},
 };
 

@@ -24,10 +24,10 @@ struct setting {
     void (*put)(struct aws_work *work, const struct xml_node *observed, struct tt_buf *xml);
 };
 struct bucket {
-    size_t at;       /* index of the current setting */
+    size_t at;          /* index of the current setting */
     unsigned differing; /* one bit per setting that differed */
     bool is_created;    /* created by this call */
-    bool exists;   /* known to exist, even if not visible yet */
+    bool exists;        /* known to exist, even if not visible yet */
     bool is_refresh;    /* differences are only reported */
 };
 
@@ -112,7 +112,8 @@ static bool encryption_matches(struct aws_work *work, const struct xml_node *obs
            tt_str_eq(xml_text(rule, "KMSMasterKeyID"), key);
 }
 
-static void put_encryption(struct aws_work *work, const struct xml_node *observed, struct tt_buf *xml)
+static void put_encryption(struct aws_work *work, const struct xml_node *observed,
+                           struct tt_buf *xml)
 {
     struct tt_str key = tt_json_str_of(desired(work, "kmsKeyId"));
     (void)observed;
@@ -157,7 +158,8 @@ static bool versioning_matches(struct aws_work *work, const struct xml_node *obs
            yyjson_is_true(value) == tt_str_eq_c(xml_text(observed, "Status"), "Enabled");
 }
 
-static void put_versioning(struct aws_work *work, const struct xml_node *observed, struct tt_buf *xml)
+static void put_versioning(struct aws_work *work, const struct xml_node *observed,
+                           struct tt_buf *xml)
 {
     (void)observed;
     tt_buf_printf(xml, "<VersioningConfiguration" XMLNS "<Status>%s</Status>",
@@ -182,7 +184,7 @@ enum { ASPECTS = sizeof settings / sizeof settings[0] };
 /* ---- apply ---- */
 
 static void send_s3(struct aws_work *work, struct aws_rest *rest, const char *query,
-                const char *expected, aws_then then)
+                    const char *expected, aws_then then)
 {
     struct tt_str name = tt_json_str_of(desired(work, "bucket"));
     const char *path =
@@ -238,8 +240,9 @@ static void create_bucket(struct aws_work *work)
                                         "</CreateBucketConfiguration>",
                                         TT_STR_ARG(region));
     bool is_default_region = tt_str_eq_c(region, "us-east-1"); /* takes no location constraint */
-    struct aws_rest rest = {
-        .method = "PUT", .action = "CreateBucket", .body = tt_str_c(is_default_region ? "" : where)};
+    struct aws_rest rest = {.method = "PUT",
+                            .action = "CreateBucket",
+                            .body = tt_str_c(is_default_region ? "" : where)};
     send_s3(work, &rest, "", "BucketAlreadyOwnedByYou", on_created);
 }
 
@@ -275,7 +278,8 @@ static void write_setting(struct aws_work *work, const struct xml_node *observed
     tt_buf_init(&xml, XML_SIZE_MAX);
     setting->put(work, observed, &xml);
     if (!tt_buf_ok(&xml)) {
-        aws_fail(work, TT_ETOOLARGE, "the bucket's %s configuration exceeds the size limit", setting->name);
+        aws_fail(work, TT_ETOOLARGE, "the bucket's %s configuration exceeds the size limit",
+                 setting->name);
         return;
     }
     rest.body = tt_buf_view(&xml);

@@ -11,14 +11,14 @@ enum { FOUND_SIZE_MAX = 8 << 10 }; /* for one rule as text */
 struct sync_state {
     void *outer;                                           /* state of the calling chain */
     void (*then)(struct aws_work *work, struct tt_str id); /* the caller's continuation */
-    bool is_refresh;                                          /* read-only */
+    bool is_refresh;                                       /* read-only */
     struct tt_str id;                                      /* the group's ID; empty until found */
 };
 
 /* Compares one applied rule with the group. */
 struct comparison {
-    struct tt_arena *arena;     /* borrowed, like the other members */
-    yyjson_val *rule;           /* as applied */
+    struct tt_arena *arena;         /* borrowed, like the other members */
+    yyjson_val *rule;               /* as applied */
     const struct aws_rules *actual; /* the group's permissions */
     struct aws_rules *scratch;
 };
@@ -83,7 +83,7 @@ static struct tt_str text_of(const char *text)
 
 /* Adds the permission for one port and source. A plain address becomes a /32 or /128 network. */
 static void allow(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *rule,
-                   yyjson_val *port, struct tt_str source)
+                  yyjson_val *port, struct tt_str source)
 {
     bool is_udp = tt_str_eq_c(tt_json_get_str(rule, "protocol"), "UDP");
     bool is_v6 = tt_str_find(source, ':') >= 0;
@@ -246,10 +246,10 @@ static void compare(struct aws_work *work, const struct xml_node *group)
     *surplus = *actual;
     aws_rules_subtract(surplus, desired);
     if (desired->is_full) {
-        aws_fail(
-            work, TT_EINVALID,
-            "the Server's FirewallRules have more than %d pairs of port and network, which exceeds the limit of a security group",
-            AWS_RULES_MAX);
+        aws_fail(work, TT_EINVALID,
+                 "the Server's FirewallRules have more than %d pairs of port and network, which "
+                 "exceeds the limit of a security group",
+                 AWS_RULES_MAX);
         return;
     }
     aws_rules_subtract(desired, actual);
@@ -263,8 +263,8 @@ static void compare(struct aws_work *work, const struct xml_node *group)
 }
 
 /* Writes one permission of a rule, if the group still has it, as a rule with the same ID. */
-static void write_permission(struct tt_json_writer *w, const struct comparison *at, yyjson_val *port,
-                          struct tt_str source)
+static void write_permission(struct tt_json_writer *w, const struct comparison *at,
+                             yyjson_val *port, struct tt_str source)
 {
     int64_t number = 0;
     at->scratch->count = 0;
@@ -321,8 +321,8 @@ static void write_rule(struct tt_json_writer *w, const struct comparison *at)
 }
 
 /* Writes what remains of the applied rules, followed by all other permissions. */
-static void write_observed(struct aws_work *work, const struct aws_rules *actual, struct aws_rules *scratch,
-                        struct tt_buf *text)
+static void write_observed(struct aws_work *work, const struct aws_rules *actual,
+                           struct aws_rules *scratch, struct tt_buf *text)
 {
     struct tt_arena *arena = aws_call(work)->arena;
     yyjson_val *firewall = yyjson_obj_get(aws_input(work), "firewall"), *rule;
@@ -369,7 +369,8 @@ static void report_observed(struct aws_work *work, const struct xml_node *group)
     if (copy == NULL || text.len == 0) {
         aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
     } else {
-        resume_caller(work, !has_rules && actual->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
+        resume_caller(work,
+                      !has_rules && actual->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
     }
 }
 
@@ -404,7 +405,8 @@ static void begin(struct aws_work *work, bool is_refresh,
         aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
         return;
     }
-    *sync_state = (struct sync_state){.outer = *aws_state(work), .then = then, .is_refresh = is_refresh};
+    *sync_state =
+        (struct sync_state){.outer = *aws_state(work), .then = then, .is_refresh = is_refresh};
     *aws_state(work) = sync_state;
     describe_group(work, on_group);
 }
@@ -414,7 +416,8 @@ void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, 
     begin(work, false, then);
 }
 
-void aws_group_refresh(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str actual))
+void aws_group_refresh(struct aws_work *work,
+                       void (*then)(struct aws_work *work, struct tt_str actual))
 {
     begin(work, true, then);
 }

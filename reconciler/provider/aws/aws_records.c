@@ -14,7 +14,7 @@ enum { XML_SIZE_MAX = 100 << 10, PATH_SIZE_MAX = 2 << 10 };
 
 struct records {
     char name[DNS_NAME_SIZE];       /* fully qualified, with a trailing dot */
-    struct dns_record_set desired;   /* from the request; no values for a removal */
+    struct dns_record_set desired;  /* from the request; no values for a removal */
     struct dns_record_set expected; /* a write's prerequisite */
     bool is_write;                  /* otherwise a refresh */
 };
@@ -73,8 +73,8 @@ static const struct xml_node *find(const struct records *records, const struct x
 
 /* Converts the set to sorted canonical values, as in a DNS response. An alias record is an error,
  * because it exists but has no values. */
-static int read_observed(struct aws_work *work, const struct xml_node *set, struct dns_response *ret,
-                      struct tt_err *err)
+static int read_observed(struct aws_work *work, const struct xml_node *set,
+                         struct dns_response *ret, struct tt_err *err)
 {
     struct tt_arena *arena = aws_call(work)->arena;
     const struct records *records = records_of(work);

@@ -22,7 +22,7 @@ struct machine {
     unsigned unseen;        /* consecutive responses without an instance */
     bool is_new;            /* launched by this call */
     bool is_deleting;
-    bool is_refresh;           /* read-only */
+    bool is_refresh;        /* read-only */
     struct tt_str firewall; /* observed rules as JSON; empty if not read */
 };
 
@@ -294,8 +294,8 @@ static void on_described(struct aws_work *work, const struct aws_response *respo
     /* The predecessor is still visible, and the new instance is not yet. */
     bool is_late = machine->is_new && tt_str_eq_c(observed.dead.id, machine->dead);
     /* A terminated predecessor reveals nothing about its successor, which may not be visible. */
-    bool is_older =
-        machine->is_refresh && machine->dead[0] != '\0' && !tt_str_eq_c(observed.dead.id, machine->dead);
+    bool is_older = machine->is_refresh && machine->dead[0] != '\0' &&
+                    !tt_str_eq_c(observed.dead.id, machine->dead);
     if (machine->is_deleting) {
         continue_delete(work, &observed);
         return;

@@ -17,18 +17,18 @@ enum aws_instance_state { /* states before TERMINATING are live */
                           AWS_INSTANCE_TERMINATED,
 };
 struct aws_instance {
-    struct tt_str id;              /* "i-..."; empty if there is none */
+    struct tt_str id; /* "i-..."; empty if there is none */
     enum aws_instance_state state;
     struct tt_str private_address; /* may be empty */
     struct tt_str public_address;  /* may be empty */
-    struct tt_str launch_time;           /* sorts chronologically as text */
+    struct tt_str launch_time;     /* sorts chronologically as text */
 };
 struct aws_instances {
     struct aws_instance kept; /* the oldest live instance */
     struct aws_instance dead; /* the newest terminated or terminating instance */
     struct tt_str surplus;    /* ID of another live instance, or empty */
     size_t count;             /* live instances */
-    size_t terminating;            /* terminating instances */
+    size_t terminating;       /* terminating instances */
 };
 /* Parses a DescribeInstances response. */
 void aws_instances_read(const struct xml_node *root, struct aws_instances *ret);
@@ -44,7 +44,7 @@ enum { AWS_RULES_MAX = 256 };
 struct aws_rules {
     struct aws_rule list[AWS_RULES_MAX]; /* unordered */
     size_t count;
-    bool is_full;                        /* the list is truncated */
+    bool is_full; /* the list is truncated */
 };
 /* Parses one group of a DescribeSecurityGroups response. */
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
@@ -59,6 +59,7 @@ void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed
 void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
 void aws_group_remove(struct aws_work *work);
 /* Reads the security group and passes its rules to `then`, in a provider's JSON format. */
-void aws_group_refresh(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str actual));
+void aws_group_refresh(struct aws_work *work,
+                       void (*then)(struct aws_work *work, struct tt_str actual));
 
 #endif

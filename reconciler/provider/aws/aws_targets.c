@@ -30,11 +30,11 @@ struct target {
 struct targets {
     struct target list[TARGETS_MAX]; /* sorted by name */
     size_t count;
-    unsigned polls;                  /* polls so far */
-    bool is_write;                   /* otherwise a watch */
-    size_t next;                     /* index of the next command */
-    bool is_outside;                 /* the address is outside the group's VPC */
-    struct tt_str error;         /* the first error */
+    unsigned polls;      /* polls so far */
+    bool is_write;       /* otherwise a watch */
+    size_t next;         /* index of the next command */
+    bool is_outside;     /* the address is outside the group's VPC */
+    struct tt_str error; /* the first error */
 };
 
 static struct targets *targets_of(struct aws_work *work)
@@ -322,7 +322,8 @@ static void next_command(struct aws_work *work)
         deregister(work, target, on_deregistered);
     } else {
         if (target != NULL) {
-            target->address = address_of(work, command); /* the old address now belongs to its duplicate */
+            /* The old address now belongs to its duplicate. */
+            target->address = address_of(work, command);
         }
         write_tag(work);
     }

@@ -3,9 +3,9 @@
 
 #include "tests/unit/lib/tls/fixture.h"
 
-#define STORE    "0a1b2c3d-0001-4001-5e6f7a8b-0003-4003"
-#define RESTORED "0a1b2c3d-0002-4002-5e6f7a8b-0003-4003"
-#define RECREATED     "0a1b2c3d-0001-4001-5e6f7a8b-0004-4004"
+#define STORE     "0a1b2c3d-0001-4001-5e6f7a8b-0003-4003"
+#define RESTORED  "0a1b2c3d-0002-4002-5e6f7a8b-0003-4003"
+#define RECREATED "0a1b2c3d-0001-4001-5e6f7a8b-0004-4004"
 
 struct world {
     struct fixture fixture;
@@ -61,7 +61,8 @@ static void restored_cluster_is_accepted(void **state)
     assert_true(accepts_server(world, RESTORED, 1000000000060));
     assert_true(accepts_server(world, STORE, 50));
     assert_false(accepts_server(world, STORE, 49));
-    assert_false(accepts_server(world, RESTORED, 49)); /* issued before the restore, by an ancestor store */
+    /* Issued before the restore, by an ancestor store. */
+    assert_false(accepts_server(world, RESTORED, 49));
 }
 
 static void joining_recreated_cluster_discards_old_list(void **state)
@@ -79,8 +80,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(restored_cluster_is_accepted, world_up, world_down),
-        cmocka_unit_test_setup_teardown(
-            joining_recreated_cluster_discards_old_list, world_up, world_down),
+        cmocka_unit_test_setup_teardown(joining_recreated_cluster_discards_old_list, world_up,
+                                        world_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

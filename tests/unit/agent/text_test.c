@@ -124,7 +124,7 @@ static void volume_updates_are_atomic(void **state)
     struct tt_buf text;
     assert_non_null(mkdtemp(directory));
     const struct atomic_writer_file first[] = {{"a", TT_STR("1"), 0644, 0},
-                                         {"d/b", TT_STR("2"), 0600, 0}};
+                                               {"d/b", TT_STR("2"), 0600, 0}};
     assert_false(atomic_writer_has_content(directory));
     assert_int_equal(atomic_writer_commit(directory, first, 2, NULL), TT_OK);
     assert_true(atomic_writer_has_content(directory));

@@ -50,7 +50,8 @@ static void open_cold(struct fixture *f, uint64_t disk_spare)
     (void)snprintf(f->dir, sizeof f->dir, "/tmp/tutti-cold-XXXXXX");
     assert_non_null(mkdtemp(f->dir));
     f->pool = tt_pool_new(1, 0, 64);
-    const struct tt_cold_config config = {.dir = f->dir, .pool = f->pool, .disk_reserve = disk_spare};
+    const struct tt_cold_config config = {
+        .dir = f->dir, .pool = f->pool, .disk_reserve = disk_spare};
     f->cold = tt_cold_new(&config);
 }
 
@@ -217,7 +218,7 @@ static void referenced_values_outlive_their_owner(void **state)
 struct dropper {
     struct value *values;
     size_t first; /* handles every THREADS-th value from here */
-    bool intact;   /* all values read were intact */
+    bool intact;  /* all values read were intact */
 };
 
 static void *drop_some(void *arg)
@@ -256,8 +257,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(values_are_readable_in_memory_and_on_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(space_is_reclaimed_in_any_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(full_disk_rejects_puts_without_data_loss, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(full_disk_rejects_puts_without_data_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(file_size_is_limited_by_free_space, setup, teardown),
         cmocka_unit_test_setup_teardown(referenced_values_outlive_their_owner, setup, teardown),
         cmocka_unit_test_setup_teardown(any_thread_reads_and_drops, setup, teardown),

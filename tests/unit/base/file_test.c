@@ -260,7 +260,8 @@ static void tree_removal_does_not_cross_mounts(void **state)
     path_in(mount_point, dir, "tree/deep/place");
     assert_int_equal(tt_dir_create(mount_point, 0700, NULL), TT_OK);
     path_in(path, dir, "tree");
-    assert_int_equal(mount(kept, mount_point, NULL, MS_BIND, NULL), 0); /* on the same file system */
+    /* On the same file system. */
+    assert_int_equal(mount(kept, mount_point, NULL, MS_BIND, NULL), 0);
     assert_int_equal(tt_dir_remove_tree(path, &err), TT_EBUSY);
     assert_non_null(strstr(tt_err_cause(&err), "mounted on place"));
     assert_int_equal(tt_dir_remove_tree(mount_point, NULL), TT_EBUSY);

@@ -139,7 +139,8 @@ static void freed_pages_are_cached_only_while_busy(void **state)
     (void)state; /* no fixture */
     tt_free(tt_xmalloc(64 * MIB));
     assert_int_equal(resident_after(2 * MIB, 1), 2 * MIB);
-    assert_in_range(resident_after(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the ticks */
+    /* Nothing was freed between the ticks. */
+    assert_in_range(resident_after(2 * MIB, 2), 0, MIB / 8);
     assert_in_range(resident_after(2 * MIB, 0), 0, MIB / 8);
 }
 

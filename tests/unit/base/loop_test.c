@@ -19,11 +19,11 @@ enum { POSTS = 20000 };
 struct fixture {
     struct tt_loop *loop;
     struct tt_timer timer;
-    size_t ran;      /* messages run; read only after the join */
-    size_t turns;    /* on_turn calls */
+    size_t ran;        /* messages run; read only after the join */
+    size_t turns;      /* on_turn calls */
     size_t since_turn; /* messages run since the last on_turn */
-    bool on_thread;  /* tt_loop_is_current inside a message */
-    unsigned fired;  /* timer expirations */
+    bool on_thread;    /* tt_loop_is_current inside a message */
+    unsigned fired;    /* timer expirations */
 };
 
 struct test_msg {

@@ -14,8 +14,8 @@
 
 /* An allocator that counts the library's allocations and never fails. */
 struct heap {
-    size_t outstanding;  /* blocks not yet freed */
-    void *watch; /* block whose release is counted */
+    size_t outstanding; /* blocks not yet freed */
+    void *watch;        /* block whose release is counted */
     size_t watched_free_count;
 };
 

@@ -373,14 +373,14 @@ static void a_member_that_cannot_start_leaves_nothing_behind(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(late_member_receives_a_multi_chunk_snapshot,
-                                        world_up, world_down),
+        cmocka_unit_test_setup_teardown(late_member_receives_a_multi_chunk_snapshot, world_up,
+                                        world_down),
         cmocka_unit_test_setup_teardown(a_member_stops_while_its_snapshot_is_written, world_up,
                                         world_down),
         cmocka_unit_test_setup_teardown(a_member_that_cannot_start_leaves_nothing_behind, world_up,
                                         world_down),
-        cmocka_unit_test_setup_teardown(accepted_writes_complete_when_a_member_stops,
-                                        world_up, world_down),
+        cmocka_unit_test_setup_teardown(accepted_writes_complete_when_a_member_stops, world_up,
+                                        world_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -80,7 +80,8 @@ static inline bool world_step(struct world *world, size_t i)
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
     int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
-    if (r == TT_EFORBIDDEN && pass->ns_is_terminating) { /* as in the engine: deleted with its namespace */
+    /* As in the engine: deleted with its namespace. */
+    if (r == TT_EFORBIDDEN && pass->ns_is_terminating) {
         tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
         tt_pass_free(pass);
         return true;

@@ -32,13 +32,13 @@ struct world {
     uint64_t seed;
     struct tt_controller *controllers[WORLD_CONTROLLERS_MAX];
     struct tt_key_queue *queues[WORLD_CONTROLLERS_MAX];
-    struct tt_map
-        *soon[WORLD_CONTROLLERS_MAX]; /* keys requeued within WORLD_SOON_MS */
+    struct tt_map *soon[WORLD_CONTROLLERS_MAX]; /* keys requeued within WORLD_SOON_MS */
     size_t controller_count;
     struct tt_history_cursor cursor;
     struct tt_arena *scratch;
-    size_t passes;       /* since the last settle began */
-    struct tt_buf events; /* Events of all passes, one "Kind/name Type Reason message\n" line each. */
+    size_t passes; /* since the last settle began */
+    /* Events of all passes, one "Kind/name Type Reason message\n" line each. */
+    struct tt_buf events;
 };
 
 static inline uint64_t world_ns(void *ctx)

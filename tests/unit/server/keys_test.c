@@ -1,4 +1,5 @@
-/* The root key of a server: one for the whole cluster, never a second one by accident. */
+/* Tests a server's root key: the whole cluster has one, and a second is never created by
+ * accident. */
 #include "server/keys.h"
 
 #include <sys/stat.h>
@@ -8,10 +9,10 @@
 
 struct world {
     struct fixture fixture;
-    struct server_options options; /* of a new cluster's only server, by passphrase */
+    struct server_options options; /* a new single-server cluster with a passphrase */
     char passphrase[FIXTURE_PATH_SIZE];
     char data[FIXTURE_PATH_SIZE];
-    char salt[FIXTURE_PATH_SIZE]; /* where it is looked for by default */
+    char salt[FIXTURE_PATH_SIZE]; /* default path of the salt */
     char path[FIXTURE_PATH_SIZE];
     struct tt_arena *arena;
 };
@@ -20,7 +21,8 @@ static int world_up(void **state)
 {
     struct world *world = test_calloc(1, sizeof *world);
     fixture_up(&world->fixture);
-    world->options.encryption_passphrase = fixture_path(&world->fixture, "passphrase", world->passphrase);
+    world->options.encryption_passphrase =
+        fixture_path(&world->fixture, "passphrase", world->passphrase);
     world->options.data_dir = fixture_path(&world->fixture, "data", world->data);
     world->options.initial_count = 1;
     (void)fixture_path(&world->fixture, "data/seal.salt", world->salt);
@@ -40,7 +42,7 @@ static int world_down(void **state)
     return 0;
 }
 
-/* NULL: refused. */
+/* Loads the keys. Returns NULL if the options are rejected. */
 static struct server_keys *open_keys(struct world *world)
 {
     struct server_keys *keys = NULL;
@@ -49,7 +51,7 @@ static struct server_keys *open_keys(struct world *world)
     return keys;
 }
 
-static void the_one_server_of_a_new_cluster_makes_its_salt(void **state)
+static void sole_server_of_a_new_cluster_creates_its_salt(void **state)
 {
     struct world *world = *state;
     struct server_keys *keys = open_keys(world);
@@ -58,7 +60,7 @@ static void the_one_server_of_a_new_cluster_makes_its_salt(void **state)
     assert_true(tt_path_exists(world->salt));
 }
 
-static void a_passphrase_that_others_can_read_is_refused(void **state)
+static void passphrase_readable_by_others_is_rejected(void **state)
 {
     struct world *world = *state;
     assert_int_equal(chmod(world->passphrase, 0640), 0);
@@ -69,7 +71,7 @@ static void a_passphrase_that_others_can_read_is_refused(void **state)
     server_keys_free(keys);
 }
 
-static void one_of_several_servers_wants_the_salt_of_all(void **state)
+static void multi_server_cluster_requires_a_shared_salt(void **state)
 {
     struct world *world = *state;
     world->options.initial_count = 3;
@@ -85,7 +87,7 @@ static void one_of_several_servers_wants_the_salt_of_all(void **state)
     server_keys_free(keys);
 }
 
-static void a_lost_salt_is_not_made_anew(void **state)
+static void lost_salt_is_not_recreated(void **state)
 {
     struct world *world = *state;
     assert_int_equal(
@@ -94,7 +96,7 @@ static void a_lost_salt_is_not_made_anew(void **state)
     assert_false(tt_path_exists(world->salt));
 }
 
-/* A Secret that was sealed by `keys`, in a store of its own. */
+/* Stores a Secret that is encrypted with `keys`. */
 static void put_secret(struct world *world, struct store_fixture *store,
                        const struct server_keys *keys)
 {
@@ -109,7 +111,7 @@ static void put_secret(struct world *world, struct store_fixture *store,
     (void)store_fixture_op(store, &op);
 }
 
-static void the_plain_text_of_a_sealed_value_is_overwritten(void **state)
+static void plaintext_of_an_encrypted_value_is_wiped(void **state)
 {
     static const char json[] = "{\"metadata\":{\"name\":\"s\"}}";
     static const char zeros[sizeof json - 1];
@@ -122,12 +124,12 @@ static void the_plain_text_of_a_sealed_value_is_overwritten(void **state)
     assert_int_equal(tt_value_seal(server_keys_sealer(keys), world->arena,
                                    TT_STR("o/core/secrets/default/s"), &value, NULL),
                      TT_OK);
-    tt_arena_reset(world->arena); /* keeps the chunk: `plain` is still memory of its own */
+    tt_arena_reset(world->arena); /* keeps the chunk, so `plain` is still readable */
     assert_memory_equal(plain, zeros, sizeof zeros);
     server_keys_free(keys);
 }
 
-static void a_server_notices_that_its_key_is_another_one(void **state)
+static void server_detects_a_key_mismatch(void **state)
 {
     struct world *world = *state;
     struct store_fixture store;
@@ -180,7 +182,7 @@ static void former_option_names_are_accepted(void **state)
     assert_string_equal(options.encryption_key, "r");
 }
 
-static void two_root_keys_are_refused(void **state)
+static void two_root_keys_are_rejected(void **state)
 {
     (void)state;
     struct server_options options;
@@ -204,14 +206,14 @@ static void two_root_keys_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KEYS_TEST(the_one_server_of_a_new_cluster_makes_its_salt),
-        KEYS_TEST(a_passphrase_that_others_can_read_is_refused),
-        KEYS_TEST(one_of_several_servers_wants_the_salt_of_all),
-        KEYS_TEST(a_lost_salt_is_not_made_anew),
-        KEYS_TEST(the_plain_text_of_a_sealed_value_is_overwritten),
-        KEYS_TEST(a_server_notices_that_its_key_is_another_one),
+        KEYS_TEST(sole_server_of_a_new_cluster_creates_its_salt),
+        KEYS_TEST(passphrase_readable_by_others_is_rejected),
+        KEYS_TEST(multi_server_cluster_requires_a_shared_salt),
+        KEYS_TEST(lost_salt_is_not_recreated),
+        KEYS_TEST(plaintext_of_an_encrypted_value_is_wiped),
+        KEYS_TEST(server_detects_a_key_mismatch),
         cmocka_unit_test(former_option_names_are_accepted),
-        cmocka_unit_test(two_root_keys_are_refused),
+        cmocka_unit_test(two_root_keys_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Renewal of a server's own certificate, by files. */
+/* Tests renewal of a server's own certificate files. */
 #include "server/renew.h"
 
 #include "tests/unit/lib/tls/fixture.h"
@@ -9,7 +9,7 @@ struct world {
     struct fixture fixture;
     struct server_options options;
     char paths[4][FIXTURE_PATH_SIZE];
-    struct tt_tls_context *tls; /* of the own pair: knows who is revoked */
+    struct tt_tls_context *tls; /* the server's context, with the revocations */
     uint64_t issued_ms;
 };
 
@@ -70,9 +70,9 @@ static int renew_at(const struct world *world, uint64_t wall_ms, bool *ret_renew
     struct tt_err err;
     tt_err_init(&err);
     const struct server_renew_input basis = {.tls = world->tls, .wall_ms = wall_ms};
-    uint64_t look_every_ms = 0;
-    int r = server_renew_if_due(&world->options, &basis, ret_renewed, &look_every_ms, &err);
-    assert_int_equal(look_every_ms, 60000);
+    uint64_t check_interval_ms = 0;
+    int r = server_renew_if_due(&world->options, &basis, ret_renewed, &check_interval_ms, &err);
+    assert_int_equal(check_interval_ms, 60000);
     return r;
 }
 
@@ -87,9 +87,9 @@ static void a_certificate_in_its_last_third_is_renewed_for_the_same_key(void **s
     assert_true(after.not_after_ms >= before.not_after_ms + 19ull * HOUR_MS);
     assert_string_equal(after.identity.uri, before.identity.uri);
     assert_memory_equal(after.hosts, before.hosts, strlen(before.hosts));
-    assert_non_null(strstr(after.hosts, ",kubernetes.default.svc,")); /* how pods call it */
+    assert_non_null(strstr(after.hosts, ",kubernetes.default.svc,")); /* the name that pods use */
     assert_string_not_equal(after.identity.serial, before.identity.serial);
-    struct tt_tls_context *context = NULL; /* checks that certificate and key belong together */
+    struct tt_tls_context *context = NULL; /* checks that certificate and key match */
     const struct tt_tls_config config = {.cert_path = world->options.cert,
                                          .key_path = world->options.key,
                                          .ca_path = world->options.ca,
@@ -101,8 +101,9 @@ static void a_certificate_in_its_last_third_is_renewed_for_the_same_key(void **s
     tt_tls_context_unref(context);
 }
 
-/* The server has just started: its store is old, and it has not heard of any revocation. */
-static void a_renewed_certificate_is_as_late_as_the_one_before(void **state)
+/* A server that has just started has a stale store and knows no revocations, so the renewed
+ * certificate keeps the previous revision. */
+static void renewed_certificate_keeps_its_revision(void **state)
 {
     struct world *world = *state;
     bool renewed = false;
@@ -110,14 +111,15 @@ static void a_renewed_certificate_is_as_late_as_the_one_before(void **state)
     assert_true(renewed);
     struct tt_pki_info after = info_of(world);
     struct tt_revocation revoked = {.id = TT_STR("server.s1"), .revision = 12};
-    tt_tls_context_revoke(world->tls, "c1", &revoked, 1); /* it was let in again since */
+    /* The certificate postdates this revocation. */
+    tt_tls_context_revoke(world->tls, "c1", &revoked, 1);
     assert_false(tt_tls_context_is_revoked(world->tls, &after.identity));
-    revoked.revision = 13; /* no renewal outlives one that covers it */
+    revoked.revision = 13; /* a later revocation also covers the renewal */
     tt_tls_context_revoke(world->tls, "c1", &revoked, 1);
     assert_true(tt_tls_context_is_revoked(world->tls, &after.identity));
 }
 
-static void a_young_certificate_stays(void **state)
+static void recent_certificate_is_not_renewed(void **state)
 {
     struct world *world = *state;
     struct tt_pki_info before = info_of(world);
@@ -141,7 +143,7 @@ static void a_revoked_certificate_is_not_renewed(void **state)
     assert_string_equal(after.identity.serial, before.identity.serial);
 }
 
-static void without_the_authority_it_says_so(void **state)
+static void renewal_without_the_ca_key_fails(void **state)
 {
     struct world *world = *state;
     bool renewed = false;
@@ -157,11 +159,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_certificate_in_its_last_third_is_renewed_for_the_same_key,
                                         world_up, world_down),
-        cmocka_unit_test_setup_teardown(a_renewed_certificate_is_as_late_as_the_one_before,
-                                        world_up, world_down),
-        cmocka_unit_test_setup_teardown(a_young_certificate_stays, world_up, world_down),
+        cmocka_unit_test_setup_teardown(renewed_certificate_keeps_its_revision, world_up,
+                                        world_down),
+        cmocka_unit_test_setup_teardown(recent_certificate_is_not_renewed, world_up, world_down),
         cmocka_unit_test_setup_teardown(a_revoked_certificate_is_not_renewed, world_up, world_down),
-        cmocka_unit_test_setup_teardown(without_the_authority_it_says_so, world_up, world_down),
+        cmocka_unit_test_setup_teardown(renewal_without_the_ca_key_fails, world_up, world_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

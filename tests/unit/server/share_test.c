@@ -24,7 +24,7 @@ static void shares_of_all_threads_stay_within_the_total(void **state)
     }
 }
 
-static void few_descriptors_still_let_somebody_in(void **state)
+static void low_descriptor_limit_still_allows_connections(void **state)
 {
     (void)state;
     const struct server_share share = server_share(64, 2);
@@ -36,7 +36,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shares_of_all_threads_stay_within_the_total),
-        cmocka_unit_test(few_descriptors_still_let_somebody_in),
+        cmocka_unit_test(low_descriptor_limit_still_allows_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

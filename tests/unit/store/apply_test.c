@@ -1,4 +1,5 @@
-/* What one command does: revisions, compares, exactly-once, compaction, levels, bad input. */
+/* Tests applying single commands: revisions, compares, exactly-once requests, compaction, feature
+ * levels and invalid input. */
 #include "tests/unit/store/store_support.h"
 
 #include "store/once.h"
@@ -35,7 +36,7 @@ static void put_is_visible_after_publish_only(void **state)
     test_expect(f->store, TT_STR("a"), "1");
 }
 
-static void version_stays_as_it_was(void **state)
+static void version_is_immutable(void **state)
 {
     struct fixture *f = *state;
     (void)test_put(f->store, &f->index, TT_STR("a"), TT_STR("1"));
@@ -51,8 +52,8 @@ static void version_stays_as_it_was(void **state)
     test_expect(f->store, TT_STR("a"), "2");
 }
 
-/* The chunk of history that owns what was replaced goes in the batch that made it. */
-static void version_stays_when_its_items_are_compacted_in_the_next_batch(void **state)
+/* The history chunk that owns the replaced items is compacted in the same batch that created it. */
+static void version_survives_compaction_in_the_next_batch(void **state)
 {
     (void)state;
     struct tt_store *store = tt_store_new();
@@ -173,7 +174,7 @@ static void delete_of_an_absent_key_takes_no_revision(void **state)
     assert_int_equal(test_put(f->store, &f->index, TT_STR("a"), TT_STR("1")).revision_first, 1);
 }
 
-/* One put under a request id. */
+/* Applies one put with the request id `id`. */
 static struct tt_apply_result put_once(struct fixture *f, const char *actor, const char *id,
                                        const char *text, uint64_t time_ms)
 {
@@ -184,7 +185,7 @@ static struct tt_apply_result put_once(struct fixture *f, const char *actor, con
     return test_apply(f->store, &f->index, test_encode(&txn), time_ms);
 }
 
-static void retry_with_a_request_id_repeats_the_answer(void **state)
+static void retry_with_a_request_id_repeats_the_result(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(put_once(f, "me", "r1", "1", 1).revision_first, 1);
@@ -269,7 +270,7 @@ static void compaction_expires_older_revisions(void **state)
                      TT_EINVALID);
 }
 
-static void a_leap_expires_all_that_was_seen_before_and_forgets(void **state)
+static void revision_leap_expires_history_and_drops_a_prefix(void **state)
 {
     struct fixture *f = *state;
     for (unsigned i = 0; i < 300; i++) {
@@ -341,7 +342,7 @@ static void compaction_is_due_by_size(void **state)
     assert_int_equal(after, 65); /* all in one chunk */
 }
 
-static void only_transactions_pass_the_check_of_what_others_hand_in(void **state)
+static void check_accepts_only_transactions(void **state)
 {
     struct fixture *f = *state;
     const struct tt_txn_op put = {.kind = TT_OP_PUT,
@@ -358,7 +359,7 @@ static void only_transactions_pass_the_check_of_what_others_hand_in(void **state
         assert_int_equal(tt_store_check(f->store, tt_bytes_view(others[i]), NULL), TT_EFORBIDDEN);
         tt_bytes_unref(others[i]);
     }
-    assert_int_equal(tt_store_hash(f->store), hash); /* it only looks */
+    assert_int_equal(tt_store_hash(f->store), hash); /* checking does not modify the store */
 }
 
 static void unknown_commands_stop_the_member(void **state)
@@ -387,7 +388,7 @@ static void unknown_commands_stop_the_member(void **state)
     assert_int_equal(tt_store_hash(f->store), hash);
 }
 
-static void encode_refuses_what_is_too_large(void **state)
+static void encode_rejects_oversized_transactions(void **state)
 {
     (void)state;
     struct tt_txn_op ops[TT_TXN_OPS_MAX + 1];
@@ -420,7 +421,7 @@ static void count_published(struct tt_store_listener *listener, uint64_t revisio
     counter->revision = revision;
 }
 
-static void listeners_hear_of_each_publish_with_news(void **state)
+static void listeners_are_notified_of_nonempty_publishes(void **state)
 {
     struct fixture *f = *state;
     struct counter counter = {.listener = {.published = count_published}};
@@ -456,27 +457,27 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(put_is_visible_after_publish_only),
-        T(version_stays_as_it_was),
-        T(version_stays_when_its_items_are_compacted_in_the_next_batch),
+        T(version_is_immutable),
+        T(version_survives_compaction_in_the_next_batch),
         T(version_outlives_the_store),
         T(item_outlives_its_version),
         T(transaction_takes_a_contiguous_range),
         T(failed_compare_changes_nothing),
         T(compare_with_zero_means_absent),
         T(delete_of_an_absent_key_takes_no_revision),
-        T(retry_with_a_request_id_repeats_the_answer),
+        T(retry_with_a_request_id_repeats_the_result),
         T(request_id_is_kept_a_day),
         T(ten_thousand_request_ids_are_kept_per_identity),
         T(failed_request_may_be_tried_again_under_its_id),
         T(leader_time_never_goes_back),
         T(compaction_expires_older_revisions),
-        T(a_leap_expires_all_that_was_seen_before_and_forgets),
+        T(revision_leap_expires_history_and_drops_a_prefix),
         T(compaction_is_due_by_age),
         T(compaction_is_due_by_size),
-        T(only_transactions_pass_the_check_of_what_others_hand_in),
+        T(check_accepts_only_transactions),
         T(unknown_commands_stop_the_member),
-        T(encode_refuses_what_is_too_large),
-        T(listeners_hear_of_each_publish_with_news),
+        T(encode_rejects_oversized_transactions),
+        T(listeners_are_notified_of_nonempty_publishes),
         T(prefix_end_is_above_all_with_the_prefix),
     };
 #undef T

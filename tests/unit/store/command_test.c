@@ -1,6 +1,6 @@
-/* Commands on the wire: the canonical writer and reader of command_wire.h against protobuf-c, which
- * is what defines the format. They must agree on every sequence of bytes that both take, and the
- * reader must take all that is encoded here. */
+/* Tests the canonical command writer and reader of command_wire.h against protobuf-c, which defines
+ * the format. Both must agree on every byte sequence that both accept, and the canonical reader
+ * must accept everything that the writer produces. */
 #include "tests/unit/store/workload.h"
 
 #include "base/intmath.h"
@@ -9,38 +9,38 @@
 
 enum { ROUNDS = 3000, MUTATIONS = 30, SIZE_MAX_ = 64 << 10 };
 
-struct both {
-    struct store_decoder decoder;   /* of protobuf-c */
-    struct store_command canonical; /* by store_command_read */
-    struct store_command any;       /* by protobuf-c */
-    uint64_t taken;                 /* byte sequences that the canonical reader took */
-    uint64_t left;                  /* that it left, and protobuf-c took */
+struct decoders {
+    struct store_decoder decoder;   /* protobuf-c decoder */
+    struct store_command canonical; /* decoded by store_command_read */
+    struct store_command any;       /* decoded by protobuf-c */
+    uint64_t accepted;              /* inputs that the canonical reader accepted */
+    uint64_t fallbacks;             /* inputs that only protobuf-c accepted */
 };
 
 static int setup(void **state)
 {
-    struct both *both = TT_NEW(struct both);
-    store_decoder_init(&both->decoder, 8 << 20);
-    *state = both;
+    struct decoders *decoders = TT_NEW(struct decoders);
+    store_decoder_init(&decoders->decoder, 8 << 20);
+    *state = decoders;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct both *both = *state;
-    store_decoder_fini(&both->decoder);
-    tt_free(both);
+    struct decoders *decoders = *state;
+    store_decoder_fini(&decoders->decoder);
+    tt_free(decoders);
     return 0;
 }
 
-/* What the canonical reader takes, protobuf-c takes too and understands alike. */
-static bool agree(struct both *both, struct tt_str bytes)
+/* Reports whether protobuf-c decodes `bytes` identically, if the canonical reader accepts them. */
+static bool agree(struct decoders *decoders, struct tt_str bytes)
 {
-    bool canonical = store_command_read(bytes, &both->canonical);
-    bool any = store_command_decode_any(&both->decoder, bytes, &both->any, NULL) == 0;
-    both->taken += canonical;
-    both->left += any && !canonical;
-    return !canonical || (any && same_command(&both->canonical, &both->any));
+    bool canonical = store_command_read(bytes, &decoders->canonical);
+    bool any = store_command_decode_any(&decoders->decoder, bytes, &decoders->any, NULL) == 0;
+    decoders->accepted += canonical;
+    decoders->fallbacks += any && !canonical;
+    return !canonical || (any && same_command(&decoders->canonical, &decoders->any));
 }
 
 static struct tt_bytes *random_command(struct workload *w, const struct tt_version *version)
@@ -59,7 +59,7 @@ static struct tt_bytes *random_command(struct workload *w, const struct tt_versi
 
 static void a_written_transaction_is_what_protobuf_packs(void **state)
 {
-    struct both *both = *state;
+    struct decoders *decoders = *state;
     struct workload w = {.key_space = 100};
     tt_rng_seed(&w.rng, test_seed("a_written_transaction_is_what_protobuf_packs"));
     struct tt_store *store = tt_store_new();
@@ -75,8 +75,8 @@ static void a_written_transaction_is_what_protobuf_packs(void **state)
         assert_int_equal(tt__command__pack(message, packed), bytes->size);
         assert_memory_equal(packed, bytes->ptr, bytes->size);
         struct tt_str view = tt_str((const char *)bytes->ptr, bytes->size);
-        assert_true(store_command_read(view, &both->canonical));
-        assert_true(agree(both, view));
+        assert_true(store_command_read(view, &decoders->canonical));
+        assert_true(agree(decoders, view));
         tt_free(packed);
         tt__command__free_unpacked(message, NULL);
         tt_bytes_unref(bytes);
@@ -87,7 +87,7 @@ static void a_written_transaction_is_what_protobuf_packs(void **state)
 
 static void a_transaction_is_read_as_it_was_written(void **state)
 {
-    struct both *both = *state;
+    struct decoders *decoders = *state;
     struct workload w = {.key_space = 100};
     tt_rng_seed(&w.rng, test_seed("a_transaction_is_read_as_it_was_written"));
     struct tt_store *store = tt_store_new();
@@ -99,13 +99,13 @@ static void a_transaction_is_read_as_it_was_written(void **state)
         workload_txn(&w, version, txn);
         struct tt_bytes *bytes = test_encode(&txn->txn);
         struct tt_str view = tt_str((const char *)bytes->ptr, bytes->size);
-        assert_true(store_command_read(view, &both->canonical));
+        assert_true(store_command_read(view, &decoders->canonical));
         for (size_t j = 0; j < txn->txn.op_count; j++) {
             if (txn->ops[j].kind == TT_OP_DELETE) {
                 txn->ops[j].value = (struct tt_value){0};
             }
         }
-        assert_true(same_txn(&both->canonical.txn, &txn->txn));
+        assert_true(same_txn(&decoders->canonical.txn, &txn->txn));
         tt_bytes_unref(bytes);
     }
     tt_free(txn);
@@ -115,31 +115,32 @@ static void a_transaction_is_read_as_it_was_written(void **state)
 
 static void the_other_commands_are_read_without_protobuf(void **state)
 {
-    struct both *both = *state;
+    struct decoders *decoders = *state;
     const uint64_t revisions[] = {0, 1, 127, 128, 1 << 20, UINT64_MAX};
     for (size_t i = 0; i < sizeof revisions / sizeof revisions[0]; i++) {
         struct tt_bytes *bytes = tt_command_compact(revisions[i]);
         struct tt_str view = tt_str((const char *)bytes->ptr, bytes->size);
-        assert_true(store_command_read(view, &both->canonical));
-        assert_true(agree(both, view));
-        assert_int_equal(both->canonical.compact, revisions[i]);
+        assert_true(store_command_read(view, &decoders->canonical));
+        assert_true(agree(decoders, view));
+        assert_int_equal(decoders->canonical.compact, revisions[i]);
         tt_bytes_unref(bytes);
     }
     struct tt_bytes *bytes = tt_command_feature_level(UINT32_MAX);
     struct tt_str view = tt_str((const char *)bytes->ptr, bytes->size);
-    assert_true(store_command_read(view, &both->canonical));
-    assert_true(agree(both, view));
-    assert_int_equal(both->canonical.raise, UINT32_MAX);
+    assert_true(store_command_read(view, &decoders->canonical));
+    assert_true(agree(decoders, view));
+    assert_int_equal(decoders->canonical.raise, UINT32_MAX);
     tt_bytes_unref(bytes);
 }
 
-/* One small damage: a byte changed, put in or left out, or a piece repeated. */
+/* Applies one small mutation: changes, inserts or deletes bytes, or repeats a range. Returns the
+ * new size. */
 static size_t mutate(struct tt_rng *rng, uint8_t *bytes, size_t size)
 {
-    /* Most structure is at the front, and in the last few bytes. */
+    /* Most of the structure is at the front and in the last few bytes. */
     size_t reach = tt_rng_chance(rng, 0.8) ? tt_size_min(size, 60) : size;
     size_t at = size > 0 ? (size_t)tt_rng_below(rng, reach) : 0;
-    size_t piece = 0;
+    size_t span = 0;
     switch (tt_rng_below(rng, 5)) {
     case 0:
         bytes[at] = (uint8_t)tt_rng_u64(rng);
@@ -152,19 +153,19 @@ static size_t mutate(struct tt_rng *rng, uint8_t *bytes, size_t size)
         bytes[at] = tt_rng_chance(rng, 0.5) ? 0x80 : (uint8_t)tt_rng_below(rng, 64);
         return size + 1;
     case 3:
-        piece = tt_size_min(1 + (size_t)tt_rng_below(rng, 4), size - at);
-        memmove(bytes + at, bytes + at + piece, size - at - piece);
-        return size - piece;
+        span = tt_size_min(1 + (size_t)tt_rng_below(rng, 4), size - at);
+        memmove(bytes + at, bytes + at + span, size - at - span);
+        return size - span;
     default:
-        piece = tt_size_min(1 + (size_t)tt_rng_below(rng, 40), size - at);
-        memmove(bytes + at + piece, bytes + at, size - at);
-        return size + piece;
+        span = tt_size_min(1 + (size_t)tt_rng_below(rng, 40), size - at);
+        memmove(bytes + at + span, bytes + at, size - at);
+        return size + span;
     }
 }
 
-static void damaged_commands_are_understood_alike_or_left(void **state)
+static void decoders_agree_on_damaged_commands(void **state)
 {
-    struct both *both = *state;
+    struct decoders *decoders = *state;
     struct workload w = {.key_space = 100};
     tt_rng_seed(&w.rng, test_seed("damaged_commands_are_understood_alike_or_left"));
     struct tt_store *store = tt_store_new();
@@ -180,26 +181,27 @@ static void damaged_commands_are_understood_alike_or_left(void **state)
             for (uint64_t n = 1 + tt_rng_below(&w.rng, 3); n > 0 && size > 0; n--) {
                 size = mutate(&w.rng, damaged, size);
             }
-            assert_true(agree(both, tt_str((const char *)damaged, size)));
+            assert_true(agree(decoders, tt_str((const char *)damaged, size)));
         }
         tt_bytes_unref(bytes);
     }
-    assert_true(both->taken > ROUNDS); /* not all damage shows */
+    assert_true(decoders->accepted > ROUNDS); /* some mutations yield valid commands */
     tt_free(damaged);
     tt_version_unref(version);
     tt_store_free(store);
 }
 
-/* Fields of any number, type and order, most of them known, some of them messages again. */
-static size_t random_fields(struct tt_rng *rng, uint8_t *out, size_t room, unsigned depth)
+/* Writes fields with random numbers, types and order. Most numbers are known, and some fields are
+ * nested messages. */
+static size_t random_fields(struct tt_rng *rng, uint8_t *out, size_t capacity, unsigned depth)
 {
     size_t size = 0;
-    for (uint64_t n = tt_rng_below(rng, 5); n > 0 && room - size > 64; n--) {
+    for (uint64_t n = tt_rng_below(rng, 5); n > 0 && capacity - size > 64; n--) {
         unsigned number = 1 + (unsigned)tt_rng_below(rng, tt_rng_chance(rng, 0.9) ? 6 : 15);
         if (tt_rng_chance(rng, 0.4)) {
             uint64_t value = tt_rng_u64(rng) >> (4 + tt_rng_below(rng, 60));
             uint8_t *end = tt_wire_put_number(out + size, TT_WIRE_TAG(number, 0), value);
-            if (tt_rng_chance(rng, 0.05)) { /* one byte more than it needs */
+            if (tt_rng_chance(rng, 0.05)) { /* non-minimal varint */
                 end[-1] |= 0x80;
                 *end++ = 0;
             }
@@ -209,8 +211,8 @@ static size_t random_fields(struct tt_rng *rng, uint8_t *out, size_t room, unsig
         uint8_t inner[512];
         size_t inner_size = 0;
         if (depth > 0 && tt_rng_chance(rng, 0.7)) {
-            inner_size =
-                random_fields(rng, inner, tt_size_min(sizeof inner, room - size - 16), depth - 1);
+            inner_size = random_fields(rng, inner, tt_size_min(sizeof inner, capacity - size - 16),
+                                       depth - 1);
         } else {
             inner_size = (size_t)tt_rng_below(rng, 6);
             memset(inner, 'k', inner_size);
@@ -222,23 +224,23 @@ static size_t random_fields(struct tt_rng *rng, uint8_t *out, size_t room, unsig
     return size;
 }
 
-static void random_messages_are_understood_alike_or_left(void **state)
+static void decoders_agree_on_random_messages(void **state)
 {
-    struct both *both = *state;
+    struct decoders *decoders = *state;
     struct tt_rng rng;
     tt_rng_seed(&rng, test_seed("random_messages_are_understood_alike_or_left"));
     for (int i = 0; i < ROUNDS * MUTATIONS; i++) {
         uint8_t bytes[2048] = {TT_WIRE_TAG(1, TT_WIRE_FIXED64), (uint8_t)i};
         size_t size = 9 + random_fields(&rng, bytes + 9, sizeof bytes - 9, 4);
-        assert_true(agree(both, tt_str((const char *)bytes, size)));
+        assert_true(agree(decoders, tt_str((const char *)bytes, size)));
     }
-    assert_true(both->taken > 100 && both->left > 100);
+    assert_true(decoders->accepted > 100 && decoders->fallbacks > 100);
 }
 
 static void a_command_in_another_encoding_is_still_applied(void **state)
 {
     (void)state;
-    /* Time, then a transaction whose one delete has its key before its kind, twice. */
+    /* The time, then a transaction with one delete whose key appears twice, before its kind. */
     static const char command[] = "\x09\0\0\0\0\0\0\0\0\x1a\x0a\x12\x08\x12\x01x\x12\x01y\x08\x02";
     struct tt_store *store = tt_store_new();
     uint64_t index = 0;
@@ -265,10 +267,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_transaction_is_read_as_it_was_written, setup, teardown),
         cmocka_unit_test_setup_teardown(the_other_commands_are_read_without_protobuf, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(damaged_commands_are_understood_alike_or_left, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(random_messages_are_understood_alike_or_left, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(decoders_agree_on_damaged_commands, setup, teardown),
+        cmocka_unit_test_setup_teardown(decoders_agree_on_random_messages, setup, teardown),
         cmocka_unit_test(a_command_in_another_encoding_is_still_applied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* Readers on other threads while the writer applies, publishes and compacts: each version is
- * consistent, watches see no gap. Meant for the tsan and asan presets as well. */
+/* Runs readers on other threads while the writer applies, publishes and compacts. Every version
+ * must be consistent, and watches must see no gaps. Also intended for the tsan and asan presets. */
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -13,7 +13,7 @@ enum { READERS = 3, BATCHES = 1500, KEYS = 400 };
 struct shared {
     struct tt_store *store;
     atomic_bool stop;
-    atomic_uint handed_over;
+    atomic_uint enqueued;
     struct tt_store_reclaimer reclaimer;
     pthread_mutex_t lock; /* guards dead */
     struct tt_version *dead[64];
@@ -23,14 +23,14 @@ struct reader {
     struct shared *shared;
     pthread_t thread;
     uint64_t seed;
-    uint64_t versions; /* looked at */
-    uint64_t changes;  /* seen as a watch would */
-    uint64_t expired;  /* times the watch was too late */
-    const char *wrong; /* what did not hold; NULL: nothing */
+    uint64_t versions;     /* versions read */
+    uint64_t changes;      /* changes seen, as by a watch */
+    uint64_t expired;      /* times the watch's revision had expired */
+    const char *violation; /* violated invariant; NULL: none */
 };
 
-/* Every put writes the key's own text "<mod revision>" and every batch writes all of "pair/a" and
- * "pair/b" together: what a torn version would break. */
+/* Returns the invariant that `version` violates, or NULL. Every batch writes "pair/a" and "pair/b"
+ * in one transaction, so they differ only in a torn version. */
 static const char *check_version(struct tt_version *version)
 {
     const struct tt_item *a = tt_version_get(version, TT_STR("pair/a"));
@@ -88,16 +88,16 @@ static void *read_all(void *arg)
     uint64_t seen = 0;
     tt_rng_seed(&rng, reader->seed);
     struct tt_version *pinned = NULL;
-    while (!atomic_load(&reader->shared->stop) && !reader->wrong) {
+    while (!atomic_load(&reader->shared->stop) && !reader->violation) {
         struct tt_version *version = tt_store_version(reader->shared->store);
         reader->versions++;
-        reader->wrong = follow(reader, version, &seen);
-        if (!reader->wrong && tt_rng_chance(&rng, 0.2)) {
-            reader->wrong = check_version(version);
+        reader->violation = follow(reader, version, &seen);
+        if (!reader->violation && tt_rng_chance(&rng, 0.2)) {
+            reader->violation = check_version(version);
         }
-        if (tt_rng_chance(&rng, 0.05)) { /* some are kept for a while */
-            if (pinned && !reader->wrong) {
-                reader->wrong = check_version(pinned);
+        if (tt_rng_chance(&rng, 0.05)) { /* pins some versions for a while */
+            if (pinned && !reader->violation) {
+                reader->violation = check_version(pinned);
             }
             tt_version_unref(pinned);
             pinned = tt_version_ref(version);
@@ -108,10 +108,10 @@ static void *read_all(void *arg)
     return NULL;
 }
 
-static void hand_over(struct tt_store_reclaimer *reclaimer, struct tt_version *dead)
+static void enqueue_dead(struct tt_store_reclaimer *reclaimer, struct tt_version *dead)
 {
     struct shared *shared = TT_CONTAINER_OF(reclaimer, struct shared, reclaimer);
-    atomic_fetch_add(&shared->handed_over, 1);
+    atomic_fetch_add(&shared->enqueued, 1);
     (void)pthread_mutex_lock(&shared->lock);
     bool kept = shared->dead_count < 64;
     if (kept) {
@@ -123,7 +123,7 @@ static void hand_over(struct tt_store_reclaimer *reclaimer, struct tt_version *d
     }
 }
 
-/* What the pool does. */
+/* Reclaims dead versions, as the pool does. */
 static void *reclaim_all(void *arg)
 {
     struct shared *shared = arg;
@@ -170,11 +170,11 @@ static void write_batch(struct shared *shared, struct tt_rng *rng, uint64_t *ind
     tt_store_publish(shared->store);
 }
 
-static void readers_see_consistent_versions_while_the_writer_goes_on(void **state)
+static void readers_see_consistent_versions_during_writes(void **state)
 {
     (void)state;
     uint64_t seed = test_seed("readers_see_consistent_versions");
-    struct shared shared = {.store = tt_store_new(), .reclaimer = {.offload = hand_over}};
+    struct shared shared = {.store = tt_store_new(), .reclaimer = {.offload = enqueue_dead}};
     struct reader readers[READERS] = {0};
     struct tt_rng rng;
     pthread_t pool;
@@ -206,13 +206,13 @@ static void readers_see_consistent_versions_while_the_writer_goes_on(void **stat
     }
     (void)pthread_mutex_destroy(&shared.lock);
     for (unsigned i = 0; i < READERS; i++) {
-        assert_null(readers[i].wrong);
+        assert_null(readers[i].violation);
         assert_true(readers[i].versions > 0);
     }
-    assert_true(atomic_load(&shared.handed_over) > 0);
+    assert_true(atomic_load(&shared.enqueued) > 0);
 }
 
-/* More versions taken between two publishes than the count in the slot can hold. */
+/* Takes more references between two publishes than the slot's counter can hold. */
 static void very_many_readers_of_one_version_are_counted(void **state)
 {
     (void)state;
@@ -235,7 +235,7 @@ static void very_many_readers_of_one_version_are_counted(void **state)
     tt_store_free(store);
 }
 
-/* A snapshot or a slow list must not keep alive what only versions after it reached. */
+/* A snapshot or a slow list must not keep alive data that only later versions reference. */
 static void pinned_version_holds_only_what_it_reaches(void **state)
 {
     (void)state;
@@ -251,8 +251,7 @@ static void pinned_version_holds_only_what_it_reaches(void **state)
         }
         tt_store_publish(store);
     }
-    size_t held =
-        pinned->garbage.count; /* one item, one leaf, its directory and chunk, newer tail */
+    size_t held = pinned->garbage.count; /* item, leaf, its directory and chunk, newer tail */
     assert_true(tt_str_eq_c(tt_version_get(pinned, TT_STR("a"))->value.bytes, "1"));
     tt_version_unref(pinned);
     tt_store_free(store);
@@ -273,7 +272,7 @@ static void put_rows(struct tt_store *store, uint64_t *index, const char *text)
     tt_store_publish(store);
 }
 
-/* Things that only versions before the newest hold. */
+/* Returns the number of allocations that only old versions keep alive. */
 static size_t count_held(const struct tt_store *store)
 {
     const struct tt_list *all = &store->lineage->versions;
@@ -284,13 +283,14 @@ static size_t count_held(const struct tt_store *store)
     return count;
 }
 
-/* All rows are replaced while a snapshot is sent: it is still that of the moment it began, and an
- * older reader still finds what both had. The rows that it holds before its last piece. */
-static size_t replace_rows_behind_a_snapshot(bool releases_early)
+/* Replaces all rows while a snapshot is being sent, and asserts that the snapshot and an older
+ * reader still see their original state. Returns the number of allocations held before the last
+ * chunk. */
+static size_t replace_rows_during_snapshot(bool releases_early)
 {
     struct tt_store *store = tt_store_new();
     struct tt_store *copy = tt_store_new();
-    struct tt_buf piece;
+    struct tt_buf chunk;
     uint64_t index = 0;
     size_t held = 0;
     size_t held_most = 0;
@@ -308,46 +308,46 @@ static size_t replace_rows_behind_a_snapshot(bool releases_early)
     (void)test_put(store, &index, TT_STR("a"), TT_STR("new"));
     put_rows(store, &index, "2");
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(copy);
-    tt_buf_init(&piece, 4 << 20);
+    tt_buf_init(&chunk, 4 << 20);
     for (bool done = false; !done;) {
         held = count_held(store);
         held_most = held > held_most ? held : held_most;
-        tt_buf_reset(&piece);
-        assert_int_equal(tt_snapshot_writer_next(writer, 1, &piece, &done, NULL), 0);
-        assert_int_equal(tt_snapshot_reader_feed(reader, tt_buf_view(&piece), NULL), 0);
+        tt_buf_reset(&chunk);
+        assert_int_equal(tt_snapshot_writer_next(writer, 1, &chunk, &done, NULL), 0);
+        assert_int_equal(tt_snapshot_reader_feed(reader, tt_buf_view(&chunk), NULL), 0);
     }
     assert_int_equal(tt_snapshot_reader_finish(reader, NULL), 0);
     assert_int_equal(tt_store_hash(copy), hash);
-    assert_true(held_most > ROWS / 2); /* the others lie in chunks of history */
+    assert_true(held_most > ROWS / 2); /* history chunks hold the others */
     assert_true(tt_str_eq_c(tt_version_get(older, TT_STR("a"))->value.bytes, "old"));
     tt_version_unref(older);
-    tt_buf_fini(&piece);
+    tt_buf_fini(&chunk);
     tt_store_free(copy);
     tt_store_free(store);
     return held;
 }
 
-static void snapshot_lets_go_of_what_it_has_sent(void **state)
+static void snapshot_releases_rows_once_sent(void **state)
 {
     (void)state;
-    assert_true(replace_rows_behind_a_snapshot(true) < ROWS / 8); /* nodes of the tree, no rows */
+    assert_true(replace_rows_during_snapshot(true) < ROWS / 8); /* only tree nodes, no rows */
 }
 
-/* A thread that others wait for must not be held up. */
-static void snapshot_frees_nothing_early_unless_told_to(void **state)
+/* Freeing is off by default, because it would delay a thread that others wait for. */
+static void snapshot_frees_nothing_early_by_default(void **state)
 {
     (void)state;
-    assert_true(replace_rows_behind_a_snapshot(false) > ROWS / 2);
+    assert_true(replace_rows_during_snapshot(false) > ROWS / 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(readers_see_consistent_versions_while_the_writer_goes_on),
+        cmocka_unit_test(readers_see_consistent_versions_during_writes),
         cmocka_unit_test(pinned_version_holds_only_what_it_reaches),
         cmocka_unit_test(very_many_readers_of_one_version_are_counted),
-        cmocka_unit_test(snapshot_lets_go_of_what_it_has_sent),
-        cmocka_unit_test(snapshot_frees_nothing_early_unless_told_to),
+        cmocka_unit_test(snapshot_releases_rows_once_sent),
+        cmocka_unit_test(snapshot_frees_nothing_early_by_default),
     };
     return cmocka_run_group_tests_name("server/store/concurrency", tests, NULL, NULL);
 }

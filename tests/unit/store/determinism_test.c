@@ -1,4 +1,5 @@
-/* The same commands give the same state: whatever the batches, whether applied or restored. */
+/* Tests that the same commands produce the same state, regardless of batching and of restores from
+ * a snapshot. */
 #include "base/cold.h"
 #include "base/file.h"
 #include "store/item.h"
@@ -6,7 +7,7 @@
 
 enum { COMMANDS = 4000 };
 
-/* Streams `from` into `to`, which is empty, in pieces of random size. */
+/* Streams a snapshot of `from` into the empty store `to`, in chunks of random size. */
 static void copy_store(struct tt_store *from, struct tt_store *to, struct tt_rng *rng)
 {
     struct tt_version *version = tt_store_version(from);
@@ -138,7 +139,7 @@ static size_t count_cold(struct tt_store *store)
     return count;
 }
 
-static void where_values_lie_changes_nothing(void **state)
+static void cold_storage_does_not_change_the_state(void **state)
 {
     (void)state;
     struct workload w = {.key_space = 3000, .time_ms = 1000};
@@ -181,7 +182,7 @@ static void hash_differs_when_anything_differs(void **state)
     (void)test_put(a, &i, TT_STR("a"), TT_STR("1"));
     (void)test_put(b, &k, TT_STR("a"), TT_STR("2"));
     assert_int_not_equal(tt_store_hash(a), tt_store_hash(b));
-    /* The same content by another way is another state. */
+    /* The same content with a different history is a different state. */
     (void)test_put(a, &i, TT_STR("a"), TT_STR("3"));
     (void)test_put(b, &k, TT_STR("a"), TT_STR("3"));
     assert_int_not_equal(tt_store_hash(a), tt_store_hash(b));
@@ -189,7 +190,7 @@ static void hash_differs_when_anything_differs(void **state)
     tt_store_free(b);
 }
 
-/* The definition in hash.h must never change: members of different builds compare it. */
+/* The hash defined in hash.h must never change, because members of different builds compare it. */
 static void hash_of_a_known_history_is_known(void **state)
 {
     (void)state;
@@ -207,7 +208,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(same_commands_give_the_same_state),
-        cmocka_unit_test(where_values_lie_changes_nothing),
+        cmocka_unit_test(cold_storage_does_not_change_the_state),
         cmocka_unit_test(hash_differs_when_anything_differs),
         cmocka_unit_test(hash_of_a_known_history_is_known),
     };

@@ -1,4 +1,5 @@
-/* The direct proposer answers like the real one: later, through the mailbox. */
+/* Tests that the direct proposer responds like the real one: asynchronously, through the
+ * mailbox. */
 #include "tests/unit/store/store_support.h"
 
 #include "store/direct.h"
@@ -69,7 +70,7 @@ static void proposal_is_published_when_done_runs(void **state)
     test_expect(f->store, TT_STR("a"), "1");
 }
 
-static void not_leading_answers_unavailable(void **state)
+static void non_leader_returns_unavailable(void **state)
 {
     struct fixture *f = *state;
     struct tt_propose_op op;
@@ -91,31 +92,31 @@ static void timeout_may_have_been_applied(void **state)
     assert_int_equal(op.code, 0);
 }
 
-struct hearer {
+struct observer {
     struct tt_leadership_listener listener;
     uint64_t term;
     unsigned lost;
 };
 static void on_gained(struct tt_leadership_listener *listener, uint64_t term)
 {
-    TT_CONTAINER_OF(listener, struct hearer, listener)->term = term;
+    TT_CONTAINER_OF(listener, struct observer, listener)->term = term;
 }
 static void on_lost(struct tt_leadership_listener *listener)
 {
-    TT_CONTAINER_OF(listener, struct hearer, listener)->lost++;
+    TT_CONTAINER_OF(listener, struct observer, listener)->lost++;
 }
 
-static void leadership_is_told_with_its_term(void **state)
+static void leadership_is_reported_with_its_term(void **state)
 {
     struct fixture *f = *state;
-    struct hearer hearer = {.listener = {.gained = on_gained, .lost = on_lost}};
+    struct observer observer = {.listener = {.gained = on_gained, .lost = on_lost}};
     struct tt_cluster *cluster = tt_direct_cluster(f->direct);
-    cluster->listen(cluster, &hearer.listener);
-    assert_int_equal(hearer.term, 1);
+    cluster->listen(cluster, &observer.listener);
+    assert_int_equal(observer.term, 1);
     tt_direct_lead(f->direct, false);
-    assert_int_equal(hearer.lost, 1);
+    assert_int_equal(observer.lost, 1);
     tt_direct_lead(f->direct, true);
-    assert_int_equal(hearer.term, 2);
+    assert_int_equal(observer.term, 2);
     struct tt_cluster_status status;
     cluster->status(cluster, &status);
     assert_int_equal(status.leader_id, 1);
@@ -128,7 +129,7 @@ static void read_done(struct tt_read_op *op)
     f->done++;
 }
 
-static void read_index_answers_later(void **state)
+static void read_index_completes_asynchronously(void **state)
 {
     struct fixture *f = *state;
     struct tt_read_op op = {.reply = f->box, .done = read_done, .ctx = f};
@@ -144,11 +145,9 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(proposal_is_published_when_done_runs),
-        T(not_leading_answers_unavailable),
-        T(timeout_may_have_been_applied),
-        T(leadership_is_told_with_its_term),
-        T(read_index_answers_later),
+        T(proposal_is_published_when_done_runs), T(non_leader_returns_unavailable),
+        T(timeout_may_have_been_applied),        T(leadership_is_reported_with_its_term),
+        T(read_index_completes_asynchronously),
     };
 #undef T
     return cmocka_run_group_tests_name("store/direct", tests, NULL, NULL);

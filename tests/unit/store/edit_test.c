@@ -1,18 +1,19 @@
-/* A put that was shortened to an edit does what the put would have done. */
+/* Tests that a put that is shortened to an edit has the same effect as the put. */
 #include "base/intmath.h"
 #include "tests/unit/store/store_support.h"
 
 enum { CHANGES = 3000, KEYS = 8, TEXT_SIZE = 1000, SPLICE = 13 };
 
-/* As objects change: a few bytes, somewhere, some more or less of them. */
+/* Changes `text` like a typical object update: replaces a few bytes at a random position with more
+ * or fewer bytes. */
 static void change_text(struct tt_rng *rng, char *text, size_t *size)
 {
     size_t at = SPLICE + tt_rng_below(rng, *size - SPLICE);
-    size_t gone = tt_rng_below(rng, tt_size_min(*size - at, 40) + 1);
-    size_t come = tt_rng_below(rng, tt_size_min(TEXT_SIZE - (*size - gone), 40) + 1);
-    memmove(text + at + come, text + at + gone, *size - at - gone);
-    memset(text + at, (int)('a' + tt_rng_below(rng, 3)), come);
-    *size = *size - gone + come;
+    size_t removed = tt_rng_below(rng, tt_size_min(*size - at, 40) + 1);
+    size_t inserted = tt_rng_below(rng, tt_size_min(TEXT_SIZE - (*size - removed), 40) + 1);
+    memmove(text + at + inserted, text + at + removed, *size - at - removed);
+    memset(text + at, (int)('a' + tt_rng_below(rng, 3)), inserted);
+    *size = *size - removed + inserted;
 }
 
 struct row {
@@ -22,7 +23,8 @@ struct row {
     uint64_t mod_revision;
 };
 
-/* Bytes of the command. */
+/* Writes the row, as an edit where possible if `is_short`. Returns the size of the command in
+ * bytes. */
 static size_t write_row(struct tt_store *store, uint64_t *index, const struct row *row,
                         bool is_short, uint64_t *ret_revision)
 {
@@ -44,7 +46,7 @@ static size_t write_row(struct tt_store *store, uint64_t *index, const struct ro
     return size;
 }
 
-static void edits_do_what_puts_do_in_a_fraction_of_the_bytes(void **state)
+static void edits_match_puts_in_a_fraction_of_the_bytes(void **state)
 {
     (void)state;
     struct tt_rng rng;
@@ -75,7 +77,7 @@ static void edits_do_what_puts_do_in_a_fraction_of_the_bytes(void **state)
     tt_store_free(by_edits);
 }
 
-static void a_member_may_not_know_edits_before_the_level_is_raised(void **state)
+static void edits_require_the_raised_feature_level(void **state)
 {
     (void)state;
     struct tt_store *store = tt_store_new();
@@ -84,7 +86,7 @@ static void a_member_may_not_know_edits_before_the_level_is_raised(void **state)
     memset(row.text, 'x', TEXT_SIZE);
     size_t first = write_row(store, &index, &row, true, &row.mod_revision);
     size_t again = write_row(store, &index, &row, true, &row.mod_revision);
-    assert_true(again >= first); /* whole */
+    assert_true(again >= first); /* written as a full put */
     const struct tt_txn_op edit = {.kind = TT_OP_EDIT, .key = TT_STR("k"), .head = 1};
     const struct tt_txn txn = {.ops = &edit, .op_count = 1};
     struct tt_bytes *command = test_encode(&txn);
@@ -99,8 +101,8 @@ static void a_member_may_not_know_edits_before_the_level_is_raised(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(edits_do_what_puts_do_in_a_fraction_of_the_bytes),
-        cmocka_unit_test(a_member_may_not_know_edits_before_the_level_is_raised),
+        cmocka_unit_test(edits_match_puts_in_a_fraction_of_the_bytes),
+        cmocka_unit_test(edits_require_the_raised_feature_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

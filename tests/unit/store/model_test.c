@@ -1,4 +1,4 @@
-/* Random transactions against a naive model: a sorted array, and the list of all changes ever. */
+/* Tests random transactions against a naive model: a sorted array and a log of all changes. */
 #include "tests/support/effort.h"
 #include "tests/unit/store/workload.h"
 
@@ -9,7 +9,7 @@ enum { TXNS = TEST_EFFORT(3000, 300), MODEL_MAX = 4096, LOG_MAX = TXNS * WORKLOA
 struct model_row {
     char key[64];
     size_t key_size;
-    char *text; /* owned; NULL: deleted (in the log) */
+    char *text; /* owned; NULL in the log for a deletion */
     size_t text_size;
     uint32_t splice;
     uint64_t create_revision;
@@ -18,7 +18,8 @@ struct model_row {
 struct model {
     struct model_row rows[MODEL_MAX];
     size_t count;
-    struct model_row log[LOG_MAX]; /* [r - 1]: the change of revision r; borrows from rows' texts */
+    /* Element r - 1 is the change of revision r. Its text is borrowed from `texts`. */
+    struct model_row log[LOG_MAX];
     uint64_t revision;
     char *texts[LOG_MAX]; /* every text, freed at the end */
 };
@@ -28,7 +29,7 @@ static struct tt_str row_key(const struct model_row *row)
     return tt_str(row->key, row->key_size);
 }
 
-/* Where the key is or belongs. */
+/* Returns the index of `key`, or the index at which to insert it. */
 static size_t model_find(const struct model_row *rows, size_t count, struct tt_str key,
                          bool *ret_found)
 {
@@ -43,13 +44,13 @@ static size_t model_find(const struct model_row *rows, size_t count, struct tt_s
     return at;
 }
 
-/* Applies a logged change to an array of rows; returns the new count. */
+/* Applies a logged change to an array of rows and returns the new count. */
 static size_t model_change(struct model_row *rows, size_t count, const struct model_row *change)
 {
     bool found;
     size_t at = model_find(rows, count, row_key(change), &found);
     if (!change->text) {
-        for (size_t i = at + 1; i < count; i++) { /* the sanitizer's memmove goes by bytes */
+        for (size_t i = at + 1; i < count; i++) { /* the sanitizer's memmove copies byte by byte */
             rows[i - 1] = rows[i];
         }
         return count - 1;
@@ -65,7 +66,8 @@ static size_t model_change(struct model_row *rows, size_t count, const struct mo
     return count;
 }
 
-/* The present row's text with the change of an edit; false: there is none, or it cannot be. */
+/* Applies the edit `op` to the row's text and stores the result in `change`. Returns false if the
+ * edit is not applicable. */
 static bool model_edit(const struct model_row *row, const struct tt_txn_op *op,
                        struct model_row *change)
 {
@@ -121,7 +123,7 @@ static void assert_row(const struct tt_item *item, const struct model_row *row)
     assert_int_equal(item->mod_revision, row->mod_revision);
 }
 
-/* The range [from, to) of `rows` is what a scan at the revision gives. */
+/* Asserts that a scan of [from, to) at `revision` returns the same range of `rows`. */
 static void check_scan(struct tt_version *version, const struct model_row *rows, size_t count,
                        uint64_t revision, struct tt_str from, struct tt_str to)
 {
@@ -241,7 +243,7 @@ static void store_behaves_like_a_sorted_array(void **state)
     tt_free(txn);
 }
 
-/* Grows to many nodes and shrinks to nothing, in random order. */
+/* Grows the tree to many nodes and shrinks it to empty, in random order. */
 static void tree_stays_valid_while_it_grows_and_shrinks(void **state)
 {
     (void)state;

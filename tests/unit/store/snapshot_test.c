@@ -1,9 +1,10 @@
-/* Snapshot streams that are cut, flipped or mixed up are refused and leave the store empty. */
+/* Tests that truncated, corrupted or reordered snapshot streams are rejected and leave the store
+ * empty. */
 #include "tests/unit/store/workload.h"
 
 struct fixture {
     struct tt_store *store;
-    struct tt_buf stream; /* a snapshot of it */
+    struct tt_buf stream; /* a snapshot of the store */
 };
 
 static void encode(struct tt_store *store, struct tt_buf *out)
@@ -49,7 +50,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Code of restoring these bytes; the store must be empty and usable when it failed. */
+/* Restores `bytes` into `store` and returns the result code. After a failure, the store must be
+ * empty and usable. */
 static int restore(struct tt_str bytes, struct tt_store *store)
 {
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(store);
@@ -60,7 +62,7 @@ static int restore(struct tt_str bytes, struct tt_store *store)
     return r;
 }
 
-static void refused(struct tt_str bytes)
+static void assert_rejected(struct tt_str bytes)
 {
     struct tt_store *store = tt_store_new();
     uint64_t empty = tt_store_hash(store);
@@ -106,18 +108,18 @@ static void empty_store_is_restored(void **state)
     tt_store_free(to);
 }
 
-static void stream_cut_anywhere_is_refused(void **state)
+static void truncated_stream_is_rejected(void **state)
 {
     struct fixture *f = *state;
     struct tt_str all = tt_buf_view(&f->stream);
     for (size_t i = 0; i < 60; i++) {
-        refused(tt_str_head(all, i));
-        refused(tt_str_head(all, all.len - 1 - i));
-        refused(tt_str_head(all, all.len * i / 60));
+        assert_rejected(tt_str_head(all, i));
+        assert_rejected(tt_str_head(all, all.len - 1 - i));
+        assert_rejected(tt_str_head(all, all.len * i / 60));
     }
 }
 
-static void flipped_bits_are_refused(void **state)
+static void flipped_bits_are_rejected(void **state)
 {
     struct fixture *f = *state;
     struct tt_rng rng;
@@ -126,19 +128,19 @@ static void flipped_bits_are_refused(void **state)
         size_t at = tt_rng_below(&rng, f->stream.len);
         char mask = (char)(1 << tt_rng_below(&rng, 8));
         f->stream.ptr[at] ^= mask;
-        refused(tt_buf_view(&f->stream));
+        assert_rejected(tt_buf_view(&f->stream));
         f->stream.ptr[at] ^= mask;
     }
 }
 
-static void bytes_behind_the_end_are_refused(void **state)
+static void trailing_bytes_are_rejected(void **state)
 {
     struct fixture *f = *state;
     tt_buf_char(&f->stream, 'x');
-    refused(tt_buf_view(&f->stream));
+    assert_rejected(tt_buf_view(&f->stream));
 }
 
-/* Payload size of the frame at an offset. */
+/* Returns the size of the frame at `offset`, including its header. */
 static size_t frame_at(const struct tt_buf *stream, size_t offset)
 {
     uint32_t size;
@@ -146,7 +148,7 @@ static size_t frame_at(const struct tt_buf *stream, size_t offset)
     return 8 + size;
 }
 
-static void frames_in_another_order_are_refused(void **state)
+static void reordered_frames_are_rejected(void **state)
 {
     struct fixture *f = *state;
     size_t starts[1000];
@@ -166,7 +168,7 @@ static void frames_in_another_order_are_refused(void **state)
         tt_buf_append(&mixed, f->stream.ptr + starts[i + 1], end - starts[i + 1]);
         tt_buf_append(&mixed, f->stream.ptr + starts[i], starts[i + 1] - starts[i]);
         tt_buf_append(&mixed, f->stream.ptr + end, f->stream.len - end);
-        refused(tt_buf_view(&mixed));
+        assert_rejected(tt_buf_view(&mixed));
     }
 }
 
@@ -209,10 +211,10 @@ int main(void)
         T(restored_store_is_the_same),
         T(restored_store_encodes_the_same_stream),
         cmocka_unit_test(empty_store_is_restored),
-        T(stream_cut_anywhere_is_refused),
-        T(flipped_bits_are_refused),
-        T(bytes_behind_the_end_are_refused),
-        T(frames_in_another_order_are_refused),
+        T(truncated_stream_is_rejected),
+        T(flipped_bits_are_rejected),
+        T(trailing_bytes_are_rejected),
+        T(reordered_frames_are_rejected),
         T(reader_that_is_dropped_leaves_an_empty_store),
         T(cleared_store_can_be_restored_into),
     };

@@ -1,6 +1,8 @@
-/* Small builders for tests of the store: one-op transactions, applied and checked.
+/* Provides helpers for the store tests that build, apply and check single-operation transactions.
  *
- * Ownership: nothing is kept. Thread: the test's. Errors: a failure ends the test. */
+ * Ownership: the helpers retain nothing.
+ * Thread: the test's thread.
+ * Errors: a failure ends the test. */
 #ifndef TESTS_UNIT_STORE_STORE_SUPPORT_H
 #define TESTS_UNIT_STORE_STORE_SUPPORT_H
 
@@ -26,7 +28,7 @@ static inline void test_stamp(struct tt_bytes *unshared, uint64_t time_ms)
     assert_int_equal(tt_command_stamp(bytes, unshared->size, time_ms, NULL), 0);
 }
 
-/* Applies at the next index with the given leader time. */
+/* Applies `command` at the next index with the given leader time, and releases it. */
 static inline struct tt_apply_result test_apply(struct tt_store *store, uint64_t *index,
                                                 struct tt_bytes *command, uint64_t time_ms)
 {
@@ -65,7 +67,7 @@ static inline struct tt_apply_result test_put(struct tt_store *store, uint64_t *
     return test_apply(store, index, test_encode(&txn), 0);
 }
 
-/* To the newest, published: transactions may have edits. */
+/* Raises the feature level to the maximum and publishes, so that transactions may contain edits. */
 static inline void test_raise(struct tt_store *store, uint64_t *index)
 {
     (void)test_apply(store, index, tt_command_feature_level(TT_FEATURE_LEVEL_MAX), 0);
@@ -80,7 +82,7 @@ static inline struct tt_apply_result test_delete(struct tt_store *store, uint64_
     return test_apply(store, index, test_encode(&txn), 0);
 }
 
-/* The text behind a key in the newest version, checked; NULL: absent. */
+/* Asserts that `key` has the value `text` in the newest version, or is absent if `text` is NULL. */
 static inline void test_expect(struct tt_store *store, struct tt_str key, const char *text)
 {
     TT_AUTO(tt_version) version = tt_store_version(store);

@@ -1,7 +1,8 @@
-/* Random commands of every kind, with compares that hold about half of the time.
+/* Generates random commands of every kind, with compares that hold about half of the time.
  *
- * Ownership: the commands are the workload's. Thread: the test's. Errors: a failure ends the test.
- */
+ * Ownership: the caller owns the returned commands.
+ * Thread: the test's thread.
+ * Errors: a failure ends the test. */
 #ifndef TESTS_UNIT_STORE_WORKLOAD_H
 #define TESTS_UNIT_STORE_WORKLOAD_H
 
@@ -45,7 +46,8 @@ struct workload_txn {
     char request_id[32];
 };
 
-/* Its ends may be longer than the value, or the key absent. */
+/* Turns a put into an edit. Its head and tail may exceed the value's size, and its key may be
+ * absent. */
 static inline void workload_edit(struct workload *w, struct tt_txn_op *put)
 {
     struct tt_str between = tt_str_head(put->value.bytes, tt_rng_below(&w->rng, 60));
@@ -55,7 +57,8 @@ static inline void workload_edit(struct workload *w, struct tt_txn_op *put)
     put->tail = (uint32_t)tt_rng_below(&w->rng, tt_rng_chance(&w->rng, 0.1) ? 3000 : 60);
 }
 
-/* A transaction; `version` (of the same state) makes some compares true. */
+/* Generates a transaction. Some compares are taken from `version`, the current state, so that they
+ * hold. */
 static inline void workload_txn(struct workload *w, const struct tt_version *version,
                                 struct workload_txn *ret)
 {
@@ -89,14 +92,15 @@ static inline void workload_txn(struct workload *w, const struct tt_version *ver
     }
 }
 
-/* Moves leader time, mostly forward, seldom by hours. */
+/* Returns the next leader time, which usually advances slightly, rarely jumps by hours, and
+ * sometimes goes back. */
 static inline uint64_t workload_time(struct workload *w)
 {
     w->time_ms += tt_rng_chance(&w->rng, 0.01) ? 7200000 : tt_rng_below(&w->rng, 50);
     return tt_rng_chance(&w->rng, 0.1) ? w->time_ms / 2 : w->time_ms;
 }
 
-/* A stamped command of any kind. */
+/* Returns a stamped command of a random kind. */
 static inline struct tt_bytes *workload_command(struct workload *w,
                                                 const struct tt_version *version)
 {
@@ -171,7 +175,7 @@ static inline void assert_same_history(struct tt_version *a, struct tt_version *
     assert_false(tt_history_next(b, &y, &q));
 }
 
-/* Everything that can be seen of two stores. */
+/* Asserts that two stores are identical in all observable state. */
 static inline void assert_same_store(struct tt_store *a, struct tt_store *b)
 {
     TT_AUTO(tt_version) x = tt_store_version(a);

@@ -9,7 +9,8 @@
 #include "agent/network/dns_notes.h"
 #include "base/mem.h"
 
-static struct dns_forward *add_query(struct dns_pending *notes, uint32_t client_ip, uint64_t until_ms)
+static struct dns_forward *add_query(struct dns_pending *notes, uint32_t client_ip,
+                                     uint64_t until_ms)
 {
     const struct sockaddr_in client = {.sin_addr = {client_ip}};
     struct dns_forward *note = dns_pending_alloc(notes, &client);

@@ -82,7 +82,8 @@ static void assert_record(const struct fixture *fixture, ldns_rr_type type, cons
         dns_reply(fixture->services, tt_str((const char *)bytes, size), 512, &out);
     if (outcome == DNS_RESOLVED) {
         ldns_pkt *response = NULL;
-        assert_int_equal(ldns_wire2pkt(&response, (const uint8_t *)out.ptr, out.len), LDNS_STATUS_OK);
+        assert_int_equal(ldns_wire2pkt(&response, (const uint8_t *)out.ptr, out.len),
+                         LDNS_STATUS_OK);
         tt_buf_printf(&text, "%d", (int)ldns_pkt_get_rcode(response));
         for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(response)); i++) {
             const ldns_rr *record = ldns_rr_list_rr(ldns_pkt_answer(response), i);
@@ -152,7 +153,7 @@ static void cname_response_includes_target(void **state)
 {
     const struct fixture *fixture = *state;
     assert_a_record(fixture, "inner.shop.svc.cluster.local.",
-                  "0 web.shop.svc.cluster.local. 10.96.1.2");
+                    "0 web.shop.svc.cluster.local. 10.96.1.2");
     assert_record(fixture, LDNS_RR_TYPE_CNAME, "outer.shop.svc.cluster.local.",
                   "0 www.example.org.");
     TT_AUTO_BUF struct tt_buf out;
@@ -161,7 +162,8 @@ static void cname_response_includes_target(void **state)
                                 "\x04ring\x04shop\x03svc\x07"
                                 "cluster\x05local\x00"
                                 "\x00\x01\x00\x01");
-    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_RESOLVED); /* a CNAME loop terminates */
+    /* A CNAME loop terminates. */
+    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_RESOLVED);
 }
 
 static void external_cname_target_is_resolved_upstream(void **state)

@@ -44,14 +44,14 @@ static int set_up(void **state)
     harness->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     assert_int_equal(bind(harness->listener, (const struct sockaddr *)&any, size), 0);
     assert_int_equal(listen(harness->listener, UPSTREAMS_MAX), 0);
-    assert_int_equal(getsockname(harness->listener, (struct sockaddr *)&harness->upstream_address, &size),
-                     0);
+    assert_int_equal(
+        getsockname(harness->listener, (struct sockaddr *)&harness->upstream_address, &size), 0);
     harness->stream =
         (struct dns_stream){.services = harness->services, .upstream = upstream, .ctx = harness};
     assert_int_equal(dns_stream_start(&harness->stream, harness->loop, &any, NULL), TT_OK);
-    assert_int_equal(
-        uv_tcp_getsockname(&harness->stream.listener, (struct sockaddr *)&harness->address, &length),
-        0);
+    assert_int_equal(uv_tcp_getsockname(&harness->stream.listener,
+                                        (struct sockaddr *)&harness->address, &length),
+                     0);
     *state = harness;
     return 0;
 }
@@ -92,8 +92,8 @@ static int connect_from(const struct harness *harness, uint32_t address)
     const struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr = {htonl(address)}};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(fd, (const struct sockaddr *)&own, sizeof own), 0);
-    assert_int_equal(connect(fd, (const struct sockaddr *)&harness->address, sizeof harness->address),
-                     0);
+    assert_int_equal(
+        connect(fd, (const struct sockaddr *)&harness->address, sizeof harness->address), 0);
     return fd;
 }
 
@@ -156,7 +156,8 @@ static void connections_are_limited_per_pod(void **state)
     int other = connect_from(harness, INADDR_LOOPBACK + 1);
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++) {
         fds[i] = connect_from(harness, INADDR_LOOPBACK);
-        while (harness->stream.connection_count < (i < PER_CLIENT_MAX ? i + 2 : PER_CLIENT_MAX + 1)) {
+        while (harness->stream.connection_count <
+               (i < PER_CLIENT_MAX ? i + 2 : PER_CLIENT_MAX + 1)) {
             run_once(harness);
         }
     }

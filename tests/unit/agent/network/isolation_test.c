@@ -82,8 +82,8 @@ static const struct attachment *attach(struct fixture *fixture, const char *name
     char sandbox[64];
     const struct attachment_pod pod = {tt_str_c(name), tt_str_c(uid)};
     (void)snprintf(sandbox, sizeof sandbox, "s-%s", strchr(name, '/') + 1);
-    assert_int_equal(attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, NULL, &entry, NULL),
-                     0);
+    assert_int_equal(
+        attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, NULL, &entry, NULL), 0);
     return entry;
 }
 
@@ -195,8 +195,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_match_golden_cases),
         cmocka_unit_test_setup_teardown(malformed_object_denies_all_traffic, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(departing_pod_rules_are_removed_first, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(departing_pod_rules_are_removed_first, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,7 +113,8 @@ static void services_over_limit_are_omitted_and_counted(void **state)
     }
     assert_int_equal(lines, SERVICES_VARIABLES_MAX / 7 * 7); /* seven variables per Service */
     assert_int_equal(left, 401 - lines / 7);
-    assert_non_null(strstr(f->out.ptr, "S290_SERVICE_HOST=")); /* the first Services by name are kept */
+    /* The first Services by name are kept. */
+    assert_non_null(strstr(f->out.ptr, "S290_SERVICE_HOST="));
     assert_null(strstr(f->out.ptr, "S291_"));
 }
 
@@ -140,6 +141,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(disabled_service_links_keep_api_variables, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(only_ready_endpoints_are_routed_to, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(services_over_limit_are_omitted_and_counted, set_up, tear_down)};
+        cmocka_unit_test_setup_teardown(services_over_limit_are_omitted_and_counted, set_up,
+                                        tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,8 +22,8 @@ struct fixture {
     yyjson_val *other_map;             /* the ConfigMap "n" */
     struct rt_container_config config; /* result */
     struct tt_err err;
-    bool has_services;                 /* whether pods can reach Services */
-    struct tt_str services;            /* Service variables, one per line */
+    bool has_services;      /* whether pods can reach Services */
+    struct tt_str services; /* Service variables, one per line */
 };
 
 static int setup(void **state)
@@ -296,19 +296,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(api_service_variables_are_set, setup, teardown),
         cmocka_unit_test_setup_teardown(service_variables_come_first, setup, teardown),
         cmocka_unit_test_setup_teardown(variable_references_are_expanded, setup, teardown),
-        cmocka_unit_test_setup_teardown(resources_round_up_to_divisor, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(missing_limit_defaults_to_node_size, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(nested_expansion_over_limit_is_rejected, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(resources_round_up_to_divisor, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_limit_defaults_to_node_size, setup, teardown),
+        cmocka_unit_test_setup_teardown(nested_expansion_over_limit_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(total_argument_size_is_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(unclosed_references_take_linear_time, setup, teardown),
         cmocka_unit_test_setup_teardown(repeated_lookups_in_large_map_are_fast, setup, teardown),
         cmocka_unit_test_setup_teardown(alternating_between_large_maps_is_rejected, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(too_many_referenced_objects_are_flagged, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(too_many_referenced_objects_are_flagged, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

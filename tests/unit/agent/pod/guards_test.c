@@ -141,7 +141,8 @@ static void seccomp_profiles_stay_in_their_directory(void **state)
         struct pod *pod = pod_of("", context);
         struct rt_container_config config = {.pod = pod};
         tt_err_init(&f->err);
-        assert_result(f, guards_container(&guards, &image, &config, f->arena, &f->err), cases[i][1]);
+        assert_result(f, guards_container(&guards, &image, &config, f->arena, &f->err),
+                      cases[i][1]);
         if (cases[i][1] == NULL) {
             assert_string_equal(config.seccomp_profile, expected);
         } else {
@@ -190,8 +191,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(run_as_non_root_is_enforced, setup, teardown),
-        cmocka_unit_test_setup_teardown(non_confining_selinux_label_is_accepted, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(non_confining_selinux_label_is_accepted, setup, teardown),
         cmocka_unit_test_setup_teardown(seccomp_profiles_stay_in_their_directory, setup, teardown),
         cmocka_unit_test_setup_teardown(unsafe_sysctls_and_user_namespaces_are_rejected, setup,
                                         teardown),

@@ -98,7 +98,8 @@ static void unreadable(struct test *test)
         sync_pods_complete(test->sync);
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u1") && running(test, "u2") &&
-               ++test->polls == QUIET_POLLS) { /* the start actions have completed */
+               ++test->polls == QUIET_POLLS) {
+        /* the start actions have completed */
         test->polls = 0;
         replace_agent(test);
         set_pod(test, "u2", "");
@@ -112,7 +113,8 @@ static void unreadable(struct test *test)
     } else if (test->phase == 3 && running(test, "u2") == NULL) {
         test->polls = 0;
         test->phase = 4;
-    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) { /* its directory is deleted too */
+    } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) {
+        /* its directory is deleted too */
         assert_non_null(running(test, "u1"));
         sync_world_end(test);
     }

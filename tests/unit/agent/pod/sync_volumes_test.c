@@ -21,10 +21,10 @@ enum {
 struct test {
     struct rt_driver driver;  /* supports only RT_RECOVER */
     struct tt_loop *loop;     /* owned */
-    struct tt_timer respond;   /* delivers the requested snapshot */
+    struct tt_timer respond;  /* delivers the requested snapshot */
     struct tt_timer poll;     /* checks the state and advances the phase */
     struct tt_timer watchdog; /* aborts a test that hangs */
-    struct rt_call *pending;    /* pending call, or NULL */
+    struct rt_call *pending;  /* pending call, or NULL */
     struct sync *sync;        /* under test */
     struct tt_arena *arena;   /* owned; holds the ConfigMap */
     char root[64];            /* data directory */
@@ -32,7 +32,7 @@ struct test {
     unsigned lookups;         /* ConfigMap lookups, one per attempt */
     uint64_t began_ms;        /* time of the change, on the fast clock */
     int phase;
-    bool failed;              /* the watchdog fired */
+    bool failed; /* the watchdog fired */
 };
 
 static uint64_t fast_ns(void *ctx)
@@ -149,7 +149,8 @@ static void poll_fired(struct tt_timer *timer)
         sync_refs_changed(test->sync);
         test->phase = 2;
     } else if (test->phase == 2 && test->lookups >= 2) {
-        assert_true(tt_clock_ms(&fast_clock) >= test->began_ms + 10000); /* backoff, not a busy loop */
+        /* Backoff, not a busy loop. */
+        assert_true(tt_clock_ms(&fast_clock) >= test->began_ms + 10000);
         assert_int_equal(unlink(volume), 0);
         test->phase = 3;
     } else if (test->phase == 3 && file_equals(test, "v/word", "two")) {

@@ -19,7 +19,7 @@ struct sim_object *sim_find(struct sim *sim, const char *id)
 }
 
 static struct sim_object *sim_add(struct sim *sim, const struct pod *pod, const char *sandbox,
-                                 const char *name, uint32_t attempt)
+                                  const char *name, uint32_t attempt)
 {
     assert_true(sim->count < SIM_OBJECTS_MAX);
     for (size_t i = 0; i < sim->count; i++) {
@@ -149,8 +149,8 @@ static void sim_run(struct sim *sim, struct rt_call *call)
         break;
     case RT_START:
         object = sim_add(sim, call->container->pod, call->container->sandbox_id,
-                        call->container->pod->containers[call->container->index].name,
-                        call->container->attempt);
+                         call->container->pod->containers[call->container->index].name,
+                         call->container->attempt);
         object->backoff_ms = call->container->backoff_ms;
         record_env(sim, call->container);
         (void)snprintf(call->new_id, sizeof call->new_id, "%s", object->id);

@@ -52,8 +52,8 @@ struct sim {
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
     unsigned removals;     /* removal calls received */
-    unsigned rejections;     /* removal calls still to reject */
-    bool is_unavailable;          /* list calls fail */
+    unsigned rejections;   /* removal calls still to reject */
+    bool is_unavailable;   /* list calls fail */
     struct tt_clock clock; /* the agent's clock */
     uint64_t ahead_ms;     /* monotonic clock's lead over real time */
     uint64_t list_ms;      /* simulated duration of a list call */

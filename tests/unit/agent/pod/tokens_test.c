@@ -26,7 +26,8 @@ static uint64_t clock_ns(void *ctx)
     return ((struct fixture *)ctx)->now_ms * 1000000;
 }
 
-static int fake_send(struct tt_api_client *client, const struct request *request, struct tt_err *err)
+static int fake_send(struct tt_api_client *client, const struct request *request,
+                     struct tt_err *err)
 {
     (void)client;
     (void)err;
@@ -72,7 +73,8 @@ static int teardown(void **state)
 
 static int get(struct fixture *f, struct tt_str *ret_token)
 {
-    const struct token_spec params = {.pod = f->pod, .audience = TT_STR("vault"), .expiration_s = 1000};
+    const struct token_spec params = {
+        .pod = f->pod, .audience = TT_STR("vault"), .expiration_s = 1000};
     const struct token_source source = tokens_source(f->tokens);
     return source.get(source.ctx, &params, ret_token, NULL);
 }

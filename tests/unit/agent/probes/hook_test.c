@@ -11,14 +11,14 @@
 #include "agent/probes/hook.h"
 #include "base/clock.h"
 
-#define HTTP_ACTION    "\"httpGet\":{\"path\":\"/bye?a=b\",\"port\":\"web\"}"
-#define SLEEP_ACTION  "\"sleep\":{\"seconds\":600}"
-#define UNKNOWN "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n"
+#define HTTP_ACTION  "\"httpGet\":{\"path\":\"/bye?a=b\",\"port\":\"web\"}"
+#define SLEEP_ACTION "\"sleep\":{\"seconds\":600}"
+#define UNKNOWN      "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n"
 
 struct world {
     struct tt_loop *loop;
     uv_tcp_t server;
-    uv_tcp_t client;    /* accepted connection */
+    uv_tcp_t client; /* accepted connection */
     uv_write_t write;
     const char *reply;  /* NULL for no response */
     char received[512]; /* NUL-terminated */

@@ -12,9 +12,10 @@
 #define OWNER  "spiffe://hq/site/shop"
 #define MARKED "\"annotations\":{\"" TT_PLACED_BY "\":\"" OWNER "\"}"
 
-static const char desired[] = "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
-                           "\"c\",\"namespace\":\"n\"},"
-                           "\"data\":{\"a\":\"2\"}}";
+static const char desired[] =
+    "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
+    "\"c\",\"namespace\":\"n\"},"
+    "\"data\":{\"a\":\"2\"}}";
 static const struct {
     const char *what, *live; /* live: the object at the site, or NULL */
     bool is_removal;
@@ -30,8 +31,8 @@ static const struct {
     {"what another home wants, too",
      "{\"metadata\":{\"annotations\":{\"" TT_PLACED_BY "\":\"spiffe://x/site/shop\"}}}", false,
      DELIVER_NOT_OWNED, NULL},
-    {"an object that the hub owns is deleted on request", "{\"metadata\":{" MARKED "}}", true, DELIVER_DELETE,
-     NULL},
+    {"an object that the hub owns is deleted on request", "{\"metadata\":{" MARKED "}}", true,
+     DELIVER_DELETE, NULL},
     {"but not the site's own", "{\"metadata\":{\"name\":\"c\"}}", true, DELIVER_REMOVED, NULL},
     {"what is gone is gone", NULL, true, DELIVER_REMOVED, NULL},
 };
@@ -42,11 +43,11 @@ static void decide(struct tt_arena *arena, const struct tt_kind *kind, struct tt
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(arena, tt_str_c(desired), &doc, NULL), TT_OK);
     const struct deliver_input input = {.arena = arena,
-                                         .kind = kind,
-                                         .owner = TT_STR(OWNER),
-                                         .desired = yyjson_doc_get_root(doc),
-                                         .live = live,
-                                         .is_removal = is_removal};
+                                        .kind = kind,
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_doc_get_root(doc),
+                                        .live = live,
+                                        .is_removal = is_removal};
     *ret_body = NULL;
     assert_int_equal(deliver_decide(&input, ret_action, ret_body, NULL), TT_OK);
 }
@@ -100,12 +101,12 @@ static enum deliver_action deliver(struct tt_arena *arena, const struct tt_kind 
     assert_int_equal(tt_json_read(arena, tt_str_c(deployment), &doc, NULL), TT_OK);
     yyjson_val *delivery = yyjson_doc_get_root(doc);
     const struct deliver_input input = {.arena = arena,
-                                         .kind = kind,
-                                         .owner = TT_STR(OWNER),
-                                         .desired = yyjson_obj_get(delivery, "object"),
-                                         .local_fields =
-                                             is_local ? yyjson_obj_get(delivery, "local") : NULL,
-                                         .live = tt_buf_view(&text)};
+                                        .kind = kind,
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_obj_get(delivery, "object"),
+                                        .local_fields =
+                                            is_local ? yyjson_obj_get(delivery, "local") : NULL,
+                                        .live = tt_buf_view(&text)};
     assert_int_equal(deliver_decide(&input, &action, live, NULL), TT_OK);
     return action;
 }
@@ -123,13 +124,15 @@ static void local_fields_are_owned_by_the_site(void **state)
         assert_int_equal(deliver(arena, kind, !is_late, &live), DELIVER_CREATE);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
         if (is_late) {
-            assert_int_equal(deliver(arena, kind, true, &live), DELIVER_REPLACE); /* only updates the last-applied record */
+            /* Only updates the last-applied record. */
+            assert_int_equal(deliver(arena, kind, true, &live), DELIVER_REPLACE);
             assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
         }
         assert_true(yyjson_mut_set_int(tt_json_mut_get(live, "spec.replicas"), 5));
         assert_int_equal(deliver(arena, kind, true, &live), DELIVER_NOTHING);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 5);
-        assert_int_equal(deliver(arena, kind, false, &live), DELIVER_REPLACE); /* the hub reclaims the field */
+        /* The hub reclaims the field. */
+        assert_int_equal(deliver(arena, kind, false, &live), DELIVER_REPLACE);
         assert_int_equal(tt_json_mut_get_i64(live, "spec.replicas", 0), 3);
     }
     tt_kinds_unref(kinds);

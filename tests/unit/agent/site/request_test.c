@@ -16,9 +16,9 @@ static void hub_user_is_prefixed(void **state)
     struct tt_err err;
     tt_err_init(&err);
     assert_int_equal(site_request_parse(TT_STR("{\"id\":7,\"user\":\"alice\",\"groups\":[\"tutti:"
-                                           "admins\"],\"path\":\"/api/v1/pods?limit=1\","
-                                           "\"accept\":\"\"}"),
-                                    "hq", &request, &err),
+                                               "admins\"],\"path\":\"/api/v1/pods?limit=1\","
+                                               "\"accept\":\"\"}"),
+                                        "hq", &request, &err),
                      TT_OK);
     assert_int_equal(request.id, 7);
     assert_string_equal(request.user, "site:hq/alice");
@@ -65,12 +65,12 @@ static void stream_and_cancel_requests_are_parsed(void **state)
     struct site_request request;
     struct tt_err err;
     tt_err_init(&err);
-    assert_int_equal(
-        site_request_parse(TT_STR("{\"id\":8,\"user\":\"alice\",\"path\":\"/exec\",\"accept\":\"\","
-                              "\"stream\":true,\"upgrade\":\"SPDY/3.1\",\"method\":\"POST\","
-                              "\"header\":\"x-stream-protocol-version: v4.channel.k8s.io\\n\"}"),
-                       "hq", &request, &err),
-        TT_OK);
+    assert_int_equal(site_request_parse(
+                         TT_STR("{\"id\":8,\"user\":\"alice\",\"path\":\"/exec\",\"accept\":\"\","
+                                "\"stream\":true,\"upgrade\":\"SPDY/3.1\",\"method\":\"POST\","
+                                "\"header\":\"x-stream-protocol-version: v4.channel.k8s.io\\n\"}"),
+                         "hq", &request, &err),
+                     TT_OK);
     assert_true(request.is_stream && request.is_post && !request.is_canceled);
     assert_string_equal(request.upgrade, "SPDY/3.1");
     site_request_fini(&request);
@@ -87,10 +87,10 @@ static void mutating_request_describes_its_body(void **state)
     struct tt_err err;
     tt_err_init(&err);
     assert_int_equal(site_request_parse(TT_STR("{\"id\":9,\"user\":\"alice\",\"path\":\"/api\","
-                                           "\"accept\":\"\",\"method\":\"PATCH\",\"type\":"
-                                           "\"application/apply-patch+yaml\",\"key\":\"\","
-                                           "\"size\":12}"),
-                                    "hq", &request, &err),
+                                               "\"accept\":\"\",\"method\":\"PATCH\",\"type\":"
+                                               "\"application/apply-patch+yaml\",\"key\":\"\","
+                                               "\"size\":12}"),
+                                        "hq", &request, &err),
                      TT_OK);
     assert_true(request.is_write && !request.is_stream && request.size == 12);
     assert_string_equal(request.method, "PATCH");
@@ -98,8 +98,8 @@ static void mutating_request_describes_its_body(void **state)
     assert_null(request.key);
     site_request_fini(&request);
     assert_int_equal(site_request_parse(TT_STR("{\"id\":9,\"user\":\"alice\",\"path\":\"/api\","
-                                           "\"method\":\"GET\"}"),
-                                    "hq", &request, &err),
+                                               "\"method\":\"GET\"}"),
+                                        "hq", &request, &err),
                      TT_OK);
     assert_false(request.is_write);
     site_request_fini(&request);
@@ -113,23 +113,26 @@ static void forbidden_response_yields_permission_hint(void **state)
     (void)state;
     static const struct {
         const char *rejection; /* response of the site's API */
-        const char *hint;  /* substring of the hint; NULL for no hint */
+        const char *hint;      /* substring of the hint; NULL for no hint */
     } cases[] = {
         {ALICE_CANNOT("patch resource \\\"deployments/scale\\\" in API group \\\"apps\\\" in the "
-                  "namespace \\\"shop\\\""),
+                      "namespace \\\"shop\\\""),
          "tuttictl why --can site:hq/alice patch deployments --subresource=scale -n shop"},
         {ALICE_CANNOT("get resource \\\"nodes\\\" in API group \\\"\\\" at the cluster scope"),
          "tuttictl why --can site:hq/alice get nodes"},
-        {ALICE_CANNOT("get path \\\"/metrics\\\""), "tuttictl why --can site:hq/alice get /metrics"},
-        {STATUS_JSON("users \\\"site:hq/alice\\\" is forbidden: User \\\"site\\\" cannot impersonate "
-                 "resource \\\"users\\\" in API group \\\"\\\" at the cluster scope"),
+        {ALICE_CANNOT("get path \\\"/metrics\\\""),
+         "tuttictl why --can site:hq/alice get /metrics"},
+        {STATUS_JSON(
+             "users \\\"site:hq/alice\\\" is forbidden: User \\\"site\\\" cannot impersonate "
+             "resource \\\"users\\\" in API group \\\"\\\" at the cluster scope"),
          "has not let site:hq/alice in"},
         {STATUS_JSON("pods \\\"a\\\" is forbidden: exceeded quota: small"), NULL},
         /* No hint may contain text that a shell or tuttictl would interpret. */
         {ALICE_CANNOT("get path \\\"/x;reboot\\\""), NULL},
         {ALICE_CANNOT("get resource \\\"a$(reboot)\\\" in API group \\\"\\\""), NULL},
         {ALICE_CANNOT("get resource \\\"pods/`reboot`\\\" in API group \\\"\\\""), NULL},
-        {ALICE_CANNOT("get resource \\\"pods\\\" in API group \\\"\\\" in the namespace \\\"a|b\\\""),
+        {ALICE_CANNOT(
+             "get resource \\\"pods\\\" in API group \\\"\\\" in the namespace \\\"a|b\\\""),
          NULL},
         {ALICE_CANNOT("get resource \\\"--server\\\" in API group \\\"\\\""), NULL},
         {"not JSON", NULL},

@@ -26,7 +26,8 @@ static struct fixture *current; /* the send callback has no context */
 
 static void restore(struct fixture *f);
 
-static int fake_send(struct tt_api_client *client, const struct request *request, struct tt_err *err)
+static int fake_send(struct tt_api_client *client, const struct request *request,
+                     struct tt_err *err)
 {
     (void)client;
     (void)err;
@@ -50,7 +51,7 @@ static void changed(void *ctx)
 /* Delivers an update for a local volume on `node` in `phase`. `more` holds additional metadata
  * members. */
 static void update_volume(struct fixture *f, const char *name, const char *node, const char *phase,
-                const char *more)
+                          const char *more)
 {
     char json[1024];
     (void)snprintf(json, sizeof json,
@@ -161,7 +162,7 @@ static void deliver_deletions(void *ctx)
     struct fixture *f = ctx;
     open_claims(f);
     update_volume(f, "used", "n1", "Bound", DELETING);     /* deleted while still bound */
-    update_volume(f, "kept", "n1", "Released", "");      /* not marked for deletion yet */
+    update_volume(f, "kept", "n1", "Released", "");        /* not marked for deletion yet */
     update_volume(f, "other", "n2", "Released", DELETING); /* on another node */
     update_volume(f, "gone", "n1", "Bound", "");
     claims_volume_deleted(f->claims, TT_STR("gone")); /* the volume is no longer known */

@@ -199,11 +199,11 @@ static void invalid_mounts_are_rejected_at_planning(void **state)
 {
     struct fixture *f = *state;
     static const char *const invalid[] = {",\"subPath\":\"a/../../x\"",
-                                      ",\"subPath\":\"/x\"",
-                                      ",\"subPath\":\"a/../../x\"",
-                                      ",\"subPathExpr\":\"$(NONE)\"",
-                                      ",\"mountPropagation\":\"Bidirectional\"",
-                                      ",\"recursiveReadOnly\":\"Enabled\""};
+                                          ",\"subPath\":\"/x\"",
+                                          ",\"subPath\":\"a/../../x\"",
+                                          ",\"subPathExpr\":\"$(NONE)\"",
+                                          ",\"mountPropagation\":\"Bidirectional\"",
+                                          ",\"recursiveReadOnly\":\"Enabled\""};
     for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
         assert_int_equal(plan(f, invalid[i], ""), TT_EBADREQUEST);
     }
@@ -270,17 +270,13 @@ static void dns_config_extends_or_replaces_node_resolver(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(subpath_is_created_bound_and_outlives_pod, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(mounts_below_subpath_stay_mounted, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(subpath_is_created_bound_and_outlives_pod, setup, teardown),
+        cmocka_unit_test_setup_teardown(mounts_below_subpath_stay_mounted, setup, teardown),
         cmocka_unit_test_setup_teardown(symlink_cannot_escape_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(symlink_swapped_for_new_subpath_is_not_followed, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(invalid_mounts_are_rejected_at_planning, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(host_aliases_are_added_to_hosts_file, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(invalid_mounts_are_rejected_at_planning, setup, teardown),
+        cmocka_unit_test_setup_teardown(host_aliases_are_added_to_hosts_file, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pod_finds_its_own_names_in_its_hosts_file, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(dns_config_extends_or_replaces_node_resolver, setup,

@@ -323,7 +323,8 @@ static int find_claim(void *ctx, struct tt_str ns, struct tt_str claim, struct c
     return fake_claim->is_known ? TT_OK : TT_FAIL(err, TT_EBUSY, "not known yet");
 }
 
-static int prepare_claim(const struct fixture *f, const struct pod *pod, struct fake_claim *fake_claim)
+static int prepare_claim(const struct fixture *f, const struct pod *pod,
+                         struct fake_claim *fake_claim)
 {
     const struct env_context context = {.pod = pod, .claims = {find_claim, fake_claim}};
     TT_AUTO(volumes) plan = NULL;
@@ -361,8 +362,8 @@ static void claimed_volume_outlives_pod(void **state)
     (void)snprintf(path, sizeof path, "%s/word", directory);
     assert_true(tt_path_exists(path));
     /* A missing directory, for example on an unmounted disk, is not recreated. */
-    fake_claim = (struct fake_claim){.claimed = {.directory = directory, .type = "", .is_provisioned = true},
-                           .is_known = true};
+    fake_claim = (struct fake_claim){
+        .claimed = {.directory = directory, .type = "", .is_provisioned = true}, .is_known = true};
     assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_OK);
     assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK);
     assert_int_equal(tt_dir_remove_tree(directory, NULL), TT_OK);
@@ -380,7 +381,7 @@ struct jobs {
     pthread_barrier_t together; /* waits for one job of each pod */
     pthread_mutex_t lock;       /* guards inside and overlapped */
     int inside[PODS];           /* jobs running now */
-    bool overlapped;             /* two jobs of one pod ran concurrently */
+    bool overlapped;            /* two jobs of one pod ran concurrently */
 };
 
 static int fail_odd(struct files_job *job, struct tt_err *err)

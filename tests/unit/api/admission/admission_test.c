@@ -188,7 +188,8 @@ static void agent_event_size_and_count_are_limited(void **state)
     long_message[10000] = '\0';
     b->admission.grant.event_node = TT_STR("n1");
     assert_int_equal(report(b, "n1.1", "short"), TT_OK);
-    assert_true(tt_str_eq_c(b->admission.extra_ops[0].key, "t/reporters/n1")); /* serializes the node's reports */
+    /* Serializes the node's reports. */
+    assert_true(tt_str_eq_c(b->admission.extra_ops[0].key, "t/reporters/n1"));
     assert_int_equal(b->admission.compare_count, 1);
     assert_int_equal(report(b, "n1.1", long_message), TT_EFORBIDDEN);
     assert_int_equal(report(b, "n10", "hidden from the count"), TT_EFORBIDDEN);
@@ -427,8 +428,8 @@ static void terraform_state_blocks_namespace_deletion(void **state)
     assert_int_equal(tt_admit_delete(&b->admission, &busy, 9, &options, &outcome, NULL),
                      TT_ECONFLICT);
     assert_int_equal(tt_admit_delete(&b->admission, &live, 9, &options, &outcome, NULL), TT_OK);
-    assert_int_equal(b->admission.compare_count,
-                     1); /* the state must stay empty until the commit */
+    /* The state must stay empty until the commit. */
+    assert_int_equal(b->admission.compare_count, 1);
     assert_true(
         tt_str_eq_c(b->admission.compares[0].key, "o/infra.tutti.dev/terraformstates/live/idle"));
 }
@@ -452,8 +453,9 @@ static void workflow_cannot_write_terraform_state(void **state)
             task_resources[i]);
         assert_int_equal(tt_object_stored(kind, b->arena, tt_str_c(json), 0, &state_machine, NULL),
                          TT_OK);
-        assert_int_equal(admission_state_machine_plugin.on_create(&b->admission, &state_machine, &err),
-                         TT_EFORBIDDEN);
+        assert_int_equal(
+            admission_state_machine_plugin.on_create(&b->admission, &state_machine, &err),
+            TT_EFORBIDDEN);
         assert_non_null(strstr(tt_err_cause(&err), "is refused: workflows do not make those"));
     }
 }

@@ -62,7 +62,8 @@ static int setup(void **state)
     for (int i = 0; i < CALLS; i++) {
         const struct tt_webhook_call prototype = {.body = TT_STR("{}")};
         const struct tt_webhook_options webhook = {.name = TT_STR("w"), .timeout_s = 1};
-        assert_int_equal(tt_reviews_enqueue(&b->batch.reviews, &prototype, &webhook, NULL), TT_EPENDING);
+        assert_int_equal(tt_reviews_enqueue(&b->batch.reviews, &prototype, &webhook, NULL),
+                         TT_EPENDING);
     }
     *state = b;
     return 0;

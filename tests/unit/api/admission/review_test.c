@@ -175,7 +175,7 @@ static void response_applies_only_to_identical_request(void **state)
         ALL(WEBHOOK("add.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
-                    "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
+                     "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     assert_non_null(strstr(respond(b, "\"allowed\":true"), "\"x\":\"y\""));
     assert_int_equal(create(b, &map, NULL), TT_OK);
@@ -274,7 +274,7 @@ static void reinvocation_sees_later_mutations(void **state)
     (void)respond(b, "\"allowed\":true");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
-                    "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
+                     "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     assert_non_null(strstr(respond(b, "\"allowed\":true"), "\"x\":\"y\""));
     assert_int_equal(create(b, &map, NULL), TT_OK);
@@ -289,7 +289,7 @@ static void a_webhook_does_not_rename(void **state)
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     /* [{"op":"replace","path":"/metadata/name","value":"z"}] */
     (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJyZXBsYWNl"
-                    "IiwicGF0aCI6Ii9tZXRhZGF0YS9uYW1lIiwidmFsdWUiOiJ6In1d\"");
+                     "IiwicGF0aCI6Ii9tZXRhZGF0YS9uYW1lIiwidmFsdWUiOiJ6In1d\"");
     assert_int_equal(create(b, &map, NULL), TT_EINTERNAL);
 }
 
@@ -419,19 +419,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(no_call_without_matching_webhook, setup, teardown),
         cmocka_unit_test_setup_teardown(a_mutating_webhook_changes_what_is_written, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(response_applies_only_to_identical_request, setup, teardown),
+        cmocka_unit_test_setup_teardown(response_applies_only_to_identical_request, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(denial_includes_webhook_message, setup, teardown),
         cmocka_unit_test_setup_teardown(unreachable_webhook_follows_failure_policy, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(malformed_response_is_a_call_failure, setup, teardown),
         cmocka_unit_test_setup_teardown(selectors_choose_namespaces_and_objects, setup, teardown),
-        cmocka_unit_test_setup_teardown(reinvocation_sees_later_mutations, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(reinvocation_sees_later_mutations, setup, teardown),
         cmocka_unit_test_setup_teardown(a_webhook_does_not_rename, setup, teardown),
-        cmocka_unit_test_setup_teardown(match_conditions_gate_webhook_call, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(bound_policy_rejects_violations, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(match_conditions_gate_webhook_call, setup, teardown),
+        cmocka_unit_test_setup_teardown(bound_policy_rejects_violations, setup, teardown),
         cmocka_unit_test_setup_teardown(unloadable_configuration_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(param_ref_requires_read_permission, setup, teardown),
     };

@@ -21,7 +21,7 @@ static struct tt_peer_identity peer(enum tt_role role, const char *name, const c
 }
 
 static int authorize(const struct tt_peer_identity *identity, struct tt_auth_request request,
-               struct tt_version *version, struct tt_err *err)
+                     struct tt_version *version, struct tt_err *err)
 {
     struct tt_subject subject;
     struct tt_auth_grant grant;
@@ -67,9 +67,11 @@ static void groups_apply_only_to_users(void **state)
 {
     (void)state;
     struct tt_peer_identity agent = peer(TT_IDENTITY_AGENT, "n1", "tutti:admins");
-    assert_int_equal(authorize(&agent, on(TT_VERB_DELETE, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&agent, on(TT_VERB_DELETE, "pods", "a", "b"), NULL, NULL),
+                     TT_EFORBIDDEN);
     struct tt_peer_identity near = peer(TT_IDENTITY_USER, "u", "tutti:admins2");
-    assert_int_equal(authorize(&near, on(TT_VERB_GET, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&near, on(TT_VERB_GET, "pods", "a", "b"), NULL, NULL),
+                     TT_EFORBIDDEN);
 }
 
 static void a_reader_reads_all_but_secrets(void **state)
@@ -77,9 +79,12 @@ static void a_reader_reads_all_but_secrets(void **state)
     (void)state;
     struct tt_peer_identity reader = peer(TT_IDENTITY_USER, "r", TT_GROUP_READERS);
     assert_int_equal(authorize(&reader, on(TT_VERB_LIST, "pods", "", ""), NULL, NULL), TT_OK);
-    assert_int_equal(authorize(&reader, on(TT_VERB_GET, "secrets", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
-    assert_int_equal(authorize(&reader, on(TT_VERB_WATCH, "secrets", "", ""), NULL, NULL), TT_EFORBIDDEN);
-    assert_int_equal(authorize(&reader, on(TT_VERB_CREATE, "pods", "a", ""), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_GET, "secrets", "a", "b"), NULL, NULL),
+                     TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_WATCH, "secrets", "", ""), NULL, NULL),
+                     TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_CREATE, "pods", "a", ""), NULL, NULL),
+                     TT_EFORBIDDEN);
 }
 
 static void forbidden_message_matches_kubernetes(void **state)
@@ -88,7 +93,8 @@ static void forbidden_message_matches_kubernetes(void **state)
     struct tt_peer_identity user = peer(TT_IDENTITY_USER, "joe", NULL);
     struct tt_err err;
     tt_err_init(&err);
-    assert_int_equal(authorize(&user, on(TT_VERB_GET, "pods", "a", "b"), NULL, &err), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&user, on(TT_VERB_GET, "pods", "a", "b"), NULL, &err),
+                     TT_EFORBIDDEN);
     assert_string_equal(tt_err_cause(&err),
                         "pods \"b\" is forbidden: User \"joe\" cannot get resource \"pods\" in "
                         "API group \"\" in the namespace \"a\"");
@@ -170,12 +176,16 @@ static void an_agent_reads_only_what_its_pods_name(void **state)
     assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "configmaps", "a", "c-env")), TT_OK);
     /* Forbidden: referenced by another node's pod, unreferenced, in another namespace, or of the
      * other kind. */
-    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "s-n2")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "s-n2")),
+                     TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "x")), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "b", "s-vol")), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "c-env")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "b", "s-vol")),
+                     TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "c-env")),
+                     TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "secrets", "a", "")), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "secrets", "a", "s-vol")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "secrets", "a", "s-vol")),
+                     TT_EFORBIDDEN);
 }
 
 static void an_agent_touches_only_its_own_pods(void **state)
@@ -185,9 +195,11 @@ static void an_agent_touches_only_its_own_pods(void **state)
     assert_int_equal(authorize_agent(state, status), TT_OK);
     status.name = TT_STR("other");
     assert_int_equal(authorize_agent(state, status), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "pods", "a", "mine")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "pods", "a", "mine")),
+                     TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "pods", "a", "mine")), TT_OK);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "pods", "a", "other")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "pods", "a", "other")),
+                     TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_CREATE, "pods", "a", "")), TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_WATCH, "pods", "", "")), TT_EFORBIDDEN);
     struct tt_auth_request watch = on(TT_VERB_WATCH, "pods", "", "");
@@ -214,9 +226,12 @@ static void an_agent_changes_only_events_that_it_reported(void **state)
 {
     assert_int_equal(authorize_agent(state, on(TT_VERB_CREATE, "events", "a", "")), TT_OK);
     assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "told")), TT_OK);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "foreign")), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "gone")), TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "events", "a", "told")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "foreign")),
+                     TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "gone")),
+                     TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "events", "a", "told")),
+                     TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "events", "a", "")), TT_EFORBIDDEN);
 }
 

@@ -256,20 +256,21 @@ static struct world random_world(struct tt_rng *rng, struct store_fixture *f)
 static struct attrs random_attrs(struct tt_rng *rng)
 {
     return (struct attrs){.user = PICK(rng, users),
-                        .groups = {PICK(rng, subjects), "system:authenticated"},
-                        .verb = PICK(rng, verbs),
-                        .group = PICK(rng, groups),
-                        .resource = PICK(rng, plain),
-                        .sub = PICK(rng, subs),
-                        .ns = PICK(rng, namespaces),
-                        .name = tt_rng_chance(rng, 0.3) ? "" : PICK(rng, names),
-                        .path = tt_rng_chance(rng, 0.2) ? PICK(rng, paths) : ""};
+                          .groups = {PICK(rng, subjects), "system:authenticated"},
+                          .verb = PICK(rng, verbs),
+                          .group = PICK(rng, groups),
+                          .resource = PICK(rng, plain),
+                          .sub = PICK(rng, subs),
+                          .ns = PICK(rng, namespaces),
+                          .name = tt_rng_chance(rng, 0.3) ? "" : PICK(rng, names),
+                          .path = tt_rng_chance(rng, 0.2) ? PICK(rng, paths) : ""};
 }
 
 static bool indexed(const struct tt_rbac *rbac, const struct attrs *attrs)
 {
     const struct tt_str in[] = {tt_str_c(attrs->groups[0]), tt_str_c(attrs->groups[1])};
-    const struct tt_subject subject = {.user = tt_str_c(attrs->user), .groups = in, .group_count = 2};
+    const struct tt_subject subject = {
+        .user = tt_str_c(attrs->user), .groups = in, .group_count = 2};
     const struct tt_rbac_request request = {.verb = tt_str_c(attrs->verb),
                                             .group = tt_str_c(attrs->group),
                                             .resource = tt_str_c(attrs->resource),
@@ -304,8 +305,9 @@ static void index_matches_naive_evaluator(void **state)
             if (indexed(rbac, &attrs) != expected) {
                 fail_msg("rule set %llu, request %zu: %s %s %s/%s in \"%s\" named \"%s\" path "
                          "\"%s\" as %s, %s: should be %d",
-                         (unsigned long long)i, k, attrs.verb, attrs.group, attrs.resource, attrs.sub,
-                         attrs.ns, attrs.name, attrs.path, attrs.user, attrs.groups[0], expected);
+                         (unsigned long long)i, k, attrs.verb, attrs.group, attrs.resource,
+                         attrs.sub, attrs.ns, attrs.name, attrs.path, attrs.user, attrs.groups[0],
+                         expected);
             }
         }
         tt_rbac_unref(rbac);
@@ -340,8 +342,7 @@ static void aggregated_role_has_only_selected_rules(void **state)
     (void)store_fixture_put(&f, KEY("clusterrolebindings//b"), BINDS("top"));
     struct tt_rbac *rbac = rbac_of(&f);
     assert_true(allows(rbac, "joe", "get", "pods", "x", "a"));
-    assert_false(
-        allows(rbac, "joe", "delete", "pods", "x", "a")); /* its own rules are ignored */
+    assert_false(allows(rbac, "joe", "delete", "pods", "x", "a")); /* its own rules are ignored */
     tt_rbac_unref(rbac);
     store_fixture_fini(&f);
 }

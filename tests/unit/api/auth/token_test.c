@@ -128,7 +128,8 @@ static void token_claims_round_trip(void **state)
     assert_true(tt_str_eq(read.ns, issued.ns) && tt_str_eq(read.id, issued.id));
     assert_true(tt_str_eq(read.account.name, issued.account.name));
     assert_true(tt_str_eq(read.account.uid, issued.account.uid));
-    assert_true(tt_str_eq(read.pod.uid, issued.pod.uid) && tt_str_eq(read.node.name, issued.node.name));
+    assert_true(tt_str_eq(read.pod.uid, issued.pod.uid) &&
+                tt_str_eq(read.node.name, issued.node.name));
     assert_int_equal(read.secret.name.len, 0);
     assert_int_equal(read.expires_s, issued.expires_s);
     assert_true(tt_account_token_has_audience(&read, TT_STR("two")));

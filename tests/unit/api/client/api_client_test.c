@@ -43,7 +43,8 @@ static struct tt_api_client *client_of(struct web *web, const uint16_t *ports, u
     struct tt_api_client_config config = {.loop = web->fixture.loop,
                                           .kubeconfig = &kubeconfig,
                                           .tls = web->h2_tls,
-                                          .timeout_ms = UINT64_MAX}; /* the fixture bounds the wait */
+                                          /* The fixture bounds the wait. */
+                                          .timeout_ms = UINT64_MAX};
     fixture_must(tt_api_client_new(&config, &client, &err), &err);
     return client;
 }
@@ -66,7 +67,7 @@ static void client_down(struct web *web, struct tt_api_client *client)
 }
 
 static void run_call(struct web *web, struct tt_api_client *client, struct caller *caller,
-                const char *method, const char *path)
+                     const char *method, const char *path)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -347,8 +348,8 @@ struct informer_test {
     int lists;
     struct tt_http_exchange *watch; /* the running watch, or NULL */
     bool second_list;               /* serve the second list */
-    int reject_status;             /* status for the next watch; 0 accepts it */
-    int rejections;                   /* number of rejected watches */
+    int reject_status;              /* status for the next watch; 0 accepts it */
+    int rejections;                 /* number of rejected watches */
     char watched_from[32];
     bool closed;
 };

@@ -442,10 +442,8 @@ static void resources_match_matrix(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(fixed_routes_match_matrix, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(resources_match_matrix, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(fixed_routes_match_matrix, setup, teardown),
+        cmocka_unit_test_setup_teardown(resources_match_matrix, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -118,14 +118,10 @@ static void too_many_parameters_are_rejected(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(parameters_are_decoded),
-        TEST(absent_parameters_keep_their_defaults),
-        TEST(zero_grace_differs_from_none),
-        TEST(durations_use_go_syntax),
-        TEST(malformed_values_are_rejected),
-        TEST(unknown_parameters_are_ignored),
-        TEST(conflicting_values_are_rejected),
-        TEST(an_escaped_name_is_the_same_name),
+        TEST(parameters_are_decoded),           TEST(absent_parameters_keep_their_defaults),
+        TEST(zero_grace_differs_from_none),     TEST(durations_use_go_syntax),
+        TEST(malformed_values_are_rejected),    TEST(unknown_parameters_are_ignored),
+        TEST(conflicting_values_are_rejected),  TEST(an_escaped_name_is_the_same_name),
         TEST(too_many_parameters_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

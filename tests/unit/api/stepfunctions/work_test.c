@@ -139,7 +139,8 @@ int main(void)
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(index_matches_full_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(backlog_is_processed_incrementally, setup, teardown),
-        cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup, teardown),
+        cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

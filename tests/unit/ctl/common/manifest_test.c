@@ -247,13 +247,13 @@ static void an_alias_bomb_ends_at_the_budget(void **state)
 {
     struct fixture *fixture = *state;
     assert_rejected(fixture,
-                   OBJECT "a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\n"
-                          "c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\n"
-                          "d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n"
-                          "e: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n"
-                          "f: &f [*e,*e,*e,*e,*e,*e,*e,*e,*e,*e]\n"
-                          "g: [*f,*f,*f,*f,*f,*f,*f,*f,*f,*f]\n",
-                   "more than 200,000 values");
+                    OBJECT "a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\n"
+                           "c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\n"
+                           "d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n"
+                           "e: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n"
+                           "f: &f [*e,*e,*e,*e,*e,*e,*e,*e,*e,*e]\n"
+                           "g: [*f,*f,*f,*f,*f,*f,*f,*f,*f,*f]\n",
+                    "more than 200,000 values");
 }
 
 static void cycles_and_deep_nesting_hit_depth_limit(void **state)

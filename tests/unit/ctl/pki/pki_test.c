@@ -60,7 +60,7 @@ static void read_all(const struct pki *pki, const char *name, struct tt_buf *ret
 
 /* Asserts that issuing a certificate fails with TT_EEXISTS and leaves `file` unchanged. */
 static void assert_not_overwritten(const struct pki *pki, const char *role, const char *name,
-                           const char *file)
+                                   const char *file)
 {
     TT_AUTO_BUF struct tt_buf before = {0};
     TT_AUTO_BUF struct tt_buf after = {0};

@@ -119,7 +119,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(tainted_and_deposed_instances_are_not_adopted, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(unsupported_files_are_rejected, setup, teardown),
-        cmocka_unit_test_setup_teardown(arguments_are_settable_non_empty_attributes, setup, teardown),
+        cmocka_unit_test_setup_teardown(arguments_are_settable_non_empty_attributes, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

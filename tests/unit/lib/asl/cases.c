@@ -189,8 +189,8 @@ static bool go_on(struct runner *runner)
         signal.kind = TT_ASL_STOP;
     } else if (runner->now.wake_ms > 0) {
         runner->run.env.now_ms = runner->now.wake_ms > runner->run.env.now_ms
-                                      ? runner->now.wake_ms
-                                      : runner->run.env.now_ms;
+                                     ? runner->now.wake_ms
+                                     : runner->run.env.now_ms;
     } else {
         runner->failure = "it waits for nothing";
         return false;
@@ -260,11 +260,11 @@ struct tt_str case_run(struct tt_arena *arena, yyjson_mut_val *the_case)
                                     : tt_arena_printf(arena, "invalid: %s", tt_err_cause(&err)));
     }
     runner.run = (struct tt_asl_run){.machine = machine,
-                                   .limits = &tt_asl_limits_default,
-                                   .has_resource = has_resource,
-                                   .resources = the_case,
-                                   .arena = arena,
-                                   .env = {.now_ms = 1767225600000, .seed = 7}};
+                                     .limits = &tt_asl_limits_default,
+                                     .has_resource = has_resource,
+                                     .resources = the_case,
+                                     .arena = arena,
+                                     .env = {.now_ms = 1767225600000, .seed = 7}};
     runner.run.info = (struct tt_asl_execution_info){
         .id = TT_STR("arn:aws:states:us-east-1:111111111111:execution:machine:run"),
         .name = TT_STR("run"),

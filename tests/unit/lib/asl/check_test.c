@@ -28,8 +28,8 @@ static void diagnostics_have_line_and_path(void **state)
         tt_buf_c(&report, "");
         for (size_t f = 0; f < diagnostics.count; f++) {
             const struct tt_asl_diagnostic *diagnostic = &diagnostics.items[f];
-            tt_buf_printf(&report, "%zu %.*s: %.*s\n", diagnostic->line, TT_STR_ARG(diagnostic->path),
-                          TT_STR_ARG(diagnostic->message));
+            tt_buf_printf(&report, "%zu %.*s: %.*s\n", diagnostic->line,
+                          TT_STR_ARG(diagnostic->path), TT_STR_ARG(diagnostic->message));
         }
         golden_assert("definitions", names[i], &report);
     }
@@ -54,7 +54,8 @@ static void stored_definitions_stay_valid(void **state)
         TT_AUTO(tt_asl_machine) machine = NULL;
         TT_AUTO(tt_asl_machine) stored = NULL;
         struct tt_str text = tt_str_c(definitions[i]);
-        struct tt_asl_diagnostics new_diagnostics = {.arena = arena}, stored_diagnostics = {.arena = arena};
+        struct tt_asl_diagnostics new_diagnostics = {.arena = arena},
+                                  stored_diagnostics = {.arena = arena};
         assert_int_equal(tt_asl_machine_new(text, &new_diagnostics, &machine, NULL), TT_EINVALID);
         assert_int_equal(tt_asl_machine_load(text, &stored_diagnostics, &stored, NULL), TT_OK);
     }
@@ -68,7 +69,8 @@ static void unrunnable_stored_definition_is_rejected(void **state)
     TT_AUTO(tt_asl_machine) machine = NULL;
     struct tt_asl_diagnostics diagnostics = {.arena = arena};
     (void)state;
-    assert_int_equal(tt_asl_machine_load(tt_str_c(text), &diagnostics, &machine, NULL), TT_EINVALID);
+    assert_int_equal(tt_asl_machine_load(tt_str_c(text), &diagnostics, &machine, NULL),
+                     TT_EINVALID);
 }
 
 int main(void)

@@ -126,7 +126,8 @@ static yyjson_mut_val *as_text(struct tt_arena *arena, yyjson_mut_val *val)
 
 /* Converts a member to the form that clients receive: payloads become JSON text, and so does each
  * assigned variable. */
-static yyjson_mut_val *as_client_form(struct tt_arena *arena, struct tt_str name, yyjson_mut_val *val)
+static yyjson_mut_val *as_client_form(struct tt_arena *arena, struct tt_str name,
+                                      yyjson_mut_val *val)
 {
     static const char *const payloads[] = {"input", "output", "parameters"};
     size_t i, count;
@@ -165,7 +166,8 @@ static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *record
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *value = tt_json_member(found, name);
         yyjson_mut_val *other = as_client_form(arena, name, value);
-        if (!is_environment_member(name) && !(is_runtime_message(item) && is_runtime_message(value)) &&
+        if (!is_environment_member(name) &&
+            !(is_runtime_message(item) && is_runtime_message(value)) &&
             !events_same_value(arena, item, other) && !events_same_value(arena, item, value)) {
             return tt_arena_printf(arena, "%.*s is %.*s, not %.*s", TT_STR_ARG(name),
                                    TT_STR_ARG(text_of(arena, other)),
@@ -175,7 +177,8 @@ static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *record
     yyjson_mut_obj_foreach(found, i, count, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        bool is_payload = as_client_form(arena, name, item) != item; /* some payloads were not recorded */
+        /* Some payloads were not recorded. */
+        bool is_payload = as_client_form(arena, name, item) != item;
         if (!is_environment_member(name) && !is_payload && tt_json_member(recorded, name) == NULL) {
             return tt_arena_printf(arena, "%.*s is there", TT_STR_ARG(name));
         }
@@ -217,7 +220,8 @@ static const char *describe_difference(const struct events *events, size_t index
 }
 
 /* Matches an unordered recorded event with any event that is not matched yet. */
-static const char *find_event(const struct events *events, yyjson_mut_val *recorded, bool *is_matched)
+static const char *find_event(const struct events *events, yyjson_mut_val *recorded,
+                              bool *is_matched)
 {
     const char *what = "it is missing";
     for (size_t i = 0; i < events->count; i++) {
@@ -260,8 +264,8 @@ const char *events_differ(const struct events *events, yyjson_mut_val *recorded)
     {
         bool is_ordered = tt_json_mut_get_i64(event, "id", 0) > 0;
         const char *what = is_ordered ? event_differs(events->arena, event, &events->items[i],
-                                                     has_previous(recorded, i))
-                                     : find_event(events, event, is_matched);
+                                                      has_previous(recorded, i))
+                                      : find_event(events, event, is_matched);
         if (what[0] != '\0') {
             return describe_difference(events, i, what);
         }

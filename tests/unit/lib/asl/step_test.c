@@ -21,8 +21,8 @@ struct harness {
 static void begin(struct harness *harness, const char *definition, const char *input)
 {
     struct tt_asl_diagnostics diagnostics;
-    *harness =
-        (struct harness){.arena = tt_arena_new(64 << 10, 64 << 20), .limits = tt_asl_limits_default};
+    *harness = (struct harness){.arena = tt_arena_new(64 << 10, 64 << 20),
+                                .limits = tt_asl_limits_default};
     diagnostics = (struct tt_asl_diagnostics){.arena = harness->arena};
     if (tt_asl_machine_new(tt_str_c(definition), &diagnostics, &harness->machine, NULL) != TT_OK) {
         print_error("%.*s\n", TT_STR_ARG(diagnostics.items[0].message));
@@ -86,7 +86,8 @@ static void retry_backoff_grows_up_to_max_delay(void **state)
         assert_int_equal(send_signal(&t, failure(&t, "E")), TT_OK);
         assert_int_equal(t.now.task_count, 0);
         wait_until_due(&t, delays_ms[i]);
-        assert_int_equal(t.now.tasks[0].number, first + i + 1); /* each attempt has its own number */
+        /* Each attempt has its own number. */
+        assert_int_equal(t.now.tasks[0].number, first + i + 1);
     }
     assert_int_equal(send_signal(&t, failure(&t, "E")), TT_OK);
     assert_failed(&t, "E");
@@ -145,7 +146,8 @@ static void result_is_accepted_once_for_pending_task(void **state)
           "{}");
     struct tt_asl_signal signal = {
         .kind = TT_ASL_TASK_SUCCEEDED, .token = t.now.tasks[0].token, .output = TT_STR("{\"x\":")};
-    assert_int_equal(send_signal(&t, signal), TT_EBADREQUEST); /* invalid JSON: the signal has no effect */
+    /* Invalid JSON: the signal has no effect. */
+    assert_int_equal(send_signal(&t, signal), TT_EBADREQUEST);
     signal.output = TT_STR("{\"x\":1}");
     assert_int_equal(send_signal(&t, signal), TT_OK);
     assert_int_equal(send_signal(&t, signal), TT_ENOTFOUND);
@@ -389,9 +391,10 @@ static void redrive_skips_succeeded_work(void **state)
         begin(&t, branches, "[1,2,3]"); /* task 1 is A; 2 and 3 are B for two items */
         assert_int_equal(t.now.task_count, 3);
         assert_string_equal(complete_task(&t, 1, "\"a\""), "");
-        assert_string_equal(complete_task(&t, 2, "0"), "C");      /* starts task 4 */
-        assert_string_equal(complete_task(&t, 4, "\"m1\""), "B"); /* starts task 5, for the third item */
-        assert_string_equal(complete_task(&t, 3, "0"), "C");      /* starts task 6 */
+        assert_string_equal(complete_task(&t, 2, "0"), "C"); /* starts task 4 */
+        /* Starts task 5, for the third item. */
+        assert_string_equal(complete_task(&t, 4, "\"m1\""), "B");
+        assert_string_equal(complete_task(&t, 3, "0"), "C"); /* starts task 6 */
         const struct tt_asl_signal end_it = {
             .kind = is_stopped ? TT_ASL_STOP : TT_ASL_TASK_FAILED, .task = 6, .error = TT_STR("E")};
         assert_int_equal(send_signal(&t, end_it), TT_OK);
@@ -428,7 +431,8 @@ static void redrive_resumes_after_completed_branches(void **state)
         if (i == 0) {
             assert_string_equal(complete_task(&t, 1, "{}"), "");
         } else {
-            assert_int_equal(send_signal(&t, (struct tt_asl_signal){.kind = TT_ASL_REDRIVE}), TT_OK);
+            assert_int_equal(send_signal(&t, (struct tt_asl_signal){.kind = TT_ASL_REDRIVE}),
+                             TT_OK);
         }
         assert_int_equal(t.now.task_count, 0);
         assert_int_equal(t.now.status, TT_ASL_FAILED);

@@ -216,7 +216,8 @@ static void lost_response_is_retried_with_same_token(void **state)
 {
     struct world *world = *state;
     struct tt_web_request request = {.token = TT_STR("once")};
-    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK); /* opens a keep-alive connection */
+    /* Opens a keep-alive connection. */
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
     assert_int_equal(call(world, request, "/lost"), TT_ETIMEOUT);
     assert_int_equal(call(world, request, "/lost"), TT_OK);
     assert_true(body_contains(world, "\"times\": 2")); /* libcurl did not retry on its own */

@@ -67,8 +67,8 @@ def check_signature():
             f"AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders={names}, Signature={published}"
         )
         request = types.SimpleNamespace(command=method, path="/", headers=headers)
-        made, told = signature(b"wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", request, body)
-        assert made == told, f"{method}: {made}"
+        computed, received = signature(b"wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", request, body)
+        assert computed == received, f"{method}: {computed}"
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -79,7 +79,7 @@ class Handler(BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
-    def answer(self, status, value, **headers):
+    def respond(self, status, value, **headers):
         body = value if isinstance(value, bytes) else json.dumps(value).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
@@ -97,17 +97,17 @@ class Handler(BaseHTTPRequestHandler):
 
     def on_echo(self, body):
         peer = self.connection.getpeercert() if hasattr(self.connection, "getpeercert") else None
-        said = {
+        echo = {
             "method": self.command,
             "headers": {name.lower(): text for name, text in self.headers.items()},
             "body": body.decode(),
             "has_certificate": bool(peer),
             "port": self.client_address[1],
         }
-        self.answer(200, said, Kept="yes")
+        self.respond(200, echo, Kept="yes")
 
     def on_refuse(self, _):
-        self.answer(403, {"why": "no"})
+        self.respond(403, {"why": "no"})
 
     def on_hang(self, _):
         self.rfile.read(1)  # until the client disconnects
@@ -118,10 +118,10 @@ class Handler(BaseHTTPRequestHandler):
         if seen[key] == 1:
             self.close_connection = True  # processed, but no response is sent
         else:
-            self.answer(200, {"times": seen[key]})
+            self.respond(200, {"times": seen[key]})
 
     def on_big(self, _):
-        self.answer(200, BIG)
+        self.respond(200, BIG)
 
     def on_half(self, _):
         self.send_response(200)
@@ -137,18 +137,18 @@ class Handler(BaseHTTPRequestHandler):
         released.set()
 
     def on_headers(self, _):
-        self.answer(200, {}, **{f"X-{number}": "x" * 8000 for number in range(20)})
+        self.respond(200, {}, **{f"X-{number}": "x" * 8000 for number in range(20)})
 
     def on_nonsense(self, _):
         self.wfile.write(b"\x00\x01 hello\r\n\r\n")
         self.close_connection = True
 
     def on_to(self, _):
-        self.answer(302, {}, Location=self.path.split("?", 1)[1])
+        self.respond(302, {}, Location=self.path.split("?", 1)[1])
 
     def on_signed(self, body):
         wanted, is_there = signature(b"secret/key", self, body)
-        self.answer(200 if hmac.compare_digest(wanted, is_there) else 401, {})
+        self.respond(200 if hmac.compare_digest(wanted, is_there) else 401, {})
 
 
 class Server(ThreadingHTTPServer):

@@ -357,7 +357,8 @@ static void body_bytes_of_a_client_are_limited(void **state)
     struct tt_http_limits limits = {.body_bytes_per_client_max = 100000};
     web_open(&web, &limits);
     web_start(&web, &held, "POST", "/hold", tt_str(web.big, 60000));
-    assert_true(fixture_turn_until(&web.fixture, one_is_held, &web)); /* concurrent requests would race */
+    /* Concurrent requests would race. */
+    assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
     web_exchange(&web, &wc, "POST", "/echo", tt_str(web.big, 60000));
     assert_int_equal(wc.call.status, 429);
     tt_http_call_fini(&wc.call);

@@ -285,7 +285,7 @@ static bool is_done(void *ctx)
 }
 
 static void run_call(struct world *world, struct outcome *o, const char *path, bool is_stream,
-                uint64_t timeout_ms)
+                     uint64_t timeout_ms)
 {
     struct tt_err err;
     tt_err_init(&err);

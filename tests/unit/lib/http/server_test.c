@@ -76,7 +76,8 @@ static void oversized_body_returns_413(void **state)
     web_open(&web, &limits);
     web_exchange(&web, &wc, "PUT", "/echo", tt_str(web.big, 1001));
     assert_int_equal(wc.call.status, 413);
-    assert_true(tt_str_find_str(tt_buf_view(&wc.call.response), TT_STR("RequestEntityTooLarge")) > 0);
+    assert_true(tt_str_find_str(tt_buf_view(&wc.call.response), TT_STR("RequestEntityTooLarge")) >
+                0);
     assert_int_equal(web.requests, 0);
     tt_http_call_fini(&wc.call);
     web_exchange(&web, &wc, "PUT", "/echo", tt_str(web.big, 1000));

@@ -28,8 +28,8 @@ static void harness_down(struct harness *harness)
 }
 
 /* Sends `request` on a new connection and asserts that the response contains `status`. */
-static void assert_status(struct harness *harness, struct tt_tls_context *tls, struct tt_str request,
-                          const char *status)
+static void assert_status(struct harness *harness, struct tt_tls_context *tls,
+                          struct tt_str request, const char *status)
 {
     struct raw raw;
     raw_connect(&harness->web, &raw, tls);
@@ -75,7 +75,8 @@ static void new_connection_evicts_idle_unauthenticated_one(void **state)
     for (int i = 0; i < LIMIT; i++) {
         raw_connect(&harness.web, &anonymous[i], harness.anonymous);
     }
-    raw_text(&anonymous[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n"); /* marks it as recently active */
+    /* Marks it as recently active. */
+    raw_text(&anonymous[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
     assert_true(raw_wait(&harness.web, &anonymous[0], " 200 OK", 1));
     raw_connect(&harness.web, &late, harness.anonymous);
     assert_true(fixture_turn_until(&harness.web.fixture, raw_is_closed, &anonymous[1]));

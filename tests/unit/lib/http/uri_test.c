@@ -103,10 +103,8 @@ static void encoding_round_trips(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(query_is_decoded),
-        cmocka_unit_test(bad_queries_are_rejected),
-        cmocka_unit_test(path_is_split),
-        cmocka_unit_test(ambiguous_paths_are_rejected),
+        cmocka_unit_test(query_is_decoded),     cmocka_unit_test(bad_queries_are_rejected),
+        cmocka_unit_test(path_is_split),        cmocka_unit_test(ambiguous_paths_are_rejected),
         cmocka_unit_test(encoding_round_trips),
     };
     return cmocka_run_group_tests(tests, arena_up, arena_down);

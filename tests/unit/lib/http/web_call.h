@@ -12,9 +12,9 @@
 struct web_call {
     struct tt_http_call call;
     int done;
-    int code;      /* error code; 0 if a response arrived */
+    int code;        /* error code; 0 if a response arrived */
     size_t received; /* bytes passed to the data callback */
-    char type[64]; /* content-type */
+    char type[64];   /* content-type */
 };
 
 static inline void web_call_header(struct tt_http_call *call, struct tt_str name,

@@ -319,8 +319,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(stored_text_is_written_back_unchanged, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_json_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(escaped_backslash_before_u0000_is_fine, setup, teardown),
-        cmocka_unit_test_setup_teardown(depth_bombs_are_rejected_before_parsing, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(depth_bombs_are_rejected_before_parsing, setup, teardown),
         cmocka_unit_test_setup_teardown(sixty_four_levels_pass_and_one_more_does_not, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(wide_documents_with_brackets_in_strings_pass, setup,
@@ -338,8 +337,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(strict_read_rejects_duplicates_with_their_path, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(
-            subset_and_equality_are_distinguished, setup, teardown),
+        cmocka_unit_test_setup_teardown(subset_and_equality_are_distinguished, setup, teardown),
         cmocka_unit_test_setup_teardown(removal_during_iteration_skips_no_item, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

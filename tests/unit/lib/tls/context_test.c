@@ -268,7 +268,8 @@ static void a_joining_client_trusts_the_pinned_ca_only(void **state)
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.client.opened);
 
-    pair_connect(&pair, &acceptor, world->client_tls, NULL); /* a certificate authenticates the client */
+    /* A certificate authenticates the client. */
+    pair_connect(&pair, &acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(pair.server.peer.role, TT_IDENTITY_USER);
     pair_close(&pair);

@@ -58,8 +58,7 @@ static bool server_accepts_guest(struct world *world, struct pair *pair)
     return opened;
 }
 
-static void
-foreign_admin_is_rejected_despite_trusted_ca(void **state)
+static void foreign_admin_is_rejected_despite_trusted_ca(void **state)
 {
     struct world *world = *state;
     struct pair pair;

@@ -112,7 +112,8 @@ static inline void acceptor_accepted(void *ctx, int fd, const char *remote)
     acceptor->next = NULL;
 }
 
-static inline void acceptor_open(struct acceptor *acceptor, struct fixture *fixture, struct tt_tls_context *tls)
+static inline void acceptor_open(struct acceptor *acceptor, struct fixture *fixture,
+                                 struct tt_tls_context *tls)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -145,8 +146,8 @@ struct pair {
     struct end client;
 };
 
-static inline void pair_connect(struct pair *pair, struct acceptor *acceptor, struct tt_tls_context *tls,
-                                const char *server_name)
+static inline void pair_connect(struct pair *pair, struct acceptor *acceptor,
+                                struct tt_tls_context *tls, const char *server_name)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -156,7 +157,8 @@ static inline void pair_connect(struct pair *pair, struct acceptor *acceptor, st
     acceptor->next = &pair->server;
     struct tt_tls_stream_config config = end_config(&pair->client, tls);
     config.server_name = server_name;
-    fixture_must(tt_tls_stream_connect(&config, "127.0.0.1", tt_tls_listener_port(acceptor->listener),
+    fixture_must(tt_tls_stream_connect(&config, "127.0.0.1",
+                                       tt_tls_listener_port(acceptor->listener),
                                        &pair->client.stream, &err),
                  &err);
 }

@@ -13,7 +13,8 @@
 static const char PIN[] = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 enum { NOW = 1000000, LATER = NOW + 3600000 };
 
-static void create_token(struct tt_join_token *token, struct tt_join_token_stored *stored, const char *name)
+static void create_token(struct tt_join_token *token, struct tt_join_token_stored *stored,
+                         const char *name)
 {
     assert_int_equal(tt_join_token_new(TT_IDENTITY_AGENT, PIN, token, NULL), 0);
     assert_int_equal(tt_join_token_store(token, LATER, name, stored, NULL), 0);

@@ -10,8 +10,8 @@
 
 #include "lib/tls/pipe.h"
 
-#define REQUEST "GET / HTTP/1.1\r\n\r\n"
-#define RESPONSE  "HTTP/1.1 200 OK\r\n\r\n"
+#define REQUEST  "GET / HTTP/1.1\r\n\r\n"
+#define RESPONSE "HTTP/1.1 200 OK\r\n\r\n"
 
 enum { ROUNDS_MAX = 20, CERTIFICATE_S = 3600 };
 

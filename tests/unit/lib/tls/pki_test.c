@@ -176,7 +176,8 @@ static void shortened_lifetime_is_restored_on_renewal(void **state)
         subject.validity_s = tt_pki_renewal_validity_s(&info.identity);
         assert_int_equal(subject.validity_s, cases[i].successor_s);
         fixture_must(
-            tt_pki_reissue(fixture->ca, tt_buf_view(&shortened), &subject, now_ms(), &again, &err), &err);
+            tt_pki_reissue(fixture->ca, tt_buf_view(&shortened), &subject, now_ms(), &again, &err),
+            &err);
         fixture_must(tt_pki_cert_info(tt_buf_view(&again), &info, &err), &err);
         assert_int_equal(info.identity.intended_s, 0); /* it has its full intended lifetime */
         assert_int_equal(tt_pki_renewal_validity_s(&info.identity), cases[i].successor_s);

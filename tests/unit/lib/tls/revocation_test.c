@@ -73,10 +73,10 @@ static void revisions_of_two_stores_are_not_compared(void **state)
     assert_true(covers("s0", &former));   /* two recoveries: order unknown, so revoked */
 }
 
-#define CLUSTER  "0a1b2c3d-0001-4001"
-#define RESTORED "0a1b2c3d-0002-4002"
-#define ORIGINAL     "-5e6f7a8b-0003-4003"
-#define RECREATED     "-5e6f7a8b-0004-4004"
+#define CLUSTER   "0a1b2c3d-0001-4001"
+#define RESTORED  "0a1b2c3d-0002-4002"
+#define ORIGINAL  "-5e6f7a8b-0003-4003"
+#define RECREATED "-5e6f7a8b-0004-4004"
 
 /* An agent's list can predate a restore, in which case the agent does not know the current
  * store. */

@@ -143,13 +143,15 @@ static void rotation_rewraps_and_then_needs_only_the_new_key(void **state)
     assert_int_equal(tt_seal_ring_add_file(world->ring, world->path[1], NULL), 0);
     assert_int_not_equal(tt_seal_ring_active_id(world->ring), old_id);
     assert_decrypts(world->ring, &encrypted); /* the old key still decrypts */
-    assert_int_equal(tt_seal_rewrap(world->ring, NAME, tt_buf_view(&encrypted), &rewrapped, NULL), 0);
+    assert_int_equal(tt_seal_rewrap(world->ring, NAME, tt_buf_view(&encrypted), &rewrapped, NULL),
+                     0);
     assert_true(tt_seal_key_id(tt_buf_view(&rewrapped), &id));
     assert_int_equal(id, tt_seal_ring_active_id(world->ring));
     TT_AUTO(tt_seal_ring) fresh = tt_seal_ring_new();
     assert_int_equal(tt_seal_ring_add_file(fresh, world->path[1], NULL), 0);
     assert_decrypts(fresh, &rewrapped);
-    assert_int_equal(tt_unseal(fresh, NAME, tt_buf_view(&encrypted), &plain, NULL), TT_EUNAVAILABLE);
+    assert_int_equal(tt_unseal(fresh, NAME, tt_buf_view(&encrypted), &plain, NULL),
+                     TT_EUNAVAILABLE);
 }
 
 static void a_passphrase_and_its_salt_give_the_same_key_everywhere(void **state)

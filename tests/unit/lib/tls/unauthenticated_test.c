@@ -35,7 +35,8 @@ static void down(struct harness *harness)
 /* Adds the connection in `slot` and returns the slot of the evicted connection, or -1. */
 static int add_connection(struct harness *harness, size_t slot, const char *remote)
 {
-    struct tt_unauth_conn *evicted = tt_unauth_set_add(harness->tracker, &harness->all[slot], remote);
+    struct tt_unauth_conn *evicted =
+        tt_unauth_set_add(harness->tracker, &harness->all[slot], remote);
     return evicted ? (int)(evicted - harness->all) : -1;
 }
 
@@ -85,7 +86,8 @@ static void connection_without_data_is_evicted_first(void **state)
         (void)(i == 20 || tt_unauth_conn_may_step(&harness.all[i], i));
     }
     assert_int_equal(add_connection(&harness, MAX, "10.0.0.1:1"), 20);
-    assert_int_equal(add_connection(&harness, MAX + 1, "10.0.0.2:1"), 0); /* the newest connection is spared */
+    /* The newest connection is spared. */
+    assert_int_equal(add_connection(&harness, MAX + 1, "10.0.0.2:1"), 0);
     down(&harness);
 }
 
@@ -113,7 +115,8 @@ static void handshakes_per_turn_are_limited(void **state)
     assert_in_range(steps, 1, 10);
     assert_true(tt_unauth_conn_may_step(&harness.all[0], 2));
     tt_unauth_conn_remove(&harness.all[1]);
-    assert_true(tt_unauth_conn_may_step(&harness.all[1], 1)); /* untracked connections are not throttled */
+    /* Untracked connections are not throttled. */
+    assert_true(tt_unauth_conn_may_step(&harness.all[1], 1));
     down(&harness);
 }
 

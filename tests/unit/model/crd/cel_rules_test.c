@@ -79,7 +79,8 @@ static void rules_hold_for_values_and_changes(void **state)
         {"", "{\"n\":3}", "{\"n\":2}", "spec.n: Invalid value: \"integer\": failed rule: self >= "},
         {"", "{\"n\":3}", "{\"n\":4}", ""},
         {"", NULL, "{\"n\":2}", ""},
-        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":5}", ""}, /* unchanged value: ratcheted */
+        /* Unchanged value: ratcheted. */
+        {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":5}", ""},
         {"{\"rule\":\"self.n < 3\"}", "{\"n\":5}", "{\"n\":6}", "failed rule"},
         {"{\"rule\":\"oldSelf.hasValue() || self.n == 1\",\"optionalOldSelf\":true}", NULL,
          "{\"n\":2}", "failed rule"},
@@ -90,7 +91,8 @@ static void rules_hold_for_values_and_changes(void **state)
          "\"port\":4}]}",
          "spec.hosts[2].port: Invalid value: \"integer\": it stays"},
         {"", NULL, "{\"tags\":{\"a\":\"12\",\"b\":\"123\"}}", "spec.tags[b]: Invalid value: "},
-        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""}, /* unsupported: skipped, with an earlier warning */
+        /* Unsupported: skipped, with an earlier warning. */
+        {"{\"rule\":\"duration(self.n) == 1\"}", NULL, "{\"n\":3}", ""},
     };
     struct tt_arena *arena = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -105,7 +107,7 @@ static void rules_hold_for_values_and_changes(void **state)
         tt_issues_init(&causes, arena);
         assert_true(schema_rules_compile(arena, schema, &rules));
         schema_rules_evaluate(&causes, &rules, schema, parse(arena, now),
-                           cases[i].old != NULL ? parse(arena, old) : NULL, &work);
+                              cases[i].old != NULL ? parse(arena, old) : NULL, &work);
         assert_cause(&causes, cases[i].cause, now);
     }
 }
@@ -126,8 +128,8 @@ static void all_rules_share_one_budget(void **state)
     schema_rules_evaluate(&causes, &rules, schema, parse(arena, "[\"a\"]"), NULL, &work);
     assert_int_equal(causes.count, 0);
     schema_rules_evaluate(&causes, &rules, schema,
-                       parse(arena, "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\"]"), NULL,
-                       &work);
+                          parse(arena, "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\"]"), NULL,
+                          &work);
     assert_int_equal(causes.count, 1); /* stops at the first rule over budget */
     assert_cause(&causes, "running out of cost budget", "budget");
 }
@@ -154,7 +156,8 @@ static void invalid_rules_are_rejected(void **state)
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b'\"}", "must be a valid path"},
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".tags['a.b']x\"}", "must be a valid path"},
         {"{\"rule\":\"self.n == 1\",\"fieldPath\":\".n.\"}", "must be a valid path"},
-        {"{\"rule\":\"self.n ==\\n1\",\"message\":\"it is 1\\n\"}", ""}, /* trailing newline, as from a YAML block */
+        /* Trailing newline, as from a YAML block. */
+        {"{\"rule\":\"self.n ==\\n1\",\"message\":\"it is 1\\n\"}", ""},
         {"{\"rule\":\"self.n == 1\",\"message\":\"it\\nis 1\"}", "must not contain line breaks"},
         {"{\"rule\":\"self.n == 1\",\"optionalOldSelf\":true}", "oldSelf is not used"},
         {"{\"rule\":\"self.n ==\\n1\"}", "message must be specified"},

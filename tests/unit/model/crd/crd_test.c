@@ -339,16 +339,11 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(objects_are_defaulted_and_pruned),
-        T(invalid_values_are_rejected_with_their_path),
-        T(invalid_definitions_are_rejected),
-        T(validation_work_is_bounded),
-        T(a_name_belongs_to_the_older_definition),
-        T(tables_and_openapi_reflect_the_definition),
-        T(object_is_served_in_requested_version),
-        T(older_objects_get_new_defaults_on_read),
-        T(stored_conversions_are_not_exposed),
-        T(status_update_validates_with_new_defaults),
+        T(objects_are_defaulted_and_pruned),       T(invalid_values_are_rejected_with_their_path),
+        T(invalid_definitions_are_rejected),       T(validation_work_is_bounded),
+        T(a_name_belongs_to_the_older_definition), T(tables_and_openapi_reflect_the_definition),
+        T(object_is_served_in_requested_version),  T(older_objects_get_new_defaults_on_read),
+        T(stored_conversions_are_not_exposed),     T(status_update_validates_with_new_defaults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,16 +88,17 @@ static void initial_input_is_read_from_the_object(void **state)
     const struct tt_asl_outcome now = {.events = events, .event_count = 4};
     assert_true(tt_journal_step(&b->journal, &now));
     struct tt_str row = tt_buf_view(tt_journal_row(&b->journal));
-    assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0); /* the input is stored only in the object */
+    /* The input is stored only in the object. */
+    assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0);
     assert_int_equal(render(b, row), TT_OK);
     assert_output(b,
-                "{\"id\":1,\"previous\":0,\"timeMs\":5000,\"type\":\"ExecutionStarted\",\"key\":"
-                "\"executionStartedEventDetails\",\"details\":{\"roleArn\":\"r\",\"input\":[7]}},"
-                "{\"id\":2,\"previous\":0,\"timeMs\":5000,\"type\":\"PassStateEntered\",\"key\":"
-                "\"stateEnteredEventDetails\",\"details\":{\"name\":\"A\",\"input\":[7]}},"
-                "{\"id\":3,\"previous\":2,\"timeMs\":5000,\"type\":\"PassStateExited\",\"key\":"
-                "\"stateExitedEventDetails\",\"details\":{\"name\":\"A\",\"output\":[8]}},"
-                "{\"id\":4,\"previous\":3,\"timeMs\":5000,\"type\":\"ParallelStateStarted\"}");
+                  "{\"id\":1,\"previous\":0,\"timeMs\":5000,\"type\":\"ExecutionStarted\",\"key\":"
+                  "\"executionStartedEventDetails\",\"details\":{\"roleArn\":\"r\",\"input\":[7]}},"
+                  "{\"id\":2,\"previous\":0,\"timeMs\":5000,\"type\":\"PassStateEntered\",\"key\":"
+                  "\"stateEnteredEventDetails\",\"details\":{\"name\":\"A\",\"input\":[7]}},"
+                  "{\"id\":3,\"previous\":2,\"timeMs\":5000,\"type\":\"PassStateExited\",\"key\":"
+                  "\"stateExitedEventDetails\",\"details\":{\"name\":\"A\",\"output\":[8]}},"
+                  "{\"id\":4,\"previous\":3,\"timeMs\":5000,\"type\":\"ParallelStateStarted\"}");
 }
 
 /* Uses the row format from before ADR 0135. */

@@ -5,7 +5,7 @@
 #include "model/object/object.h"
 
 static const struct {
-    const char *file;               /* relative to tests/golden/kinds */
+    const char *file; /* relative to tests/golden/kinds */
     const char *api_version, *kind;
 } suites[] = {
     {"policies.json", "networking.k8s.io/v1", "NetworkPolicy"},
@@ -57,8 +57,8 @@ static void each_invalid_spec_has_one_issue(void **state)
     struct fixture *f = *state;
     for (size_t suite = 0; suite < sizeof suites / sizeof suites[0]; suite++) {
         TT_AUTO_FREE char *path = tt_xasprintf("tests/golden/kinds/%s", suites[suite].file);
-        const struct tt_kind *kind =
-            tt_kinds_kind(f->kinds, tt_str_c(suites[suite].api_version), tt_str_c(suites[suite].kind));
+        const struct tt_kind *kind = tt_kinds_kind(f->kinds, tt_str_c(suites[suite].api_version),
+                                                   tt_str_c(suites[suite].kind));
         struct tt_buf file = {0};
         yyjson_mut_doc *doc = NULL;
         size_t i, n;

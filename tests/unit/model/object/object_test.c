@@ -487,7 +487,7 @@ static void volume_status_update_drops_annotations(void **state)
 {
     static const struct {
         const char *kind;
-        bool is_stored;    /* the status update's annotation is stored */
+        bool is_stored; /* the status update's annotation is stored */
     } cases[] = {{"PersistentVolume", false}, {"PersistentVolumeClaim", true}};
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

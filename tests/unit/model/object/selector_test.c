@@ -143,7 +143,8 @@ static void requirement_extends_a_selector(void **state)
     assert_int_equal(
         tt_field_selector_parse(f->arena, TT_STR("spec.nodeName=n1"), &parsed, &f->err), TT_OK);
     assert_int_equal(
-        tt_field_selector_require(f->arena, parsed, "metadata.name", TT_STR("a,b"), &parsed), TT_OK);
+        tt_field_selector_require(f->arena, parsed, "metadata.name", TT_STR("a,b"), &parsed),
+        TT_OK);
     assert_true(tt_field_selector_exact(parsed, "metadata.name", &name));
     assert_true(tt_str_eq_c(name, "a,b"));
     assert_true(tt_field_selector_match(
@@ -156,9 +157,9 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(label_selectors_match),       T(bad_label_selectors_are_rejected),
-        T(selectors_of_objects_match),  T(field_selectors_match),
-        T(a_single_name_is_recognised), T(unknown_fields_and_bad_syntax_are_rejected),
+        T(label_selectors_match),          T(bad_label_selectors_are_rejected),
+        T(selectors_of_objects_match),     T(field_selectors_match),
+        T(a_single_name_is_recognised),    T(unknown_fields_and_bad_syntax_are_rejected),
         T(requirement_extends_a_selector),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -187,8 +187,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(events_convert_between_api_groups, setup, teardown),
         cmocka_unit_test_setup_teardown(fields_missing_from_v1_round_trip, setup, teardown),
-        cmocka_unit_test_setup_teardown(status_update_through_alias_keeps_spec, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(status_update_through_alias_keeps_spec, setup, teardown),
         cmocka_unit_test_setup_teardown(field_selectors_are_translated, setup, teardown),
         cmocka_unit_test_setup_teardown(stored_version_is_swapped, setup, teardown),
     };

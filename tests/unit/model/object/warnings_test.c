@@ -10,7 +10,8 @@
 #include "model/object/warnings.h"
 
 /* Writes the warnings for an object to `text`, one per line. */
-static void collect_warnings(const char *api_version, const char *kind, const char *json, struct tt_buf *text)
+static void collect_warnings(const char *api_version, const char *kind, const char *json,
+                             struct tt_buf *text)
 {
     struct tt_registry *registry = NULL;
     struct tt_issues issues;
@@ -35,15 +36,16 @@ static void ordinary_pod_has_no_warnings(void **state)
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
-    collect_warnings("v1", "Pod",
-           "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostNetwork\":true,\"affinity\":{},"
-           "\"setHostnameAsFQDN\":false,\"dnsPolicy\":\"Default\",\"volumes\":[{\"name\":\"a\","
-           "\"emptyDir\":{}},{\"name\":\"b\",\"projected\":{\"sources\":[{\"secret\":{\"name\":"
-           "\"s\"}}]}}],\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{"
-           "\"httpGet\":{\"port\":80,\"scheme\":\"HTTP\"}},\"lifecycle\":{\"preStop\":{\"exec\":{"
-           "\"command\":[\"x\"]}}},\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\","
-           "\"mountPropagation\":\"None\"}]}]}}",
-           &text);
+    collect_warnings(
+        "v1", "Pod",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostNetwork\":true,\"affinity\":{},"
+        "\"setHostnameAsFQDN\":false,\"dnsPolicy\":\"Default\",\"volumes\":[{\"name\":\"a\","
+        "\"emptyDir\":{}},{\"name\":\"b\",\"projected\":{\"sources\":[{\"secret\":{\"name\":"
+        "\"s\"}}]}}],\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{"
+        "\"httpGet\":{\"port\":80,\"scheme\":\"HTTP\"}},\"lifecycle\":{\"preStop\":{\"exec\":{"
+        "\"command\":[\"x\"]}}},\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\","
+        "\"mountPropagation\":\"None\"}]}]}}",
+        &text);
     assert_int_equal(text.len, 0);
     collect_warnings("v1", "ConfigMap", "{\"metadata\":{\"name\":\"p\"}}", &text);
     assert_int_equal(text.len, 0);
@@ -66,18 +68,19 @@ static void each_field_without_effect_is_named(void **state)
     TT_AUTO_BUF struct tt_buf expected_text;
     tt_buf_init(&text, 1 << 16);
     tt_buf_init(&expected_text, 1 << 16);
-    collect_warnings("apps/v1", "Deployment",
-           "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
-           "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"hostUsers\":false,"
-           "\"schedulingGates\":[{\"name\":\"g\"}],\"initContainers\":[{"
-           "\"name\":\"i\",\"image\":\"i\",\"restartPolicy\":\"Always\"}],\"containers\":[{"
-           "\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{\"grpc\":{\"port\":80}},"
-           "\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\"},{\"name\":\"a\",\"mountPath\":"
-           "\"/b\",\"recursiveReadOnly\":\"Enabled\"}]}],\"volumes\":[{\"name\":\"a\","
-           "\"emptyDir\":{}},{\"name\":\"n\",\"nfs\":{"
-           "\"server\":\"s\",\"path\":\"/\"}},{\"name\":\"t\",\"projected\":{\"sources\":[{"
-           "\"clusterTrustBundle\":{\"path\":\"t\"}}]}}]}}}}",
-           &text);
+    collect_warnings(
+        "apps/v1", "Deployment",
+        "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+        "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"hostUsers\":false,"
+        "\"schedulingGates\":[{\"name\":\"g\"}],\"initContainers\":[{"
+        "\"name\":\"i\",\"image\":\"i\",\"restartPolicy\":\"Always\"}],\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\",\"livenessProbe\":{\"grpc\":{\"port\":80}},"
+        "\"volumeMounts\":[{\"name\":\"a\",\"mountPath\":\"/a\"},{\"name\":\"a\",\"mountPath\":"
+        "\"/b\",\"recursiveReadOnly\":\"Enabled\"}]}],\"volumes\":[{\"name\":\"a\","
+        "\"emptyDir\":{}},{\"name\":\"n\",\"nfs\":{"
+        "\"server\":\"s\",\"path\":\"/\"}},{\"name\":\"t\",\"projected\":{\"sources\":[{"
+        "\"clusterTrustBundle\":{\"path\":\"t\"}}]}}]}}}}",
+        &text);
     for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
         tt_buf_printf(&expected_text, "%s\n", expected[i]);
     }
@@ -107,10 +110,11 @@ static void load_balancer_service_warns(void **state)
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
-    collect_warnings("v1", "Service",
-           "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"
-           "\"port\":80}]}}",
-           &text);
+    collect_warnings(
+        "v1", "Service",
+        "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"
+        "\"port\":80}]}}",
+        &text);
     assert_string_equal(
         text.ptr, "spec.type: there is no load balancer: the service is reached by its ports of "
                   "nodes\n");

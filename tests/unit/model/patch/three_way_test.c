@@ -193,8 +193,8 @@ static yyjson_mut_val *folded(struct fixture *fixture, const char *kind, yyjson_
 {
     const char *version = strcmp(kind, "Secret") == 0 ? "v1" : "apps/v1";
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
-    assert_true(tt_object_normalize(tt_kinds_kind(fixture->kinds, tt_str_c(version), tt_str_c(kind)),
-                               doc, root));
+    assert_true(tt_object_normalize(
+        tt_kinds_kind(fixture->kinds, tt_str_c(version), tt_str_c(kind)), doc, root));
     return root;
 }
 

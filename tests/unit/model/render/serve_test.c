@@ -242,7 +242,8 @@ static void openapi_v2_has_every_kind(void **state)
     assert_str(root, "/swagger", "2.0");
     assert_str(root, "/definitions/io.k8s.api.core.v1.Pod/properties/spec/allOf/0/$ref",
                "#/definitions/io.k8s.api.core.v1.PodSpec");
-    (void)at(root, "/definitions/io.k8s.api.core.v1.PodSpec/properties/containers"); /* asserts that it exists */
+    /* Asserts that it exists. */
+    (void)at(root, "/definitions/io.k8s.api.core.v1.PodSpec/properties/containers");
     assert_null(strstr(f->buf.ptr, "#/components/"));
 }
 

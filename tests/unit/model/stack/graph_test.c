@@ -148,10 +148,11 @@ static void each_spec_yields_its_order_or_error(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const char *actual = read_spec(*state, cases[i].spec);
         bool matches = cases[i].expected != NULL ? strcmp(actual, cases[i].expected) == 0
-                                               : strstr(actual, "spec.replicas") != NULL;
+                                                 : strstr(actual, "spec.replicas") != NULL;
         if (!matches) {
             print_error("%s:\n  is     %s\n  wanted %s\n", cases[i].what, actual,
-                        cases[i].expected != NULL ? cases[i].expected : "something of spec.replicas");
+                        cases[i].expected != NULL ? cases[i].expected
+                                                  : "something of spec.replicas");
             failed++;
         }
     }

@@ -125,7 +125,7 @@ static const char *plan(struct fixture *fixture, const char *objects)
 #define MAP(name, data)                                                                            \
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(name, "") ",\"data\":{" data "}}"
 #define PART(name, object) "{\"name\":\"" name "\",\"object\":" object "}"
-#define PART_MAP(name, data)                                                                       \
+#define KIND_MAP(name, data)                                                                       \
     PART(name, "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"data\":{" data "}}")
 #define SHOP(resources)                                                                            \
     "[{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\"," META(                            \
@@ -199,9 +199,9 @@ static void plain_objects_are_planned_like_apply(void **state)
 static void unknown_values_are_marked(void **state)
 {
     static const char last[] =
-        PART_MAP("last", "\"n\":\"${web.status.replicas} of ${config.data.size}\"");
-    static const char first[] = PART_MAP("first", "\"size\":\"${config.data.size}\"");
-    static const char config[] = PART_MAP("config", "\"size\":\"1\"");
+        KIND_MAP("last", "\"n\":\"${web.status.replicas} of ${config.data.size}\"");
+    static const char first[] = KIND_MAP("first", "\"size\":\"${config.data.size}\"");
+    static const char config[] = KIND_MAP("config", "\"size\":\"1\"");
     struct fixture *fixture = *state;
     const char *desired =
         tt_arena_printf(fixture->arena, SHOP("%s,%s,%s,%s"), last, config, PART("web", WEB), first);
@@ -247,7 +247,7 @@ static void parameters_of_secrets_are_not_shown(void **state)
         *state,
         "[" GIVEN(
             "\"size\":\"1\",\"word\":\"hunter2\",\"deep\":{\"a\":[\"hunter3\"]}",
-            PART("a", PASS("word")) "," PART_MAP("m", "\"s\":\"${parameters.size}\"") "," PART(
+            PART("a", PASS("word")) "," KIND_MAP("m", "\"s\":\"${parameters.size}\"") "," PART(
                 "inner", GIVEN("\"in\":\"${parameters.deep.a[0]}\"", PART("b", PASS("in"))))) "]");
     assert_non_null(strstr(text, "  spec.parameters[size] after=\"1\"\n"));
     assert_non_null(strstr(text, "  spec.parameters[word] isSecret=true\n"));
@@ -300,7 +300,7 @@ static void dependents_of_a_replaced_resource_change(void **state)
         "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("user",
                                                               MARK) ",\"data\":{\"n\":\"3\"}}");
     const char *text = plan(
-        fixture, SHOP(PART("web", WEB) "," PART_MAP("user", "\"n\":\"${web.status.replicas}\"")));
+        fixture, SHOP(PART("web", WEB) "," KIND_MAP("user", "\"n\":\"${web.status.replicas}\"")));
     assert_non_null(strstr(text, "replace default/shop web Deployment web spec.selector"));
     assert_non_null(strstr(text, "update default/shop user ConfigMap user - 2\n"
                                  "  data[n] before=\"3\" unknown=\"web.status.replicas\"\n"));
@@ -322,7 +322,7 @@ static void create_first_replacement_gets_a_new_name(void **state)
     const char *text = plan(
         fixture, SHOP("{\"name\":\"fixed\",\"replacementPolicy\":\"CreateFirst\",\"object\":{"
                       "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"immutable\":true,\"data\":{"
-                      "\"a\":\"2\"}}}," PART_MAP("user", "\"of\":\"${fixed.metadata.name}\"")));
+                      "\"a\":\"2\"}}}," KIND_MAP("user", "\"of\":\"${fixed.metadata.name}\"")));
     assert_non_null(strstr(text, "replace default/shop fixed ConfigMap fixed-2 data 2\n"
                                  "  data[a] before=\"1\" after=\"2\"\n"
                                  "create default/shop user ConfigMap user - -\n"
@@ -341,12 +341,12 @@ static void unreadable_object_is_rejected_regardless_of_content(void **state)
 
 static void unreadable_object_does_not_leak_through_a_stack(void **state)
 {
-    static const char hidden[] = PART_MAP("hidden", "");
-    static const char user[] = PART_MAP("user", "\"a\":\"${hidden.data.a}\"");
+    static const char hidden[] = KIND_MAP("hidden", "");
+    static const char user[] = KIND_MAP("user", "\"a\":\"${hidden.data.a}\"");
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/hidden", MAP("hidden", "\"a\":\"hunter2\""));
     const char *text =
-        plan(fixture, SHOP(PART_MAP("user", "\"a\":\"${configmap/hidden:data.a}\"")));
+        plan(fixture, SHOP(KIND_MAP("user", "\"a\":\"${configmap/hidden:data.a}\"")));
     assert_non_null(strstr(text, "refuse default/shop user ConfigMap user unseen -\n"));
     assert_null(strstr(text, "hunter2"));
     text = plan(fixture,
@@ -378,7 +378,7 @@ static void stack_sees_planned_state_of_earlier_objects(void **state)
 {
     static const char *const earlier[][2] = {
         {MAP("src", "\"k\":\"2\""), "configmap/src:data.k"},
-        {STACK("base", RESOURCES(PART_MAP("made", "\"k\":\"2\""))), "configmap/made:data.k"},
+        {STACK("base", RESOURCES(KIND_MAP("made", "\"k\":\"2\""))), "configmap/made:data.k"},
         {STACK("base", "\"outputs\":{\"k\":\"2\"}," RESOURCES("")), "stack/base:status.outputs.k"}};
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/src", MAP("src", "\"k\":\"1\""));
@@ -439,7 +439,7 @@ static const char *plan_record(struct fixture *fixture, const char *more, const 
         fixture,
         tt_arena_printf(
             fixture->arena,
-            SHOP(PART_MAP("new", "") ",{\"name\":\"r\"%s,\"object\":" RECORD RECORD_SPEC "}"), more,
+            SHOP(KIND_MAP("new", "") ",{\"name\":\"r\"%s,\"object\":" RECORD RECORD_SPEC "}"), more,
             name, value));
 #undef RECORD_SPEC
 #undef RECORD
@@ -471,7 +471,7 @@ static void assert_fixed(struct fixture *fixture, const char *kind, const char *
     const char *text = plan(
         fixture,
         tt_arena_printf(fixture->arena,
-                        SHOP(PART_MAP("new", "") "," PART(
+                        SHOP(KIND_MAP("new", "") "," PART(
                             "f", "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"immutable\":true,%s}")),
                         kind, data));
     const char *line =
@@ -505,10 +505,10 @@ static void certain_and_possible_replacements_are_distinguished(void **state)
 static void change_reaches_another_stack_through_an_output(void **state)
 {
 #define OUTPUTS "\"outputs\":{\"o\":\"${k.data.a}\"},"
-#define FIRST   STACK("shop", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"2\"")))
-#define SECOND  STACK("two", RESOURCES(PART_MAP("u", "\"a\":\"${stack/shop:status.outputs.o}\"")))
+#define FIRST   STACK("shop", OUTPUTS RESOURCES(KIND_MAP("k", "\"a\":\"2\"")))
+#define SECOND  STACK("two", RESOURCES(KIND_MAP("u", "\"a\":\"${stack/shop:status.outputs.o}\"")))
     struct fixture *fixture = *state;
-    put_stack(fixture, "shop", "", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"1\"")),
+    put_stack(fixture, "shop", "", OUTPUTS RESOURCES(KIND_MAP("k", "\"a\":\"1\"")),
               "\"outputs\":{\"o\":\"1\"}");
     put(fixture, "o/core/configmaps/default/k",
         "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META("k",
@@ -524,7 +524,7 @@ static void change_reaches_another_stack_through_an_output(void **state)
 
 static void change_unseen_by_an_earlier_stack_is_flagged(void **state)
 {
-#define USER STACK("shop", RESOURCES(PART_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
+#define USER STACK("shop", RESOURCES(KIND_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/given", MAP("given", "\"a\":\"1\""));
     assert_non_null(
@@ -542,7 +542,7 @@ static void out_of_band_resource_field_is_reported(void **state)
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
     assert_int_equal(tt_json_parse(fixture->arena,
-                                   TT_STR(STACK("shop", RESOURCES(PART_MAP("a", "")))),
+                                   TT_STR(STACK("shop", RESOURCES(KIND_MAP("a", "")))),
                                    TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                      0);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
@@ -552,7 +552,7 @@ static void out_of_band_resource_field_is_reported(void **state)
     tt_json_mut_write(&text, root);
     put(fixture, "o/infra.tutti.dev/stacks/default/shop", text.ptr);
     assert_non_null(
-        strstr(plan(fixture, SHOP(PART_MAP("a", ""))), "spec.resources[a].protect before=true\n"));
+        strstr(plan(fixture, SHOP(KIND_MAP("a", ""))), "spec.resources[a].protect before=true\n"));
 }
 
 /* The Stack is close to the object size limit, so its change is computed twice. */
@@ -586,35 +586,31 @@ static void editing_all_resources_of_the_largest_stack_fits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(plain_objects_are_planned_like_apply, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(plain_objects_are_planned_like_apply, setup, teardown),
         cmocka_unit_test_setup_teardown(unknown_values_are_marked, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_not_shown, setup, teardown),
         cmocka_unit_test_setup_teardown(parameters_of_secrets_are_not_shown, setup, teardown),
         cmocka_unit_test_setup_teardown(changed_stack_lists_replacements_and_removals, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(dependents_of_a_replaced_resource_change, setup, teardown),
-        cmocka_unit_test_setup_teardown(create_first_replacement_gets_a_new_name, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(create_first_replacement_gets_a_new_name, setup, teardown),
         cmocka_unit_test_setup_teardown(unreadable_object_is_rejected_regardless_of_content, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(unreadable_object_does_not_leak_through_a_stack, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(nested_stack_outputs_follow_from_its_plan, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(nested_stack_outputs_follow_from_its_plan, setup, teardown),
         cmocka_unit_test_setup_teardown(stack_sees_planned_state_of_earlier_objects, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(retaining_nested_stack_releases_its_objects, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(deleting_a_server_spares_a_stack_of_the_same_name,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(deleting_a_server_spares_a_stack_of_the_same_name, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_unknown_value_hides_no_replacement, setup, teardown),
         cmocka_unit_test_setup_teardown(change_unseen_by_an_earlier_stack_is_flagged, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(out_of_band_resource_field_is_reported, setup,
+        cmocka_unit_test_setup_teardown(out_of_band_resource_field_is_reported, setup, teardown),
+        cmocka_unit_test_setup_teardown(editing_all_resources_of_the_largest_stack_fits, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(editing_all_resources_of_the_largest_stack_fits,
-                                        setup, teardown),
         cmocka_unit_test_setup_teardown(certain_and_possible_replacements_are_distinguished, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(change_reaches_another_stack_through_an_output, setup,

@@ -33,7 +33,8 @@ static void snapshot_is_deferred_only_below_the_log_limit(void **state)
     const struct burst burst = {.is_active = true};
     assert_false(burst_defers_snapshot(&calm, DUE, DUE, UINT64_MAX));
     assert_true(burst_defers_snapshot(&burst, DUE, DUE, UINT64_MAX));
-    assert_true(burst_defers_snapshot(&burst, (uint64_t)BURST_LOG_TIMES * DUE - 1, DUE, UINT64_MAX));
+    assert_true(
+        burst_defers_snapshot(&burst, (uint64_t)BURST_LOG_TIMES * DUE - 1, DUE, UINT64_MAX));
     assert_false(burst_defers_snapshot(&burst, (uint64_t)BURST_LOG_TIMES * DUE, DUE, UINT64_MAX));
     assert_false(burst_defers_snapshot(&burst, DUE, DUE, (uint64_t)BURST_LOG_TIMES * DUE));
 }

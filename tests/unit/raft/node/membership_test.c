@@ -65,7 +65,8 @@ static void damaged_encoding_is_rejected_without_overread(void **state)
     assert_int_equal(tt_membership_encode(&before, &bytes, NULL), 0);
     struct tt_membership after;
     for (size_t size = 0; size + 8 <= bytes->size; size++) {
-        char *copy = tt_xmemdup(bytes->ptr, size + (size == 0)); /* exact size, so ASan detects an overread */
+        /* Exact size, so ASan detects an overread. */
+        char *copy = tt_xmemdup(bytes->ptr, size + (size == 0));
         assert_int_not_equal(tt_membership_decode(tt_str(copy, size), &after, NULL), 0);
         tt_free(copy);
     }

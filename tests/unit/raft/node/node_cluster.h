@@ -42,7 +42,7 @@ struct server {
     struct tt_msg **log_last;
     uint64_t leading;                         /* term in which it leads; 0 if it does not */
     uint64_t removed_index;                   /* as reported by the node */
-    int fatal_code;                                /* code of the fatal error; 0 if none */
+    int fatal_code;                           /* code of the fatal error; 0 if none */
     size_t snapshot_takes;                    /* snapshots started; the test completes them */
     struct tt_node_snapshot *snapshot_taking; /* most recently started snapshot */
     uint64_t log_kept_from;                   /* from the last SNAPSHOT record */

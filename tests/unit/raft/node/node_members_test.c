@@ -6,7 +6,8 @@ enum { NON_MEMBER = 4000, FAR = 1000 };
 
 /* Delivers a frame from the peer `from`, as if the transport had accepted it. The frame claims a
  * complete log, so that the receiver does not suspect a stale disk. */
-static void send_message(struct server *to, uint64_t from, Tt__Peer__Message *message, const char *payload)
+static void send_message(struct server *to, uint64_t from, Tt__Peer__Message *message,
+                         const char *payload)
 {
     message->ballot = 2 * FAR;
     message->stored = message->kept = FAR;
@@ -124,7 +125,7 @@ static void request_read_index(struct server *to, uint64_t from)
 
 /* Announces a configuration of `members` at `index`. */
 static void announce_config(struct server *to, uint64_t from, uint64_t index,
-                 const struct tt_membership *members)
+                            const struct tt_membership *members)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__MemberInfo info = TT__PEER__MEMBER_INFO__INIT;
@@ -298,7 +299,8 @@ static void only_a_member_with_a_log_vouches_for_others(void **state)
     announce_config(leader, NON_MEMBER, 900, &more);
     announce_config(leader, 4, 900, &more);
     assert_false(tt_node_is_member(leader->node, NON_MEMBER, "x"));
-    announce_config(leader, leader->id % 3 + 1, 1, &more); /* older than the leader's configuration */
+    /* Older than the leader's configuration. */
+    announce_config(leader, leader->id % 3 + 1, 1, &more);
     assert_false(tt_node_is_member(leader->node, NON_MEMBER, "x"));
     announce_config(leader, leader->id % 3 + 1, 900, &more);
     assert_true(tt_node_is_member(leader->node, NON_MEMBER, "x"));

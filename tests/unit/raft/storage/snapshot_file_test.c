@@ -114,7 +114,7 @@ static void chunked_transfer_yields_the_same_file(void **state)
         struct tt_buf chunk;
         tt_buf_init(&chunk, 1 << 20);
         assert_int_equal(tt_snapshot_file_read_raw(file, tt_snapshot_file_receiver_offset(receiver),
-                                                50021, &chunk, NULL),
+                                                   50021, &chunk, NULL),
                          0);
         assert_int_equal(tt_snapshot_file_receiver_append(receiver, tt_buf_view(&chunk), NULL), 0);
         tt_buf_fini(&chunk);

@@ -159,7 +159,8 @@ static void chunks_outlive_their_frame(void **state)
     struct tt_bytes *last = peer_payload_take(&attachment, 3);
     assert_ptr_equal(large->ptr, end - 503); /* no copy */
     assert_ptr_equal(last->ptr, end - 3);
-    assert_true(small->ptr < frame->ptr || small->ptr >= end); /* copied, so it does not pin the frame */
+    /* Copied, so it does not pin the frame. */
+    assert_true(small->ptr < frame->ptr || small->ptr >= end);
     peer_message_free(message);
     tt_bytes_unref(frame);
     assert_true(tt_str_eq(tt_bytes_view(small), TT_STR("ab")));
@@ -171,7 +172,7 @@ static void chunks_outlive_their_frame(void **state)
 }
 
 static int round_trip_forward(const uint32_t *sizes, size_t size_count, size_t timeout_count,
-                           const char *commands)
+                              const char *commands)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__Forward forward = TT__PEER__FORWARD__INIT;
@@ -265,7 +266,8 @@ static void frame_of_another_cluster_is_rejected(void **state)
     assert_int_equal(decode(frame, &again), TT_EPROTO);
     tt_bytes_unref(frame);
     assert_int_not_equal(peer_cluster_hash("a"), peer_cluster_hash("b"));
-    assert_int_equal(peer_cluster_hash("a"), UINT64_C(0xaf63dc4c8601ec8c)); /* part of the wire format */
+    /* Part of the wire format. */
+    assert_int_equal(peer_cluster_hash("a"), UINT64_C(0xaf63dc4c8601ec8c));
 }
 
 static void a_snapshot_survives_the_wire(void **state)

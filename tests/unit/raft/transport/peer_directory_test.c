@@ -129,13 +129,15 @@ static void damaged_directory_is_reported_as_corrupt(void **state)
         assert_int_equal(tt_disk_replace(world->disk, "m", "peers", tt_buf_view(&bytes), NULL),
                          TT_OK);
         directory = NULL;
-        assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL), TT_ECORRUPT);
+        assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL),
+                         TT_ECORRUPT);
         bytes.ptr[i] ^= 1;
     }
     assert_int_equal(tt_disk_replace(world->disk, "m", "peers",
                                      tt_str_head(tt_buf_view(&bytes), bytes.len - 1), NULL),
                      TT_OK);
-    assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL), TT_ECORRUPT);
+    assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL),
+                     TT_ECORRUPT);
     tt_buf_fini(&bytes);
 }
 

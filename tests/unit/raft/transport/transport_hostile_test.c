@@ -47,9 +47,11 @@ static void non_member_is_refused_until_it_is_added(void **state)
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     send_text(world, 2, 1, 1);
     const uint64_t refused_count = world->nodes[1].stats.refused_count;
-    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1); /* also rejected with a frame queued */
+    /* Also rejected with a frame queued. */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1);
     assert_false(world->nodes[2].reachable[1]);
-    assert_int_equal(tt_peer_directory_get(world->nodes[1].directory, 2), 0); /* it is not recorded */
+    /* It is not recorded. */
+    assert_int_equal(tt_peer_directory_get(world->nodes[1].directory, 2), 0);
     node_set_peers(world, 1, 2);
     WAIT_UNTIL(world, all_reachable(world, 2));
     assert_int_equal(world->nodes[1].text_count, 0);

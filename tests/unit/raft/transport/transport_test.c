@@ -33,7 +33,8 @@ static void snapshot_chunks_do_not_delay_a_heartbeat(void **state)
 {
     enum { CHUNKS = 24, CHUNK_SIZE = 512 << 10 };
     struct world *world = *state;
-    world->overrides.receive_window_size = 256 << 10; /* each chunk waits for the core's confirmation */
+    /* Each chunk waits for the core's confirmation. */
+    world->overrides.receive_window_size = 256 << 10;
     cluster_up(world, 2);
     for (int i = 0; i < CHUNKS; i++) {
         send_blob(world, 1, 2, TT_TRANSPORT_BULK, CHUNK_SIZE);
@@ -211,7 +212,8 @@ static void removal_notice_from_a_non_voter_is_ignored(void **state)
     struct tt_member sender = member_of(world, 1);
     sender.role = TT_ROLE_SPARE;
     tt_transport_set_peers(world->nodes[3].transport, &sender, 1);
-    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1); /* node 3 reconnected after the notice */
+    /* Node 3 reconnected after the notice. */
+    WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     assert_int_equal(world->nodes[3].removed_index, 0);
     sender.role = TT_ROLE_VOTER;
     tt_transport_set_peers(world->nodes[3].transport, &sender, 1);

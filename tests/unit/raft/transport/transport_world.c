@@ -77,7 +77,7 @@ void node_up_as(struct world *world, uint64_t id, uint64_t claimed_id)
     config.cluster_id = CLUSTER_ID;
     config.incarnation = config.incarnation != 0 ? config.incarnation : 100 + id;
     fixture_must(tt_peer_directory_open(tt_disk_memory_disk(world->disks[id]), "member", CLUSTER_ID,
-                                   &node->directory, &err),
+                                        &node->directory, &err),
                  &err);
     config.peer_directory = node->directory;
     config.incarnation_mismatch = on_disowned;

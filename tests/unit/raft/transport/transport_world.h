@@ -46,7 +46,7 @@ struct world {
     struct tt_disk_memory *disks[NODES + 1]; /* disks for the peer directories */
     uint16_t ports[NODES + 1];               /* by id; reserved while a node is down */
     int port_fds[NODES + 1];                 /* sockets that reserve the ports */
-    struct tt_transport_config overrides;        /* limits for the next node_up */
+    struct tt_transport_config overrides;    /* limits for the next node_up */
 };
 
 struct tt_member member_of(const struct world *world, uint64_t id);

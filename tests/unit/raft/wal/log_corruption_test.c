@@ -59,7 +59,7 @@ static int teardown(void **state)
 /* Opens the log on `damaged`, asserts that it is intact or rejected as corrupt, and frees
  * `damaged`. */
 static void expect_intact_or_rejected(struct matrix *m, struct tt_disk_memory *damaged,
-                                     const char *path, const char *how, size_t at)
+                                      const char *path, const char *how, size_t at)
 {
     const struct tt_wal_config config = log_config(damaged);
     struct tt_wal *wal = NULL;

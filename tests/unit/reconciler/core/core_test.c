@@ -1,4 +1,5 @@
-/* Namespaces empty themselves before they go; dependents follow their owners. */
+/* Tests the core controllers: a namespace is emptied before it is removed, and dependents are
+ * deleted with their owners. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "reconciler/core/core.h"
@@ -29,7 +30,7 @@ static bool exists(struct world *world, struct tt_object_ref ref)
     return view.item != NULL;
 }
 
-/* uid of an object, into out. */
+/* Copies the object's uid into `out`. */
 static void uid_of(struct world *world, struct tt_object_ref ref, char out[64])
 {
     struct tt_pass *pass = world_pass(world);
@@ -55,7 +56,7 @@ static struct tt_object_ref config_map(const char *name)
     return world_ref("", "configmaps", "shop", name);
 }
 
-static void a_deleted_namespace_goes_when_it_is_empty(void **state)
+static void deleted_namespace_is_removed_once_empty(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"a\"}}");
@@ -64,12 +65,12 @@ static void a_deleted_namespace_goes_when_it_is_empty(void **state)
     assert_true(exists(world, world_ref("", "namespaces", "", "shop")));
     world_settle(world);
     assert_false(exists(world, config_map("a")));
-    world->now_ms += 2000; /* the requeue */
+    world->now_ms += 2000; /* wait for the requeue */
     world_settle(world);
     assert_false(exists(world, world_ref("", "namespaces", "", "shop")));
 }
 
-/* What the Namespace's conditions say, and that they are true. */
+/* Asserts that the Namespace's condition at `index` is true and has `message`. */
 static void assert_condition(struct world *world, size_t index, const char *message)
 {
     struct tt_pass *pass = world_pass(world);
@@ -114,8 +115,8 @@ static void manage_nothing(struct tt_object *state)
         tt_json_set(state->doc, state->root, "status.resources", yyjson_mut_sint(state->doc, 0)));
 }
 
-/* Its first resource was written down in the moment that the namespace was deleted. */
-static void what_terraform_manages_outlives_its_namespace(void **state)
+/* Simulates a state whose first resource was recorded just as the namespace was deleted. */
+static void terraform_state_in_use_blocks_namespace_deletion(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref web = world_ref("infra.tutti.dev", "terraformstates", "shop", "web");
@@ -142,7 +143,7 @@ static void what_terraform_manages_outlives_its_namespace(void **state)
     assert_false(exists(world, world_ref("", "namespaces", "", "shop")));
 }
 
-static void dependents_go_after_their_owner(void **state)
+static void dependents_are_deleted_after_their_owner(void **state)
 {
     struct world *world = *state;
     char uid[64];
@@ -193,7 +194,7 @@ static size_t count_effects(struct world *world)
     return count;
 }
 
-static void effects_go_with_an_object_that_was_not_let_go(void **state)
+static void effects_of_a_deleted_object_are_collected(void **state)
 {
     struct world *world = *state;
     char uid[64];
@@ -209,12 +210,13 @@ static void effects_go_with_an_object_that_was_not_let_go(void **state)
     world_delete(world, config_map("goes"));
     world_settle(world);
     assert_int_equal(count_effects(world), 1);
-    put_effect(world, uid, "late"); /* by a plan that did not know yet */
+    put_effect(world, uid, "late"); /* written by a pass that missed the deletion */
     world_settle(world);
     assert_int_equal(count_effects(world), 1);
 }
 
-/* Creates a Namespace "data" (or, in `ns`, a ConfigMap "data") that this owner keeps. */
+/* Creates a ConfigMap "data" in `ns`, or a Namespace "data" if `ns` is empty, with the given owner
+ * reference. */
 static void create_data(struct world *world, const char *ns, const char *owner)
 {
     char json[512];
@@ -235,16 +237,17 @@ static const char *reference(struct world *world, const char *kind, const char *
 
 #define CONFIG_MAP "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\""
 
-/* Whoever owns from where a reference cannot lead holds what it is said to own, and is told. */
-static void what_cannot_be_resolved_is_never_collected(void **state)
+/* A dependent whose owner reference cannot be resolved is kept, and an Event reports the
+ * reference. */
+static void dependent_of_an_unresolvable_owner_is_kept(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref owner = config_map("owner");
     const struct {
-        const char *ns;     /* of the dependent */
-        const char *kind;   /* as the reference says */
-        const char *name;   /* likewise */
-        const char *reason; /* of the Event */
+        const char *ns;     /* the dependent's namespace */
+        const char *kind;   /* apiVersion and kind in the reference */
+        const char *name;   /* name in the reference */
+        const char *reason; /* expected Event */
     } cases[] = {
         {"", CONFIG_MAP, "owner", "Namespace/data Warning OwnerRefInvalidNamespace"},
         {"", "\"apiVersion\":\"v9\",\"kind\":\"ConfigMap\"", "owner",
@@ -270,14 +273,14 @@ static void what_cannot_be_resolved_is_never_collected(void **state)
         world->now_ms += 2000;
         world_settle(world);
     }
-    /* Nor does the end of its owner, which nobody can look up, take a Namespace along. */
+    /* Deleting an owner that the reference cannot resolve does not delete the Namespace either. */
     create_data(world, "", reference(world, CONFIG_MAP, "owner", owner));
     world_delete(world, owner);
     world_settle(world);
     assert_true(exists(world, world_ref("", "namespaces", "", "data")));
 }
 
-/* As a DELETE with this propagationPolicy would. */
+/* Deletes the owner as a DELETE request with this propagationPolicy would. */
 static void delete_owner(struct world *world, enum tt_propagation propagation)
 {
     struct tt_pass *pass = world_pass(world);
@@ -311,7 +314,7 @@ static void foreground_deletion_waits_for_the_dependents(void **state)
     assert_false(exists(world, config_map("owner")));
 }
 
-static void orphaned_dependents_stay(void **state)
+static void orphaned_dependents_are_kept(void **state)
 {
     struct world *world = *state;
     char uid[64];
@@ -328,7 +331,7 @@ static void orphaned_dependents_stay(void **state)
     assert_true(exists(world, config_map("child")));
 }
 
-static void another_owner_keeps_what_one_deletes_in_the_foreground(void **state)
+static void foreground_deletion_keeps_shared_dependents(void **state)
 {
     struct world *world = *state;
     char owners[2][256];
@@ -354,12 +357,12 @@ static void another_owner_keeps_what_one_deletes_in_the_foreground(void **state)
     assert_true(exists(world, config_map("child")));
 }
 
-/* Of three children this collector remembers one. */
-static void more_dependents_than_are_remembered_are_orphaned_too(void **state)
+/* The garbage collector is limited to tracking one of the three dependents. */
+static void untracked_dependents_are_orphaned_too(void **state)
 {
     struct world *world = world_new();
     char uid[64];
-    (void)state; /* its collector remembers more */
+    (void)state; /* the fixture's collector has a higher limit */
     world_add(world, tt_gc_controller_new(1));
     world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
     uid_of(world, config_map("owner"), uid);
@@ -374,7 +377,7 @@ static void more_dependents_than_are_remembered_are_orphaned_too(void **state)
         world_settle(world);
     }
     assert_false(exists(world, config_map("owner")));
-    /* The next leader looks at each of them again. */
+    /* The next leader checks each dependent again. */
     tt_controller_free(world->controllers[0]);
     world->controllers[0] = tt_gc_controller_new(TT_GC_OWNERS_MAX);
     world->cursor.next_revision = 1;
@@ -385,7 +388,7 @@ static void more_dependents_than_are_remembered_are_orphaned_too(void **state)
     world_free(world);
 }
 
-/* ---- sealed objects ---- */
+/* ---- encrypted objects ---- */
 
 enum { MASK = 0x55 };
 
@@ -420,7 +423,7 @@ static int close_masked(const struct tt_pass_seal *seal, struct tt_str key, stru
     return TT_OK;
 }
 
-static int setup_sealed(void **state)
+static int setup_encrypted(void **state)
 {
     static const struct tt_pass_seal seal = {open_masked, close_masked, NULL};
     int r = setup(state);
@@ -433,7 +436,8 @@ static struct tt_object_ref secret(const char *name)
     return world_ref("", "secrets", "shop", name);
 }
 
-/* metadata: further members. */
+/* Creates a Secret and asserts that it is stored encrypted. `metadata` holds additional JSON
+ * members. */
 static void create_secret(struct world *world, const char *name, const char *metadata)
 {
     char json[512];
@@ -448,7 +452,7 @@ static void create_secret(struct world *world, const char *name, const char *met
     tt_pass_free(pass);
 }
 
-static void secrets_go_after_their_owner(void **state)
+static void secrets_are_deleted_after_their_owner(void **state)
 {
     struct world *world = *state;
     char uid[64];
@@ -469,7 +473,7 @@ static void secrets_go_after_their_owner(void **state)
     assert_true(exists(world, secret("free")));
 }
 
-static void a_secret_owns_as_others_do(void **state)
+static void secret_can_be_an_owner(void **state)
 {
     struct world *world = *state;
     char uid[64];
@@ -505,13 +509,14 @@ static void a_secrets_finalizer_holds_its_namespace(void **state)
     const struct tt_object_ref ref = secret("held");
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_true(tt_view_is_deleting(&view));
-    assert_int_equal(view.item->value.codec, TT_CODEC_SEALED); /* as it was written back */
+    /* Still encrypted after the update. */
+    assert_int_equal(view.item->value.codec, TT_CODEC_SEALED);
     assert_true(tt_str_eq_c(tt_view_str(&view, "data.a"), "Yg=="));
     tt_pass_free(pass);
 }
 
-/* What an observer opened is gone from its scratch with the next reset. */
-static void an_opened_secret_is_overwritten(void **state)
+/* Plaintext that an observer decrypted is wiped when its scratch arena is reset. */
+static void decrypted_secret_is_wiped(void **state)
 {
     struct world *world = *state;
     create_secret(world, "opened", "");
@@ -540,8 +545,8 @@ static bool has_metadata(struct world *world, const struct tt_item *item, const 
     return found != 0;
 }
 
-/* Only a member of metadata itself counts, whatever strings and objects hold. */
-static void a_member_of_metadata_is_told_from_its_name_elsewhere(void **state)
+/* Only direct members of metadata match, not the same name inside strings or nested objects. */
+static void only_direct_metadata_members_match(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "shop",
@@ -552,16 +557,16 @@ static void a_member_of_metadata_is_told_from_its_name_elsewhere(void **state)
                  "{\"metadata\":{\"name\":\"has\",\"annotations\":{\"a\":\"\\\"}\\\\\"},"
                  "\"finalizers\":[\"a.b/c\"]}}");
     struct tt_pass *pass = world_pass(world);
-    struct tt_view says;
+    struct tt_view decoy;
     struct tt_view has;
-    const struct tt_object_ref says_ref = config_map("says");
+    const struct tt_object_ref decoy_ref = config_map("says");
     const struct tt_object_ref has_ref = config_map("has");
-    assert_int_equal(tt_pass_get(pass, &says_ref, &says, NULL), 0);
+    assert_int_equal(tt_pass_get(pass, &decoy_ref, &decoy, NULL), 0);
     assert_int_equal(tt_pass_get(pass, &has_ref, &has, NULL), 0);
     assert_false(has_metadata(world, NULL, "finalizers"));
-    assert_false(has_metadata(world, says.item, "finalizers"));
-    assert_false(has_metadata(world, says.item, "ownerReferences"));
-    assert_true(has_metadata(world, says.item, "annotations"));
+    assert_false(has_metadata(world, decoy.item, "finalizers"));
+    assert_false(has_metadata(world, decoy.item, "ownerReferences"));
+    assert_true(has_metadata(world, decoy.item, "annotations"));
     assert_true(has_metadata(world, has.item, "finalizers"));
     assert_false(has_metadata(world, has.item, "finalizer"));
     tt_pass_free(pass);
@@ -572,7 +577,7 @@ static struct tt_object_ref event(const char *name)
     return world_ref("", "events", "shop", name);
 }
 
-/* times: further members of the Event. */
+/* Creates an Event. `times` holds additional JSON members. */
 static void create_event(struct world *world, const char *name, const char *times)
 {
     char json[512];
@@ -582,14 +587,14 @@ static void create_event(struct world *world, const char *name, const char *time
     world_create(world, "v1", "Event", "shop", json);
 }
 
-static void see_again(struct tt_object *object)
+static void repeat_event(struct tt_object *object)
 {
-    /* 22:43:20, half an hour after the world began */
+    /* 22:43:20 is half an hour after the world's start time. */
     assert_true(tt_json_set_str(object->doc, object->root, "lastTimestamp",
                                 TT_STR("2023-11-14T22:43:20Z")));
 }
 
-static void events_go_an_hour_after_their_last_time(void **state)
+static void events_expire_an_hour_after_their_last_timestamp(void **state)
 {
     struct world *world = *state;
     create_event(world, "once", "");
@@ -597,7 +602,7 @@ static void events_go_an_hour_after_their_last_time(void **state)
     create_event(world, "future", ",\"lastTimestamp\":\"2033-01-01T00:00:00Z\"");
     world_settle(world);
     world->now_ms += 1800000;
-    world_edit(world, event("again"), see_again);
+    world_edit(world, event("again"), repeat_event);
     world_settle(world);
     world->now_ms += 1799000;
     world_settle(world);
@@ -605,14 +610,14 @@ static void events_go_an_hour_after_their_last_time(void **state)
     world->now_ms += 2000;
     world_settle(world);
     assert_false(exists(world, event("once")));
-    assert_false(exists(world, event("future"))); /* nobody lives longer for a wrong clock */
+    assert_false(exists(world, event("future"))); /* a future timestamp does not extend the TTL */
     assert_true(exists(world, event("again")));
     world->now_ms += 1800000;
     world_settle(world);
     assert_false(exists(world, event("again")));
 }
 
-/* The leader that plans is behind the server that wrote it and the one that reported it. */
+/* The leader's clock is behind those of the server that wrote the Event and of its reporter. */
 static void an_event_from_a_clock_ahead_lives_its_hour(void **state)
 {
     struct world *world = *state;
@@ -622,7 +627,7 @@ static void an_event_from_a_clock_ahead_lives_its_hour(void **state)
     world->now_ms = now_ms;
     world_settle(world);
     assert_true(exists(world, event("ahead")));
-    world->now_ms = now_ms + 3600000; /* its times are in the past by now */
+    world->now_ms = now_ms + 3600000; /* its timestamps are now in the past */
     world_settle(world);
     assert_true(exists(world, event("ahead")));
     world->now_ms = now_ms + 120000 + 3601000;
@@ -630,47 +635,49 @@ static void an_event_from_a_clock_ahead_lives_its_hour(void **state)
     assert_false(exists(world, event("ahead")));
 }
 
-/* ---- what every namespace has ---- */
+/* ---- default objects of every namespace ---- */
 
-struct home {
+struct account_fixture {
     struct world *world;
-    struct tt_cell *authority;
+    struct tt_cell *ca;
 };
 
-static void tell_authority(struct home *home, const char *text)
+static void set_ca(struct account_fixture *account_fixture, const char *text)
 {
     TT_AUTO_FREE struct tt_ca_bundle *now = TT_NEW(struct tt_ca_bundle);
     now->size = strlen(text);
     memcpy(now->text, text, now->size);
-    tt_cell_write(home->authority, now);
+    tt_cell_write(account_fixture->ca, now);
 }
 
-static int home_up(void **state)
+static int account_setup(void **state)
 {
-    struct home *home = TT_NEW(struct home);
-    home->authority = tt_cell_new(sizeof(struct tt_ca_bundle));
-    tell_authority(home, "first");
-    home->world = world_new();
-    world_add(home->world, tt_account_controller_new(home->authority));
-    world_create(home->world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"kube-system\"}}");
-    world_create(home->world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"shop\"}}");
-    world_settle(home->world);
-    *state = home;
+    struct account_fixture *account_fixture = TT_NEW(struct account_fixture);
+    account_fixture->ca = tt_cell_new(sizeof(struct tt_ca_bundle));
+    set_ca(account_fixture, "first");
+    account_fixture->world = world_new();
+    world_add(account_fixture->world, tt_account_controller_new(account_fixture->ca));
+    world_create(account_fixture->world, "v1", "Namespace", "",
+                 "{\"metadata\":{\"name\":\"kube-system\"}}");
+    world_create(account_fixture->world, "v1", "Namespace", "",
+                 "{\"metadata\":{\"name\":\"shop\"}}");
+    world_settle(account_fixture->world);
+    *state = account_fixture;
     return 0;
 }
 
-static int home_down(void **state)
+static int account_teardown(void **state)
 {
-    struct home *home = *state;
-    world_free(home->world);
-    tt_cell_free(home->authority);
-    tt_free(home);
+    struct account_fixture *account_fixture = *state;
+    world_free(account_fixture->world);
+    tt_cell_free(account_fixture->ca);
+    tt_free(account_fixture);
     return 0;
 }
 
-static void assert_authority(struct home *home, const char *ns, const char *text)
+static void assert_ca(struct account_fixture *account_fixture, const char *ns, const char *text)
 {
-    struct tt_pass *pass = world_pass(home->world);
+    struct tt_pass *pass = world_pass(account_fixture->world);
     struct tt_view view;
     const struct tt_object_ref ref = world_ref("", "configmaps", ns, "kube-root-ca.crt");
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
@@ -681,76 +688,78 @@ static void assert_authority(struct home *home, const char *ns, const char *text
     tt_pass_free(pass);
 }
 
-static void every_namespace_has_an_account_and_the_authority(void **state)
+static void every_namespace_has_an_account_and_the_ca(void **state)
 {
-    struct home *home = *state;
+    struct account_fixture *account_fixture = *state;
     const struct tt_object_ref account = world_ref("", "serviceaccounts", "shop", "default");
-    assert_true(exists(home->world, account));
-    assert_authority(home, "shop", "first");
-    assert_authority(home, "kube-system", "first");
-    world_delete(home->world, account);
-    world_delete(home->world, world_ref("", "configmaps", "shop", "kube-root-ca.crt"));
-    assert_false(exists(home->world, account));
-    world_settle(home->world);
-    assert_true(exists(home->world, account));
-    assert_authority(home, "shop", "first");
+    assert_true(exists(account_fixture->world, account));
+    assert_ca(account_fixture, "shop", "first");
+    assert_ca(account_fixture, "kube-system", "first");
+    world_delete(account_fixture->world, account);
+    world_delete(account_fixture->world, world_ref("", "configmaps", "shop", "kube-root-ca.crt"));
+    assert_false(exists(account_fixture->world, account));
+    world_settle(account_fixture->world);
+    assert_true(exists(account_fixture->world, account));
+    assert_ca(account_fixture, "shop", "first");
 }
 
-static void a_new_authority_reaches_every_namespace(void **state)
+static void new_ca_reaches_every_namespace(void **state)
 {
-    struct home *home = *state;
-    tell_authority(home, "first and second");
-    home->world->now_ms += 6000; /* it looks now and then: no object has changed */
-    world_settle(home->world);
-    assert_authority(home, "shop", "first and second");
-    assert_authority(home, "kube-system", "first and second");
+    struct account_fixture *account_fixture = *state;
+    set_ca(account_fixture, "first and second");
+    account_fixture->world->now_ms += 6000; /* polled, because no object has changed */
+    world_settle(account_fixture->world);
+    assert_ca(account_fixture, "shop", "first and second");
+    assert_ca(account_fixture, "kube-system", "first and second");
 }
 
-static void nothing_is_put_into_a_namespace_that_goes(void **state)
+static void terminating_namespace_gets_no_default_objects(void **state)
 {
-    struct home *home = *state;
-    world_create(home->world, "v1", "Namespace", "",
+    struct account_fixture *account_fixture = *state;
+    world_create(account_fixture->world, "v1", "Namespace", "",
                  "{\"metadata\":{\"name\":\"going\",\"finalizers\":[\"example.com/wait\"]}}");
-    world_delete(home->world, world_ref("", "namespaces", "", "going"));
-    world_settle(home->world);
-    assert_false(exists(home->world, world_ref("", "serviceaccounts", "going", "default")));
+    world_delete(account_fixture->world, world_ref("", "namespaces", "", "going"));
+    world_settle(account_fixture->world);
+    assert_false(
+        exists(account_fixture->world, world_ref("", "serviceaccounts", "going", "default")));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_deleted_namespace_goes_when_it_is_empty, setup, teardown),
+        cmocka_unit_test_setup_teardown(deleted_namespace_is_removed_once_empty, setup, teardown),
         cmocka_unit_test_setup_teardown(a_finalizer_inside_holds_the_namespace, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_terraform_manages_outlives_its_namespace, setup,
+        cmocka_unit_test_setup_teardown(terraform_state_in_use_blocks_namespace_deletion, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(dependents_go_after_their_owner, setup, teardown),
+        cmocka_unit_test_setup_teardown(dependents_are_deleted_after_their_owner, setup, teardown),
         cmocka_unit_test_setup_teardown(an_owner_with_another_uid_is_no_owner, setup, teardown),
-        cmocka_unit_test_setup_teardown(effects_go_with_an_object_that_was_not_let_go, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(effects_of_a_deleted_object_are_collected, setup, teardown),
         cmocka_unit_test_setup_teardown(foreground_deletion_waits_for_the_dependents, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(orphaned_dependents_stay, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_cannot_be_resolved_is_never_collected, setup,
+        cmocka_unit_test_setup_teardown(orphaned_dependents_are_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(dependent_of_an_unresolvable_owner_is_kept, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(another_owner_keeps_what_one_deletes_in_the_foreground,
-                                        setup, teardown),
-        cmocka_unit_test(more_dependents_than_are_remembered_are_orphaned_too),
-        cmocka_unit_test_setup_teardown(secrets_go_after_their_owner, setup_sealed, teardown),
-        cmocka_unit_test_setup_teardown(a_secret_owns_as_others_do, setup_sealed, teardown),
-        cmocka_unit_test_setup_teardown(a_secrets_finalizer_holds_its_namespace, setup_sealed,
+        cmocka_unit_test_setup_teardown(foreground_deletion_keeps_shared_dependents, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_opened_secret_is_overwritten, setup_sealed, teardown),
-        cmocka_unit_test_setup_teardown(a_member_of_metadata_is_told_from_its_name_elsewhere,
-                                        setup_sealed, teardown),
-        cmocka_unit_test_setup_teardown(events_go_an_hour_after_their_last_time, setup, teardown),
+        cmocka_unit_test(untracked_dependents_are_orphaned_too),
+        cmocka_unit_test_setup_teardown(secrets_are_deleted_after_their_owner, setup_encrypted,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(secret_can_be_an_owner, setup_encrypted, teardown),
+        cmocka_unit_test_setup_teardown(a_secrets_finalizer_holds_its_namespace, setup_encrypted,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(decrypted_secret_is_wiped, setup_encrypted, teardown),
+        cmocka_unit_test_setup_teardown(only_direct_metadata_members_match, setup_encrypted,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(events_expire_an_hour_after_their_last_timestamp, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_event_from_a_clock_ahead_lives_its_hour, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(every_namespace_has_an_account_and_the_authority, home_up,
-                                        home_down),
-        cmocka_unit_test_setup_teardown(a_new_authority_reaches_every_namespace, home_up,
-                                        home_down),
-        cmocka_unit_test_setup_teardown(nothing_is_put_into_a_namespace_that_goes, home_up,
-                                        home_down),
+        cmocka_unit_test_setup_teardown(every_namespace_has_an_account_and_the_ca, account_setup,
+                                        account_teardown),
+        cmocka_unit_test_setup_teardown(new_ca_reaches_every_namespace, account_setup,
+                                        account_teardown),
+        cmocka_unit_test_setup_teardown(terminating_namespace_gets_no_default_objects,
+                                        account_setup, account_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-/* What bounds a namespace, as its users see it: admission and the reconciler that sums up. */
+/* Tests the user-visible behaviour of namespace limits: admission, and the controller that totals
+ * usage. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "reconciler/core/core.h"
@@ -20,7 +21,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Creates an object as a client would; what refuses it lies in err. */
+/* Creates an object as a client would. On rejection, `err` holds the reason. */
 static int try_create(struct world *world, const char *api_version, const char *kind,
                       const char *json, struct tt_err *err)
 {
@@ -70,14 +71,14 @@ static void finish(struct tt_object *pod)
     assert_true(tt_json_set_str(pod->doc, pod->root, "status.phase", TT_STR("Succeeded")));
 }
 
-static void later(struct world *world)
+static void settle_usage(struct world *world)
 {
-    world_run(world);     /* sees what went */
-    world->now_ms += 200; /* and sums up a moment later */
+    world_run(world);     /* observes the deletions */
+    world->now_ms += 200; /* usage is totalled shortly afterwards */
     world_settle(world);
 }
 
-static void a_quota_bounds_what_a_namespace_takes(void **state)
+static void quota_limits_namespace_usage(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -91,7 +92,7 @@ static void a_quota_bounds_what_a_namespace_takes(void **state)
     assert_text(world, "resourcequotas", "q", "status.used.configmaps", "1");
     assert_int_equal(try_pod(world, "a", cpu, "", &err), 0);
     assert_int_equal(try_pod(world, "b", cpu, "", &err), 0);
-    assert_text(world, "resourcequotas", "q", "status.used.cpu", "600m"); /* at once */
+    assert_text(world, "resourcequotas", "q", "status.used.cpu", "600m"); /* charged immediately */
     assert_int_equal(try_pod(world, "c", cpu, "", &err), TT_EFORBIDDEN);
     assert_non_null(strstr(tt_err_cause(&err),
                            "pods \"c\" is forbidden: exceeded quota: q, requested: cpu=300m, used: "
@@ -102,18 +103,18 @@ static void a_quota_bounds_what_a_namespace_takes(void **state)
         try_pod(world, "e", cpu, "\"initContainers\":[{\"name\":\"i\",\"image\":\"i\"}],", &err),
         TT_EFORBIDDEN);
     assert_non_null(strstr(tt_err_cause(&err), "failed quota: q: must specify cpu for: i"));
-    world_settle(world); /* the reconciler agrees with what was charged */
+    world_settle(world); /* the controller agrees with the charges */
     world_edit(world, world_ref("", "pods", NS, "a"), finish);
-    later(world);
+    settle_usage(world);
     assert_text(world, "resourcequotas", "q", "status.used.pods", "1");
     assert_int_equal(try_pod(world, "c", cpu, "", &err), 0);
     world_delete(world, world_ref("", "pods", NS, "c"));
     world_delete(world, world_ref("", "pods", NS, "b"));
-    later(world);
+    settle_usage(world);
     assert_text(world, "resourcequotas", "q", "status.used.cpu", "0");
 }
 
-static void a_scoped_quota_is_about_some_pods(void **state)
+static void scoped_quota_counts_only_matching_pods(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -141,7 +142,7 @@ static int try_claim(struct world *world, const char *name, const char *class, c
     return try_create(world, "v1", "PersistentVolumeClaim", json, err);
 }
 
-static void a_quota_bounds_the_storage_that_claims_ask_for(void **state)
+static void quota_limits_requested_storage(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -152,16 +153,17 @@ static void a_quota_bounds_the_storage_that_claims_ask_for(void **state)
     world_settle(world);
     assert_int_equal(try_claim(world, "a", "fast", "3Gi", &err), TT_EFORBIDDEN);
     assert_int_equal(try_claim(world, "a", "fast", "1Gi", &err), 0);
-    assert_int_equal(try_claim(world, "b", "fast", "1Gi", &err), TT_EFORBIDDEN); /* the second */
+    /* Second claim of the class. */
+    assert_int_equal(try_claim(world, "b", "fast", "1Gi", &err), TT_EFORBIDDEN);
     assert_int_equal(try_claim(world, "b", "slow", "8Gi", &err), 0);
     assert_int_equal(try_claim(world, "c", "slow", "2Gi", &err), TT_EFORBIDDEN);
-    world_settle(world); /* the reconciler agrees with what was charged */
+    world_settle(world); /* the controller agrees with the charges */
     assert_int_equal(try_claim(world, "c", "slow", "2Gi", &err), TT_EFORBIDDEN);
     assert_non_null(strstr(tt_err_cause(&err), "used: requests.storage=9Gi"));
     assert_int_equal(try_claim(world, "c", "slow", "1Gi", &err), 0);
 }
 
-static void one_plan_charges_all_it_creates(void **state)
+static void one_pass_is_charged_for_all_its_objects(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -185,7 +187,7 @@ static void one_plan_charges_all_it_creates(void **state)
     world_settle(world);
 }
 
-static void a_quota_that_makes_no_sense_is_refused(void **state)
+static void invalid_quota_is_rejected(void **state)
 {
     static const char *const specs[] = {
         "\"hard\":{\"pots\":\"1\"}", "\"hard\":{\"pods\":\"-1\"}",
@@ -201,7 +203,7 @@ static void a_quota_that_makes_no_sense_is_refused(void **state)
     }
 }
 
-static void a_limit_range_fills_in_and_refuses(void **state)
+static void limit_range_sets_defaults_and_rejects(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -216,13 +218,14 @@ static void a_limit_range_fills_in_and_refuses(void **state)
     const struct tt_object_ref ref = world_ref("", "pods", NS, "a");
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    yyjson_val *said =
+    yyjson_val *effective =
         tt_json_get(yyjson_arr_get_first(tt_json_get(view.root, "spec.containers")), "resources");
-    assert_true(tt_str_eq_c(tt_json_get_str(said, "requests.cpu"), "100m"));
-    assert_true(tt_str_eq_c(tt_json_get_str(said, "limits.cpu"), "500m")); /* the most */
+    assert_true(tt_str_eq_c(tt_json_get_str(effective, "requests.cpu"), "100m"));
+    /* Defaults to the maximum. */
+    assert_true(tt_str_eq_c(tt_json_get_str(effective, "limits.cpu"), "500m"));
     tt_pass_free(pass);
     static const struct {
-        const char *resources, *refusal;
+        const char *resources, *message;
     } cases[] = {
         {"{\"requests\":{\"cpu\":\"10m\"}}",
          "pods \"b\" is forbidden: minimum cpu usage per Container is 50m, but request is 10m"},
@@ -232,11 +235,11 @@ static void a_limit_range_fills_in_and_refuses(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_int_equal(try_pod(world, "b", cases[i].resources, "", &err), TT_EFORBIDDEN);
-        assert_non_null(strstr(tt_err_cause(&err), cases[i].refusal));
+        assert_non_null(strstr(tt_err_cause(&err), cases[i].message));
     }
 }
 
-static void a_pod_gets_what_its_runtime_class_says(void **state)
+static void runtime_class_is_applied_to_pods(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -255,14 +258,13 @@ static void a_pod_gets_what_its_runtime_class_says(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_quota_bounds_what_a_namespace_takes, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_scoped_quota_is_about_some_pods, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_quota_bounds_the_storage_that_claims_ask_for, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(one_plan_charges_all_it_creates, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_quota_that_makes_no_sense_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_limit_range_fills_in_and_refuses, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_gets_what_its_runtime_class_says, setup, teardown),
+        cmocka_unit_test_setup_teardown(quota_limits_namespace_usage, setup, teardown),
+        cmocka_unit_test_setup_teardown(scoped_quota_counts_only_matching_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(quota_limits_requested_storage, setup, teardown),
+        cmocka_unit_test_setup_teardown(one_pass_is_charged_for_all_its_objects, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_quota_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(limit_range_sets_defaults_and_rejects, setup, teardown),
+        cmocka_unit_test_setup_teardown(runtime_class_is_applied_to_pods, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The set of living uids equals a plain list of them, whatever comes and goes. */
+/* Tests the set of live uids against a plain array, under random additions and removals. */
 #include "reconciler/core/uids.h"
 
 #include <setjmp.h>
@@ -17,9 +17,9 @@ static struct tt_str name_of(uint64_t number, char out[32])
     return tt_str(out, (size_t)len);
 }
 
-static void it_knows_who_lives(void **state)
+static void set_matches_a_plain_array(void **state)
 {
-    static bool lives[NAMES];
+    static bool is_live[NAMES];
     struct uids *uids = uids_new(NAMES);
     struct tt_rng rng;
     char text[32];
@@ -27,22 +27,22 @@ static void it_knows_who_lives(void **state)
     tt_rng_seed(&rng, 7);
     for (size_t i = 0; i < STEPS; i++) {
         uint64_t number = tt_rng_below(&rng, NAMES);
-        lives[number] = tt_rng_below(&rng, 5) < (i < STEPS / 2 ? 4u : 1u);
-        if (lives[number]) {
+        is_live[number] = tt_rng_below(&rng, 5) < (i < STEPS / 2 ? 4u : 1u);
+        if (is_live[number]) {
             uids_add(uids, name_of(number, text));
         } else {
             uids_remove(uids, name_of(number, text));
         }
         number = tt_rng_below(&rng, NAMES);
-        assert_int_equal(uids_has(uids, name_of(number, text)), lives[number]);
+        assert_int_equal(uids_has(uids, name_of(number, text)), is_live[number]);
     }
     for (uint64_t number = 0; number < NAMES; number++) {
-        assert_int_equal(uids_has(uids, name_of(number, text)), lives[number]);
+        assert_int_equal(uids_has(uids, name_of(number, text)), is_live[number]);
     }
     uids_free(uids);
 }
 
-static void beyond_its_bound_nobody_is_said_to_be_gone(void **state)
+static void overflowed_set_never_reports_a_live_uid_missing(void **state)
 {
     (void)state;
     struct uids *uids = uids_new(1);
@@ -58,8 +58,8 @@ static void beyond_its_bound_nobody_is_said_to_be_gone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_knows_who_lives),
-        cmocka_unit_test(beyond_its_bound_nobody_is_said_to_be_gone),
+        cmocka_unit_test(set_matches_a_plain_array),
+        cmocka_unit_test(overflowed_set_never_reports_a_live_uid_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* What becomes of a difference, case by case, and what it costs to wait for a turn. How many are
- * put back at a time: record_test.c. */
+/* Tests the action chosen for each kind of drift, and the cost of waiting for a repair slot.
+ * record_test.c tests the limit on concurrent repairs. */
 #include "reconciler/engine/drift.h"
 
 #include "tests/support/store_fixture.h"
@@ -7,15 +7,15 @@
 
 static const struct {
     const char *what;
-    struct tt_drift_state is;
+    struct tt_drift_state input;
     enum tt_drift_action expected;
 } cases[] = {
     {"nothing differs", {.is_changed = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_ACTION_NONE},
-    {"somebody else's change is put back", {.differs = true}, TT_DRIFT_ACTION_REPAIR},
-    {"or told", {.differs = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_ACTION_REPORT},
+    {"an external change is repaired", {.differs = true}, TT_DRIFT_ACTION_REPAIR},
+    {"or reported", {.differs = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_ACTION_REPORT},
     {"or left", {.differs = true, .policy = TT_DRIFT_IGNORE}, TT_DRIFT_ACTION_IGNORE},
-    {"a wish is applied", {.differs = true, .is_changed = true}, TT_DRIFT_ACTION_APPLY},
-    {"also where drift is told",
+    {"a changed spec is applied", {.differs = true, .is_changed = true}, TT_DRIFT_ACTION_APPLY},
+    {"also where drift is reported",
      {.differs = true, .is_changed = true, .policy = TT_DRIFT_REPORT},
      TT_DRIFT_ACTION_APPLY},
     {"and where it is left",
@@ -23,18 +23,18 @@ static const struct {
      TT_DRIFT_ACTION_APPLY},
 };
 
-static void each_difference_has_its_consequence(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum tt_drift_action action = tt_drift_decide(&cases[i].is);
+        enum tt_drift_action action = tt_drift_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
     }
 }
 
-static void who_says_no_policy_has_it_put_back(void **state)
+static void default_policy_is_repair(void **state)
 {
     (void)state;
     assert_int_equal(tt_drift_policy_from(TT_STR("")), TT_DRIFT_REPAIR);
@@ -43,29 +43,29 @@ static void who_says_no_policy_has_it_put_back(void **state)
     assert_int_equal(tt_drift_policy_from(TT_STR("Ignore")), TT_DRIFT_IGNORE);
 }
 
-/* ---- turns ---- */
+/* ---- repair slots ---- */
 
-enum { MANY = 5000, ASKS = 1000, HOUR_MS = 3600000, TURN_MS = 600000 };
+enum { MANY = 5000, REQUESTS = 1000, HOUR_MS = 3600000, SLOT_MS = 600000 };
 
-/* Of the object with this number: does it get one? When not, ret_wait_ms says when it asks again.
- */
-static bool takes_turn(struct world *world, int number, uint64_t *ret_wait_ms)
+/* Reports whether the object with this number gets a repair slot. If it does not, `ret_wait_ms`
+ * receives its requeue delay. */
+static bool takes_slot(struct world *world, int number, uint64_t *ret_wait_ms)
 {
     char name[16];
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
     struct tt_object object;
-    bool may = false;
+    bool granted = false;
     (void)snprintf(name, sizeof name, "r%04d", number);
     const struct tt_object_ref ref = world_ref("dns.tutti.dev", "dnsrecordsets", "default", name);
     pass->controller = "records";
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
-    assert_int_equal(tt_drift_acquire_slot(pass, &view, &object, TT_STR("it"), &may, NULL), 0);
+    assert_int_equal(tt_drift_acquire_slot(pass, &view, &object, TT_STR("it"), &granted, NULL), 0);
     assert_int_equal(tt_pass_update_status(pass, &view, &object, NULL), 0);
     *ret_wait_ms = pass->requeue_after_ms;
     world_commit(world, pass);
-    return may;
+    return granted;
 }
 
 static void put_many(struct world *world)
@@ -85,35 +85,34 @@ static void put_many(struct world *world)
     world->index = rows.index;
 }
 
-/* Thousands of machines may have lost a firewall at once. */
-static void who_waits_for_a_turn_looks_at_few_others(void **state)
+/* Thousands of machines may lose their firewall at the same time. */
+static void waiting_for_a_slot_does_not_scan_all_objects(void **state)
 {
     (void)state;
     struct world *world = world_new();
     uint64_t wait_ms = 0;
     put_many(world);
-    for (int i = 1; i <= TT_DRIFT_LIMIT;
-         i++) { /* the last ones by name: whoever searches, sees all */
-        assert_true(takes_turn(world, MANY - i, &wait_ms));
+    for (int i = 1; i <= TT_DRIFT_LIMIT; i++) { /* last by name: the worst case for a scan */
+        assert_true(takes_slot(world, MANY - i, &wait_ms));
     }
     uint64_t begin_ns = tt_clock_thread_ns();
-    for (int i = 0; i < ASKS; i++) {
-        assert_false(takes_turn(world, i, &wait_ms));
+    for (int i = 0; i < REQUESTS; i++) {
+        assert_false(takes_slot(world, i, &wait_ms));
         assert_in_range(wait_ms, 10000, 60000);
     }
-    assert_in_range((tt_clock_thread_ns() - begin_ns) / 1000000, 0, 1000); /* ms; 20 are usual */
-    world->now_ms += TURN_MS; /* those that could not be put back wait, too */
+    assert_in_range((tt_clock_thread_ns() - begin_ns) / 1000000, 0, 1000); /* in ms; typically 20 */
+    world->now_ms += SLOT_MS; /* the slots of failed repairs expire */
     for (int i = 0; i < TT_DRIFT_LIMIT; i++) {
-        assert_true(takes_turn(world, i, &wait_ms));
+        assert_true(takes_slot(world, i, &wait_ms));
     }
-    assert_false(takes_turn(world, TT_DRIFT_LIMIT, &wait_ms));
+    assert_false(takes_slot(world, TT_DRIFT_LIMIT, &wait_ms));
     world_free(world);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_difference_has_its_consequence),
-                                       cmocka_unit_test(who_says_no_policy_has_it_put_back),
-                                       cmocka_unit_test(who_waits_for_a_turn_looks_at_few_others)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_state_has_its_action), cmocka_unit_test(default_policy_is_repair),
+        cmocka_unit_test(waiting_for_a_slot_does_not_scan_all_objects)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* The engine on its own thread over the direct proposer: it works only while leading, misses
- * nothing, and keeps trying what fails. */
+/* Tests the engine on its own thread with the direct proposer: it works only while leading, misses
+ * no change, and retries failures. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +16,7 @@
 #include "reconciler/engine/engine.h"
 #include "store/direct.h"
 
-enum { WAIT_MS_MAX = 60000 }; /* only what never comes takes so long */
+enum { WAIT_MS_MAX = 60000 }; /* reached only when a test fails */
 
 /* A controller that copies the label "want" of a ConfigMap into its data and records an Event. */
 static int reconcile(struct tt_controller *self, struct tt_pass *pass, const struct tt_view *view,
@@ -26,7 +26,7 @@ static int reconcile(struct tt_controller *self, struct tt_pass *pass, const str
     struct tt_object object;
     struct tt_str want = tt_view_str(view, "metadata.labels.want");
     if (tt_str_eq(want, tt_view_str(view, "data.have"))) {
-        return 0; /* our own change, seen again: how often that happens is a matter of time */
+        return 0; /* the controller's own write, observed again */
     }
     int r = tt_pass_edit(pass, view, &object, err);
     if (r != 0) {
@@ -37,8 +37,8 @@ static int reconcile(struct tt_controller *self, struct tt_pass *pass, const str
     return tt_pass_update(pass, view, &object, TT_PART_MAIN, err);
 }
 
-/* A controller that always has more to do than there is time for. */
-static void observe_much(struct tt_controller *self, const struct tt_change *change,
+/* A controller that always has more work than it can finish. */
+static void enqueue_many(struct tt_controller *self, const struct tt_change *change,
                          const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     char name[32];
@@ -60,7 +60,7 @@ static int reconcile_again(struct tt_controller *self, struct tt_pass *pass, str
     return 0;
 }
 
-enum { OTHERS = 30 }; /* controllers besides the one that copies */
+enum { OTHERS = 30 }; /* controllers besides the copying one */
 
 struct fixture {
     struct tt_store *store;
@@ -68,16 +68,16 @@ struct fixture {
     struct tt_registry *registry;
     struct tt_controller controller;
     struct tt_controller busy;
-    struct tt_controller
-        *controllers[OTHERS + 1]; /* the busy one many times, then the copying one */
-    size_t first;                 /* of controllers to use */
-    size_t count;                 /* of them; 0: all the rest */
-    uint32_t rest_ms;             /* as in the engine's config */
+    /* OTHERS times the busy controller, then the copying one. */
+    struct tt_controller *controllers[OTHERS + 1];
+    size_t first;              /* index of the first controller to use */
+    size_t count;              /* controllers to use; 0: all from `first` */
+    uint32_t sync_interval_ms; /* as in the engine's config */
     struct tt_engine *engine;
-    struct tt_loop *loop; /* of the test's own proposals; never run: answers are not awaited */
+    struct tt_loop *loop; /* for the test's proposals; never run */
     struct tt_propose_op ops[64];
     size_t op_count;
-    _Atomic size_t effects_heard; /* of the object "u", by the controller that copies */
+    _Atomic size_t effects_observed; /* effects of uid "u" that were observed */
 };
 
 static void ignore(struct tt_propose_op *op)
@@ -94,7 +94,7 @@ static int setup(void **state)
     f->controller = (struct tt_controller){
         .name = "copy", .resource = {.plural = "configmaps"}, .reconcile_object = reconcile};
     f->busy = (struct tt_controller){
-        .name = "busy", .observe = observe_much, .reconcile = reconcile_again};
+        .name = "busy", .observe = enqueue_many, .reconcile = reconcile_again};
     for (size_t i = 0; i < OTHERS; i++) {
         f->controllers[i] = &f->busy;
     }
@@ -117,7 +117,7 @@ static void start(struct fixture *f)
                                             .controllers = f->controllers + f->first,
                                             .controller_count =
                                                 f->count ? f->count : OTHERS + 1 - f->first,
-                                            .sync_interval_ms = f->rest_ms};
+                                            .sync_interval_ms = f->sync_interval_ms};
     assert_int_equal(tt_engine_new(&config, &f->engine, NULL), 0);
 }
 
@@ -162,7 +162,8 @@ static void put_json(struct fixture *f, const char *key, const char *json)
 
 enum { KEY_SIZE = 128, JSON_SIZE = 512 };
 
-static void write_wish(const char *name, const char *want, char key[KEY_SIZE], char json[JSON_SIZE])
+static void format_config_map(const char *name, const char *want, char key[KEY_SIZE],
+                              char json[JSON_SIZE])
 {
     (void)snprintf(key, KEY_SIZE, "o/core/configmaps/default/%s", name);
     (void)snprintf(json, JSON_SIZE,
@@ -175,7 +176,7 @@ static void put(struct fixture *f, const char *name, const char *want)
 {
     char key[KEY_SIZE];
     char json[JSON_SIZE];
-    write_wish(name, want, key, json);
+    format_config_map(name, want, key, json);
     put_json(f, key, json);
 }
 
@@ -190,8 +191,9 @@ static bool has(struct fixture *f, const char *name, const char *want)
     return item != NULL && tt_str_find_str(item->value.bytes, tt_str_c(text)) >= 0;
 }
 
-/* Waits for the condition, yielding to the engine's thread. */
-static bool comes(struct fixture *f, const char *name, const char *want)
+/* Waits until the ConfigMap's data equals `want`, yielding to the engine's thread. Returns false on
+ * timeout. */
+static bool wait_for_copy(struct fixture *f, const char *name, const char *want)
 {
     uint64_t until = tt_clock_ms(tt_clock_real()) + WAIT_MS_MAX;
     while (!has(f, name, want)) {
@@ -203,12 +205,12 @@ static bool comes(struct fixture *f, const char *name, const char *want)
     return true;
 }
 
-static void what_was_there_before_leadership_is_reconciled(void **state)
+static void objects_from_before_leadership_are_reconciled(void **state)
 {
     struct fixture *f = *state;
     put(f, "early", "x");
     start(f);
-    assert_true(comes(f, "early", "x"));
+    assert_true(wait_for_copy(f, "early", "x"));
 }
 
 static void changes_are_followed(void **state)
@@ -216,31 +218,32 @@ static void changes_are_followed(void **state)
     struct fixture *f = *state;
     start(f);
     put(f, "a", "1");
-    assert_true(comes(f, "a", "1"));
+    assert_true(wait_for_copy(f, "a", "1"));
     put(f, "a", "2");
-    assert_true(comes(f, "a", "2"));
+    assert_true(wait_for_copy(f, "a", "2"));
 }
 
-static void what_changes_during_a_rest_is_seen_at_its_end(void **state)
+static void changes_during_the_sync_interval_are_observed(void **state)
 {
     struct fixture *f = *state;
-    f->rest_ms = 20;
+    f->sync_interval_ms = 20;
     start(f);
     char want[16];
-    for (int i = 0; i < 50; i++) { /* in the middle of a rest, at its end, and after it */
+    for (int i = 0; i < 50; i++) { /* during, at the end of and after an interval */
         (void)snprintf(want, sizeof want, "%d", i);
         put(f, "a", want);
-        assert_true(comes(f, "a", want));
+        assert_true(wait_for_copy(f, "a", want));
     }
 }
 
-static void hear_effect(struct tt_controller *self, struct tt_str uid, struct tt_observer *observer)
+static void count_effect(struct tt_controller *self, struct tt_str uid,
+                         struct tt_observer *observer)
 {
     (void)observer;
-    TT_CONTAINER_OF(self, struct fixture, controller)->effects_heard += tt_str_eq_c(uid, "u");
+    TT_CONTAINER_OF(self, struct fixture, controller)->effects_observed += tt_str_eq_c(uid, "u");
 }
 
-static bool hears_of(struct fixture *f, const char *key, size_t count)
+static bool wait_for_effect(struct fixture *f, const char *key, size_t count)
 {
     uint64_t until = tt_clock_ms(tt_clock_real()) + WAIT_MS_MAX;
     const struct tt_txn_op row = {.kind = TT_OP_PUT,
@@ -250,30 +253,30 @@ static bool hears_of(struct fixture *f, const char *key, size_t count)
     if (f->engine == NULL) {
         start(f);
     }
-    while (f->effects_heard < count && tt_clock_ms(tt_clock_real()) < until) {
+    while (f->effects_observed < count && tt_clock_ms(tt_clock_real()) < until) {
         (void)sched_yield();
     }
-    return f->effects_heard == count;
+    return f->effects_observed == count;
 }
 
-static void effects_are_heard_of_when_they_are_listed_and_when_they_come(void **state)
+static void listed_and_new_effects_are_observed(void **state)
 {
     struct fixture *f = *state;
-    f->controller.observe_effect = hear_effect;
-    assert_true(hears_of(f, "t/effects/u.early", 1));
-    assert_true(hears_of(f, "t/effects/u.late", 2));
+    f->controller.observe_effect = count_effect;
+    assert_true(wait_for_effect(f, "t/effects/u.early", 1));
+    assert_true(wait_for_effect(f, "t/effects/u.late", 2));
 }
 
-static void a_new_term_takes_up_the_work_again(void **state)
+static void work_resumes_in_a_new_term(void **state)
 {
     struct fixture *f = *state;
     start(f);
     put(f, "sync", "1");
-    assert_true(comes(f, "sync", "1"));
+    assert_true(wait_for_copy(f, "sync", "1"));
     tt_direct_lead(f->direct, false);
     tt_direct_lead(f->direct, true); /* a new term lists everything again */
     put(f, "b", "1");
-    assert_true(comes(f, "b", "1"));
+    assert_true(wait_for_copy(f, "b", "1"));
 }
 
 static void a_failed_commit_is_tried_again(void **state)
@@ -282,27 +285,28 @@ static void a_failed_commit_is_tried_again(void **state)
     put(f, "c", "1");
     tt_direct_fail_next(f->direct, 3, TT_EUNAVAILABLE);
     start(f);
-    assert_true(comes(f, "c", "1"));
+    assert_true(wait_for_copy(f, "c", "1"));
 }
 
-static void a_busy_controller_starves_nobody(void **state)
+static void busy_controller_does_not_starve_others(void **state)
 {
     struct fixture *f = *state;
     f->first = 0;
     put(f, "a", "1");
     start(f);
-    assert_true(comes(f, "a", "1"));
+    assert_true(wait_for_copy(f, "a", "1"));
     put(f, "a", "2");
-    assert_true(comes(f, "a", "2"));
+    assert_true(wait_for_copy(f, "a", "2"));
 }
 
-/* A controller that keeps the ConfigMaps it observed, and so must know all before it plans. */
+/* A controller that caches the ConfigMaps it observes, and so must see all of them before it
+ * reconciles. */
 struct keeper {
     struct tt_controller base;
-    struct tt_map *keys;     /* of those that are there */
-    _Atomic size_t complete; /* how many it knew when it planned first; 0: not yet */
-    _Atomic size_t early;    /* how many it knew when the copying controller planned first */
-    _Atomic bool is_wrong;   /* it was told of an object twice, or of one that it does not know */
+    struct tt_map *keys;     /* names of the existing ConfigMaps */
+    _Atomic size_t complete; /* cache size at its first reconcile; 0: none yet */
+    _Atomic size_t early;    /* cache size at the first copy */
+    _Atomic bool is_wrong;   /* saw a duplicate or an unknown object */
 };
 
 static void keeper_reset(struct tt_controller *base)
@@ -342,7 +346,7 @@ static int reconcile_keeper(struct tt_controller *base, struct tt_pass *pass, st
     return 0;
 }
 
-/* The copying controller's plan, which looks at how far the keeper is. */
+/* The copying controller, extended to record how far the caching controller has got. */
 struct early_copy {
     struct tt_controller base;
     struct keeper *keeper;
@@ -356,7 +360,7 @@ static int reconcile_early(struct tt_controller *base, struct tt_pass *pass,
     return reconcile(base, pass, view, err);
 }
 
-/* "m0000", "m0001", … with the wish "x". */
+/* Creates the ConfigMaps "m0000", "m0001", ... with the label want=x. */
 static void put_many(struct fixture *f, int count)
 {
     enum { BATCH = 100 };
@@ -367,7 +371,7 @@ static void put_many(struct fixture *f, int count)
     for (int i = 0; i < count; i++) {
         int at = i % BATCH;
         (void)snprintf(name, sizeof name, "m%04d", i);
-        write_wish(name, "x", keys[at], json[at]);
+        format_config_map(name, "x", keys[at], json[at]);
         writes[at] = put_op(keys[at], json[at]);
         if (at == BATCH - 1 || i == count - 1) {
             commit(f, writes, (size_t)at + 1);
@@ -375,9 +379,9 @@ static void put_many(struct fixture *f, int count)
     }
 }
 
-static void listing_goes_in_steps_between_which_others_work(void **state)
+static void incremental_listing_lets_other_controllers_run(void **state)
 {
-    enum { THERE = 3000, MORE = 8 };
+    enum { EXISTING = 3000, MORE = 8 };
     struct fixture *f = *state;
     struct keeper keeper = {.base = {.name = "keeper",
                                      .reset = keeper_reset,
@@ -388,32 +392,32 @@ static void listing_goes_in_steps_between_which_others_work(void **state)
                                        .reconcile_object = reconcile_early},
                               .keeper = &keeper};
     char name[16];
-    put_many(f, THERE);
+    put_many(f, EXISTING);
     f->controllers[0] = &keeper.base;
     f->controllers[1] = &copy.base;
     f->first = 0;
     f->count = 2;
     start(f);
-    for (int i = 0; i < MORE; i++) { /* while it lists: behind it, and before it */
+    for (int i = 0; i < MORE; i++) { /* during the list, on both sides of its cursor */
         (void)snprintf(name, sizeof name, i % 2 == 0 ? "a%d" : "z%d", i);
         put(f, name, "y");
     }
-    assert_true(comes(f, "m0000", "x"));
-    assert_true(comes(f, "a0", "y"));
-    assert_true(comes(f, "z7", "y"));
-    assert_true(comes(f, "m2999", "x"));
+    assert_true(wait_for_copy(f, "m0000", "x"));
+    assert_true(wait_for_copy(f, "a0", "y"));
+    assert_true(wait_for_copy(f, "z7", "y"));
+    assert_true(wait_for_copy(f, "m2999", "x"));
     tt_engine_free(f->engine);
     f->engine = NULL;
-    assert_true(keeper.early > 0 && keeper.early < THERE);
-    assert_true(keeper.complete >= THERE);
+    assert_true(keeper.early > 0 && keeper.early < EXISTING);
+    assert_true(keeper.complete >= EXISTING);
     assert_false(keeper.is_wrong);
-    assert_int_equal(tt_map_count(keeper.keys), THERE + MORE);
+    assert_int_equal(tt_map_count(keeper.keys), EXISTING + MORE);
     tt_map_free(keeper.keys);
 }
 
-/* Is there an Event about a ConfigMap of this name that has both texts, as it is stored? */
-static bool is_told(struct tt_version *version, const char *name, const char *message,
-                    const char *more)
+/* Reports whether a stored Event about the ConfigMap `name` contains both `message` and `more`. */
+static bool has_event(struct tt_version *version, const char *name, const char *message,
+                      const char *more)
 {
     char text[64];
     (void)snprintf(text, sizeof text, "o/core/events/default/%s.", name);
@@ -430,25 +434,26 @@ static bool is_told(struct tt_version *version, const char *name, const char *me
     return false;
 }
 
-static bool event_says(struct fixture *f, const char *name, const char *message, const char *more)
+static bool wait_for_event(struct fixture *f, const char *name, const char *message,
+                           const char *more)
 {
     uint64_t until = tt_clock_ms(tt_clock_real()) + WAIT_MS_MAX;
-    bool says = false;
-    while (!says && tt_clock_ms(tt_clock_real()) < until) {
+    bool found = false;
+    while (!found && tt_clock_ms(tt_clock_real()) < until) {
         TT_AUTO(tt_version) version = tt_store_version(f->store);
-        says = is_told(version, name, message, more);
+        found = has_event(version, name, message, more);
         (void)sched_yield();
     }
-    return says;
+    return found;
 }
 
-static void what_a_committed_plan_notes_becomes_an_event(void **state)
+static void events_of_a_committed_pass_are_recorded(void **state)
 {
     struct fixture *f = *state;
     f->controller.component = "copier";
     start(f);
-    put(f, "nowhere", "x"); /* its namespace is not there: the Event is dropped */
-    assert_true(comes(f, "nowhere", "x"));
+    put(f, "nowhere", "x"); /* no namespace, so the Event is dropped */
+    assert_true(wait_for_copy(f, "nowhere", "x"));
     uint64_t until = tt_clock_ms(tt_clock_real()) + WAIT_MS_MAX;
     while (tt_engine_event_stats(f->engine).dropped == 0 && tt_clock_ms(tt_clock_real()) < until) {
         (void)sched_yield();
@@ -459,31 +464,29 @@ static void what_a_committed_plan_notes_becomes_an_event(void **state)
              "\"uid\":\"u\"}}");
     put(f, "a", "1");
     static const char message[] = "\"message\":\"Copied the value 1\"";
-    assert_true(event_says(f, "a", message, "\"source\":{\"component\":\"copier\"}"));
-    assert_true(event_says(f, "a", message, "\"count\":1,"));
-    put(f, "a", "2"); /* to another value and back: the first Event counts on */
-    assert_true(comes(f, "a", "2"));
+    assert_true(wait_for_event(f, "a", message, "\"source\":{\"component\":\"copier\"}"));
+    assert_true(wait_for_event(f, "a", message, "\"count\":1,"));
+    put(f, "a", "2"); /* changing back increments the first Event's count */
+    assert_true(wait_for_copy(f, "a", "2"));
     put(f, "a", "1");
-    assert_true(event_says(f, "a", message, "\"count\":2,"));
+    assert_true(wait_for_event(f, "a", message, "\"count\":2,"));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_was_there_before_leadership_is_reconciled, setup,
+        cmocka_unit_test_setup_teardown(objects_from_before_leadership_are_reconciled, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_are_followed, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_changes_during_a_rest_is_seen_at_its_end, setup,
+        cmocka_unit_test_setup_teardown(changes_during_the_sync_interval_are_observed, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(
-            effects_are_heard_of_when_they_are_listed_and_when_they_come, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_new_term_takes_up_the_work_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(listed_and_new_effects_are_observed, setup, teardown),
+        cmocka_unit_test_setup_teardown(work_resumes_in_a_new_term, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failed_commit_is_tried_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_busy_controller_starves_nobody, setup, teardown),
-        cmocka_unit_test_setup_teardown(listing_goes_in_steps_between_which_others_work, setup,
+        cmocka_unit_test_setup_teardown(busy_controller_does_not_starve_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(incremental_listing_lets_other_controllers_run, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_a_committed_plan_notes_becomes_an_event, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(events_of_a_committed_pass_are_recorded, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

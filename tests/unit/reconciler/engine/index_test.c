@@ -1,4 +1,4 @@
-/* An index finds the keys of a term, and tells once when there are more than it holds. */
+/* Tests that an index finds the keys of a term, and logs once when it exceeds its capacity. */
 #include "reconciler/engine/index.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 
 static void count_one(void *ctx, struct tt_str key)
 {
-    (void)key; /* only how many */
+    (void)key;
     ++*(size_t *)ctx;
 }
 
@@ -23,7 +23,7 @@ static size_t key_count(const struct tt_index *index, const char *term)
     return count;
 }
 
-static void keys_are_found_until_they_go(void **state)
+static void keys_are_found_until_removed(void **state)
 {
     (void)state;
     struct tt_index *index = tt_index_new("test", 2);
@@ -37,7 +37,8 @@ static void keys_are_found_until_they_go(void **state)
     tt_index_free(index);
 }
 
-/* Log lines that the adding of these pairs makes in an index of two terms of two keys. */
+/* Returns the number of lines logged when these pairs are added to an index limited to two terms of
+ * two keys each. */
 static size_t lines_of(const char *const pairs[][2], size_t count)
 {
     int ends[2];
@@ -51,7 +52,7 @@ static size_t lines_of(const char *const pairs[][2], size_t count)
     tt_log_setup(STDERR_FILENO, TT_LOG_INFO, NULL);
     (void)close(ends[1]);
     char text[4096];
-    ssize_t size = read(ends[0], text, sizeof text); /* a few lines lie in the pipe, or the end */
+    ssize_t size = read(ends[0], text, sizeof text); /* returns a few buffered lines, or EOF */
     (void)close(ends[0]);
     assert_true(size >= 0);
     size_t lines = 0;
@@ -61,7 +62,7 @@ static size_t lines_of(const char *const pairs[][2], size_t count)
     return lines;
 }
 
-static void more_than_it_holds_is_told_once(void **state)
+static void overflow_is_logged_once(void **state)
 {
     (void)state;
     static const char *const pairs[][2] = {{"u", "a"}, {"u", "b"}, {"v", "c"}, {"u", "d"},
@@ -76,8 +77,8 @@ static void more_than_it_holds_is_told_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_are_found_until_they_go),
-        cmocka_unit_test(more_than_it_holds_is_told_once),
+        cmocka_unit_test(keys_are_found_until_removed),
+        cmocka_unit_test(overflow_is_logged_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

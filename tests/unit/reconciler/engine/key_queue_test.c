@@ -1,4 +1,5 @@
-/* The key queue's promises: no duplicate work, no lost add, back-off that an add cannot shorten. */
+/* Tests the key queue's guarantees: no duplicate work, no lost add, and a backoff that an add
+ * cannot shorten. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -83,7 +84,7 @@ static void success_forgets_the_failures(void **state)
     assert_int_equal(tt_key_queue_next_due_ms(queue, 10), 20);
 }
 
-static void a_full_queue_refuses_new_keys_only(void **state)
+static void full_queue_rejects_only_new_keys(void **state)
 {
     struct tt_key_queue *queue = *state;
     char name[2] = "a";
@@ -94,7 +95,8 @@ static void a_full_queue_refuses_new_keys_only(void **state)
     assert_true(tt_key_queue_add(queue, TT_STR("a"), 0));
 }
 
-/* Against a naive model: a key is handed out exactly when it was added since its last take. */
+/* Compares the queue with a naive model: a key is returned exactly when it was added since it was
+ * last taken. */
 static void random_operations_lose_no_add(void **state)
 {
     struct tt_key_queue *queue = *state;
@@ -136,7 +138,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(failures_back_off_and_an_add_does_not_shorten_it, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(success_forgets_the_failures, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_full_queue_refuses_new_keys_only, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_queue_rejects_only_new_keys, setup, teardown),
         cmocka_unit_test_setup_teardown(random_operations_lose_no_add, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

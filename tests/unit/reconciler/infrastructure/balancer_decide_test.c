@@ -1,4 +1,4 @@
-/* What is done about a server of a load balancer, case by case. */
+/* Tests the action chosen for each state of a load balancer's server. */
 #include "reconciler/infrastructure/balancer_decide.h"
 
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 
 static const struct {
     const char *what;
-    struct balancer_state is;
+    struct balancer_state input;
     enum balancer_action expected;
 } cases[] = {
     {"a new one is added", {.exists = false}, BALANCER_ADD},
@@ -20,14 +20,16 @@ static const struct {
     {"first, if it gets no requests either",
      {.exists = true, .is_changed = true, .is_disabled = true},
      BALANCER_SET},
-    {"one that somebody took out comes back", {.exists = true, .is_disabled = true}, BALANCER_ENABLE},
+    {"an externally disabled server is enabled again",
+     {.exists = true, .is_disabled = true},
+     BALANCER_ENABLE},
     {"or stays out, when others may do that",
      {.exists = true, .is_disabled = true, .is_applied = true, .drift = TT_DRIFT_REPORT},
      BALANCER_NOTHING},
     {"one that others have removed, too",
      {.is_applied = true, .drift = TT_DRIFT_IGNORE},
      BALANCER_NOTHING},
-    {"another wish is carried out all the same",
+    {"a changed spec is applied regardless",
      {.exists = true, .is_changed = true, .drift = TT_DRIFT_REPORT},
      BALANCER_SET},
     {"and one that leaves leaves",
@@ -43,16 +45,22 @@ static const struct {
      {.is_removing = true, .exists = true, .is_disabled = true},
      BALANCER_DRAIN},
     {"or their time is over",
-     {.is_removing = true, .exists = true, .is_disabled = true, .is_busy = true, .is_drain_expired = true},
+     {.is_removing = true,
+      .exists = true,
+      .is_disabled = true,
+      .is_busy = true,
+      .is_drain_expired = true},
      BALANCER_FORCE_REMOVE},
-    {"what has gone needs nothing", {.is_removing = true, .is_drain_expired = true}, BALANCER_NOTHING},
+    {"what has gone needs nothing",
+     {.is_removing = true, .is_drain_expired = true},
+     BALANCER_NOTHING},
 };
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum balancer_action action = balancer_decide(&cases[i].is);
+        enum balancer_action action = balancer_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
@@ -61,6 +69,6 @@ static void each_situation_has_its_action(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_situation_has_its_action)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_state_has_its_action)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* A load balancer in a world of its own, where the test is the HAProxy: what holds an object that
- * is being deleted, and for how long. */
+/* Tests what delays the deletion of a load balancer and its backends, and for how long. The test
+ * acts as HAProxy. */
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/outcome.h"
 
@@ -15,7 +15,7 @@ static struct tt_object_ref backend_ref(void)
     return world_ref(INFRA, "loadbalancerbackends", "default", "a");
 }
 
-/* The HAProxy has the server; then both objects are deleted. */
+/* Adds the server to HAProxy, then deletes both objects. */
 static int setup(void **state)
 {
     struct world *world = world_new();
@@ -44,7 +44,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static bool are_there(struct world *world)
+static bool both_exist(struct world *world)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref balancer = balancer_ref(), backend = backend_ref();
@@ -52,11 +52,11 @@ static bool are_there(struct world *world)
     assert_int_equal(tt_pass_get(pass, &balancer, &a, NULL), 0);
     assert_int_equal(tt_pass_get(pass, &backend, &b, NULL), 0);
     tt_pass_free(pass);
-    assert_true((a.item != NULL) == (b.item != NULL)); /* they go together */
+    assert_true((a.item != NULL) == (b.item != NULL)); /* both are removed together */
     return a.item != NULL;
 }
 
-static void stay_silent(struct world *world)
+static void report_unreachable(struct world *world)
 {
     world_end_effect(world, balancer_ref(), "watch", TT_EUNAVAILABLE, "");
 }
@@ -67,34 +67,34 @@ static void pass_time(struct world *world, uint64_t ms)
     world_settle(world);
 }
 
-static void one_that_is_gone_for_good_holds_nobody_for_ever(void **state)
+static void lost_balancer_does_not_block_deletion_forever(void **state)
 {
     struct world *world = *state;
-    stay_silent(world);
+    report_unreachable(world);
     pass_time(world, 200000);
-    stay_silent(world);
-    assert_true(are_there(world));
+    report_unreachable(world);
+    assert_true(both_exist(world));
     pass_time(world, 200000);
-    assert_false(are_there(world));
+    assert_false(both_exist(world));
 }
 
-/* It was there until a moment ago, and its server still works. */
-static void one_that_is_silent_for_a_moment_is_waited_for(void **state)
+/* HAProxy was reachable until just now, and its server still has connections. */
+static void deletion_waits_for_a_briefly_unreachable_balancer(void **state)
 {
     struct world *world = *state;
     pass_time(world, 400000);
     world_end_effect(world, balancer_ref(), "watch", 0,
                      "{\"servers\":[{\"name\":\"default.a\",\"address\":\"10.0.0.1:80\","
                      "\"state\":\"Out\",\"weight\":1,\"busy\":true}]}");
-    stay_silent(world);
-    assert_true(are_there(world));
+    report_unreachable(world);
+    assert_true(both_exist(world));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(one_that_is_gone_for_good_holds_nobody_for_ever),
-                                       TEST(one_that_is_silent_for_a_moment_is_waited_for)};
+    const struct CMUnitTest tests[] = {TEST(lost_balancer_does_not_block_deletion_forever),
+                                       TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

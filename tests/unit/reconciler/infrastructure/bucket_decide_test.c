@@ -1,4 +1,4 @@
-/* What is done about an S3Bucket, case by case. */
+/* Tests the action chosen for each state of an S3Bucket. */
 #include "reconciler/infrastructure/bucket_decide.h"
 
 #include <setjmp.h>
@@ -10,14 +10,14 @@
 
 static const struct {
     const char *what;
-    struct bucket_state is;
+    struct bucket_state input;
     enum bucket_action expected;
 } cases[] = {
     {"a new one is looked for", {.last = BUCKET_RUN_NONE}, BUCKET_APPLY},
     {"its name is free: from now on it is ours",
      {.last = BUCKET_RUN_APPLY, .has_succeeded = true, .is_recent = true, .is_absent = true},
      BUCKET_CLAIM},
-    {"it is somebody's: told",
+    {"it has another owner: reported",
      {.last = BUCKET_RUN_APPLY, .has_succeeded = true, .is_recent = true},
      BUCKET_REPORT},
     {"it is kept",
@@ -29,7 +29,7 @@ static const struct {
     {"which changes nothing once it has been as wanted",
      {.last = BUCKET_RUN_APPLY, .has_succeeded = true, .is_owned = true, .is_applied = true},
      BUCKET_REFRESH},
-    {"what somebody has changed is put back",
+    {"an external change is repaired",
      {.last = BUCKET_RUN_APPLY,
       .has_succeeded = true,
       .is_owned = true,
@@ -37,7 +37,7 @@ static const struct {
       .is_applied = true,
       .is_drifted = true},
      BUCKET_REPAIR},
-    {"or told",
+    {"or reported",
      {.last = BUCKET_RUN_APPLY,
       .has_succeeded = true,
       .is_owned = true,
@@ -46,13 +46,15 @@ static const struct {
       .is_drifted = true,
       .drift = TT_DRIFT_REPORT},
      BUCKET_REPORT},
-    {"a failure is told", {.last = BUCKET_RUN_APPLY, .is_recent = true}, BUCKET_REPORT},
+    {"a failure is reported", {.last = BUCKET_RUN_APPLY, .is_recent = true}, BUCKET_REPORT},
     {"and tried again", {.last = BUCKET_RUN_APPLY}, BUCKET_APPLY},
-    {"somebody else's stays", {.is_deleting = true, .last = BUCKET_RUN_APPLY}, BUCKET_FINALIZE},
+    {"a bucket with another owner is kept",
+     {.is_deleting = true, .last = BUCKET_RUN_APPLY},
+     BUCKET_FINALIZE},
     {"so does one to be retained",
      {.is_deleting = true, .is_retained = true, .is_owned = true, .last = BUCKET_RUN_APPLY},
      BUCKET_FINALIZE},
-    {"ours goes, also when nobody knows whether it was made",
+    {"an owned bucket is deleted, even if its creation is unconfirmed",
      {.is_deleting = true, .is_owned = true, .last = BUCKET_RUN_APPLY, .is_recent = true},
      BUCKET_DELETE},
     {"one that is not empty keeps the object",
@@ -66,11 +68,11 @@ static const struct {
      BUCKET_FINALIZE},
 };
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum bucket_action action = bucket_decide(&cases[i].is);
+        enum bucket_action action = bucket_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
@@ -79,6 +81,6 @@ static void each_situation_has_its_action(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_situation_has_its_action)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_state_has_its_action)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Firewall rules in a world of their own: which servers they are said to concern. */
+/* Tests which servers a FirewallRule reports as selected. */
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -19,8 +19,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Each rule with each server is more than a pass has memory for, were each pair to take some. */
-static void many_rules_choose_many_servers(void **state)
+/* A pass would exceed its memory limit if it allocated for each pair of a rule and a server. */
+static void many_rules_select_many_servers(void **state)
 {
     struct world *world = *state;
     char text[TEXT_SIZE];
@@ -51,6 +51,6 @@ static void many_rules_choose_many_servers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(many_rules_choose_many_servers, setup, teardown)};
+        cmocka_unit_test_setup_teardown(many_rules_select_many_servers, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

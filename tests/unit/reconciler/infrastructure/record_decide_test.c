@@ -1,4 +1,4 @@
-/* What is done about a record set, case by case. */
+/* Tests the action chosen for each state of a record set. */
 #include "reconciler/infrastructure/record_decide.h"
 
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 
 static const struct {
     const char *what;
-    struct record_state is;
+    struct record_state input;
     enum record_action expected;
 } cases[] = {
     {"a new name is written", {.is_changed = true}, RECORD_WRITE},
@@ -27,12 +27,12 @@ static const struct {
      {.exists = true, .may_adopt = true, .is_changed = true},
      RECORD_WRITE},
     {"nothing to do", {.exists = true, .matches = true, .is_owned = true}, RECORD_IN_SYNC},
-    {"a new wish is written",
+    {"a changed spec is written",
      {.exists = true, .is_owned = true, .is_changed = true, .drift = TT_DRIFT_REPORT},
      RECORD_WRITE},
-    {"what somebody changed is put back", {.exists = true, .is_owned = true}, RECORD_REPAIR},
-    {"what somebody removed, too", {.is_owned = true}, RECORD_REPAIR},
-    {"it is told instead",
+    {"externally changed records are repaired", {.exists = true, .is_owned = true}, RECORD_REPAIR},
+    {"externally removed records are repaired", {.is_owned = true}, RECORD_REPAIR},
+    {"drift is reported instead",
      {.exists = true, .is_owned = true, .drift = TT_DRIFT_REPORT},
      RECORD_REPORT},
     {"or ignored", {.exists = true, .is_owned = true, .drift = TT_DRIFT_IGNORE}, RECORD_IN_SYNC},
@@ -43,7 +43,7 @@ static const struct {
       .is_deleting = true,
       .drift = TT_DRIFT_IGNORE},
      RECORD_REMOVE},
-    {"with what others added, where that would have been put back",
+    {"including external additions, if those would have been repaired",
      {.exists = true, .is_owned = true, .has_applied = true, .is_deleting = true},
      RECORD_REMOVE},
     {"but not where it was allowed to stay",
@@ -66,11 +66,11 @@ static const struct {
     {"nothing is left to remove", {.is_owned = true, .is_deleting = true}, RECORD_RELEASE},
 };
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum record_action action = record_decide(&cases[i].is);
+        enum record_action action = record_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
@@ -79,6 +79,6 @@ static void each_situation_has_its_action(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_situation_has_its_action)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_state_has_its_action)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

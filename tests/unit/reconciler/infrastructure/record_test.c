@@ -1,5 +1,5 @@
-/* A record set in a world of its own, where the test is the name server and loses answers: whose
- * records are they then, and what does the object say? */
+/* Tests the ownership and status of a record set when responses are lost. The test acts as the name
+ * server. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -8,13 +8,13 @@
 #define GROUP "dns.tutti.dev"
 #define SEEN(value, rdata, matches)                                                                \
     "{\"values\":[\"" value "\"],\"rdata\":[\"" rdata "\"],\"ttl\":300,\"matches\":" #matches "}"
-#define WANTED  SEEN("10.0.0.1", "0a000001", true)
+#define DESIRED SEEN("10.0.0.1", "0a000001", true)
 #define FORMER  SEEN("10.0.0.1", "0a000001", false) /* after set_value */
-#define OTHERS  SEEN("10.6.6.6", "0a060606", false)
+#define FOREIGN SEEN("10.6.6.6", "0a060606", false)
 #define NOTHING "{\"values\":[],\"rdata\":[],\"ttl\":0,\"matches\":false}"
 enum {
-    A_WHILE_MS = 6000, /* longer than it waits after a write without an answer, or for its turn */
-    LOOK_MS = 31000,   /* longer than an answer is good for */
+    RETRY_MS = 6000,    /* Longer than the wait after a timed-out write or for a repair slot. */
+    REFRESH_MS = 31000, /* longer than the refresh interval */
     MANY = TT_DRIFT_LIMIT + 3,
 };
 
@@ -41,7 +41,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void assert_says(struct world *world, const char *reason, bool is_owned)
+static void assert_status(struct world *world, const char *reason, bool is_owned)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = www();
@@ -52,41 +52,41 @@ static void assert_says(struct world *world, const char *reason, bool is_owned)
     tt_pass_free(pass);
 }
 
-static void what_was_there_before_is_not_ours_because_an_answer_was_lost(void **state)
+static void lost_response_does_not_claim_existing_records(void **state)
 {
     struct world *world = *state;
-    world_end_effect(world, www(), "look", TT_OK, WANTED); /* somebody else's */
+    world_end_effect(world, www(), "look", TT_OK, DESIRED); /* records of another owner */
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "Unreachable", false);
-    world->now_ms += A_WHILE_MS;
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    assert_status(world, "Unreachable", false);
+    world->now_ms += RETRY_MS;
     world_settle(world);
     world_end_effect(world, www(), "write", TT_ECONFLICT, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "NotOwned", false);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    assert_status(world, "NotOwned", false);
 }
 
-static void what_is_there_since_is_ours(void **state)
+static void records_that_appear_after_a_lost_response_are_owned(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "Synced", true);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    assert_status(world, "Synced", true);
 }
 
-static void a_server_that_answers_questions_only_is_told(void **state)
+static void server_that_ignores_updates_is_reported(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
-    assert_says(world, "Unreachable", false);
-    world->now_ms += A_WHILE_MS;
+    assert_status(world, "Unreachable", false);
+    world->now_ms += RETRY_MS;
     world_settle(world);
     world_end_effect(world, www(), "write", TT_OK, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "Synced", true);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    assert_status(world, "Synced", true);
 }
 
 static void set_policy(struct tt_object *object)
@@ -104,19 +104,19 @@ static void set_ttl(struct tt_object *object)
                     yyjson_mut_sint(object->doc, 3)));
 }
 
-static void a_policy_is_no_wish_for_the_records(void **state)
+static void drift_policy_change_does_not_rewrite_records(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_OK, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
     world_edit(world, www(), set_policy);
     world_settle(world);
-    world_end_effect(world, www(), "look", TT_OK, OTHERS);
-    assert_says(world, "Drifted", true);
+    world_end_effect(world, www(), "look", TT_OK, FOREIGN);
+    assert_status(world, "Drifted", true);
     world_edit(world, www(), set_ttl);
     world_settle(world);
-    world_end_effect(world, www(), "look", TT_OK, OTHERS);
+    world_end_effect(world, www(), "look", TT_OK, FOREIGN);
     world_end_effect(world, www(), "write", TT_OK, "");
 }
 
@@ -137,10 +137,10 @@ static void pass_time(struct world *world, uint64_t ms)
 static void delete_www(struct world *world)
 {
     world_delete(world, www());
-    pass_time(world, LOOK_MS);
+    pass_time(world, REFRESH_MS);
 }
 
-static bool is_gone(struct world *world)
+static bool is_deleted(struct world *world)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = www();
@@ -162,60 +162,61 @@ static bool is_open(struct world *world, const char *name)
     return row.state == TT_EFFECT_OPEN;
 }
 
-/* The first write ends so; before anybody has seen its records others are wanted. */
+/* Ends the first write with `code`, then changes the spec before a refresh has seen the written
+ * records. */
 static void write_then_change(struct world *world, int code)
 {
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", code, "");
     world_edit(world, www(), set_value);
-    world_end_effect(world, www(), "look", TT_OK, FORMER); /* about the former wish */
+    world_end_effect(world, www(), "look", TT_OK, FORMER); /* refresh for the previous spec */
     world_end_effect(world, www(), "look", TT_OK, FORMER);
 }
 
-static void a_refused_write_does_not_undo_what_the_one_before_proved(void **state)
+static void rejected_write_keeps_earlier_ownership(void **state)
 {
     write_then_change(*state, TT_OK);
     world_end_effect(*state, www(), "write", TT_EFORBIDDEN, "");
-    assert_says(*state, "Refused", true);
+    assert_status(*state, "Refused", true);
 }
 
-static void what_an_unanswered_write_made_is_ours_though_the_wish_has_changed(void **state)
+static void timed_out_write_is_owned_after_a_spec_change(void **state)
 {
     write_then_change(*state, TT_ETIMEOUT);
     world_end_effect(*state, www(), "write", TT_EFORBIDDEN, "");
-    assert_says(*state, "Refused", true);
+    assert_status(*state, "Refused", true);
 }
 
-static void a_write_that_arrives_just_before_its_retry_is_ours(void **state)
+static void write_that_lands_just_before_its_retry_is_owned(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_ETIMEOUT, "");
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
-    pass_time(world, A_WHILE_MS);
+    pass_time(world, RETRY_MS);
     world_end_effect(world, www(), "write", TT_ECONFLICT, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
-    assert_says(world, "Synced", true);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    assert_status(world, "Synced", true);
 }
 
-static void put_in_place(struct world *world)
+static void create_records(struct world *world)
 {
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_OK, "");
-    world_end_effect(world, www(), "look", TT_OK, WANTED);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
 }
 
-static void what_others_put_in_place_of_ours_does_not_go_with_the_object(void **state)
+static void foreign_records_are_not_deleted_with_the_object(void **state)
 {
     struct world *world = *state;
-    put_in_place(world);
+    create_records(world);
     delete_www(world);
-    world_end_effect(world, www(), "look", TT_OK, OTHERS);
-    assert_true(is_gone(world));
+    world_end_effect(world, www(), "look", TT_OK, FOREIGN);
+    assert_true(is_deleted(world));
     assert_true(world_has_event(world, "RecordsOrphaned"));
 }
 
-static void what_was_last_applied_goes_though_the_wish_has_changed(void **state)
+static void last_applied_records_are_deleted_after_a_spec_change(void **state)
 {
     struct world *world = *state;
     write_then_change(world, TT_OK);
@@ -223,57 +224,57 @@ static void what_was_last_applied_goes_though_the_wish_has_changed(void **state)
     delete_www(world);
     world_end_effect(world, www(), "look", TT_OK, FORMER);
     world_end_effect(world, www(), "write", TT_OK, "");
-    assert_true(is_gone(world));
+    assert_true(is_deleted(world));
 }
 
-static void an_object_whose_writes_were_refused_goes_without_the_server(void **state)
+static void never_written_object_is_deleted_without_the_server(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_OK, NOTHING);
     world_end_effect(world, www(), "write", TT_EFORBIDDEN, "");
     delete_www(world);
-    assert_true(is_gone(world));
+    assert_true(is_deleted(world));
 }
 
-static void an_object_that_waits_for_its_server_names_the_way_out(void **state)
+static void blocked_deletion_reports_the_remedy(void **state)
 {
     struct world *world = *state;
-    put_in_place(world);
+    create_records(world);
     delete_www(world);
     world_end_effect(world, www(), "look", TT_ETIMEOUT, "");
-    assert_says(world, "Unreachable", true);
+    assert_status(world, "Unreachable", true);
     assert_true(world_has_event(world, "spec.deletionPolicy: Retain"));
 }
 
-static void a_silent_server_is_asked_ever_more_rarely(void **state)
+static void unreachable_server_is_retried_with_backoff(void **state)
 {
     struct world *world = *state;
     world_end_effect(world, www(), "look", TT_ETIMEOUT, "");
-    pass_time(world, A_WHILE_MS);
+    pass_time(world, RETRY_MS);
     world_end_effect(world, www(), "look", TT_ETIMEOUT, "");
-    pass_time(world, A_WHILE_MS);
+    pass_time(world, RETRY_MS);
     assert_false(is_open(world, "look"));
-    pass_time(world, A_WHILE_MS);
+    pass_time(world, RETRY_MS);
     assert_true(is_open(world, "look"));
 }
 
-static void conflicts_in_a_row_are_told_and_followed_by_growing_pauses(void **state)
+static void repeated_conflicts_are_reported_and_back_off(void **state)
 {
     struct world *world = *state;
-    put_in_place(world);
-    pass_time(world, LOOK_MS);
-    world_end_effect(world, www(), "look", TT_OK, OTHERS);
+    create_records(world);
+    pass_time(world, REFRESH_MS);
+    world_end_effect(world, www(), "look", TT_OK, FOREIGN);
     for (int i = 0; i < 3; i++) {
         world_end_effect(world, www(), "write", TT_ECONFLICT, "");
-        world_end_effect(world, www(), "look", TT_OK, OTHERS);
+        world_end_effect(world, www(), "look", TT_OK, FOREIGN);
     }
-    assert_says(world, "Conflict", true);
-    pass_time(world, A_WHILE_MS);
+    assert_status(world, "Conflict", true);
+    pass_time(world, RETRY_MS);
     world_end_effect(world, www(), "write", TT_ECONFLICT, "");
-    world_end_effect(world, www(), "look", TT_OK, OTHERS);
-    pass_time(world, A_WHILE_MS);
+    world_end_effect(world, www(), "look", TT_OK, FOREIGN);
+    pass_time(world, RETRY_MS);
     assert_false(is_open(world, "write"));
-    pass_time(world, A_WHILE_MS);
+    pass_time(world, RETRY_MS);
     assert_true(is_open(world, "write"));
 }
 
@@ -284,7 +285,7 @@ static struct tt_object_ref record_ref(int i)
     return world_ref(GROUP, "dnsrecordsets", "default", names[i]);
 }
 
-/* How many are being put back; all others of them say that they wait. */
+/* Returns how many record sets are being repaired, and asserts that the others report drift. */
 static int count_repaired(struct world *world)
 {
     int count = 0;
@@ -303,7 +304,7 @@ static int count_repaired(struct world *world)
     return count;
 }
 
-static void what_others_change_in_many_places_is_put_back_a_few_at_a_time(void **state)
+static void concurrent_drift_repairs_are_limited(void **state)
 {
     struct world *world = *state;
     char text[256];
@@ -317,21 +318,21 @@ static void what_others_change_in_many_places_is_put_back_a_few_at_a_time(void *
         world_settle(world);
         world_end_effect(world, record_ref(i), "look", TT_OK, NOTHING);
         world_end_effect(world, record_ref(i), "write", TT_OK, "");
-        world_end_effect(world, record_ref(i), "look", TT_OK, WANTED);
+        world_end_effect(world, record_ref(i), "look", TT_OK, DESIRED);
     }
-    world->now_ms += LOOK_MS;
+    world->now_ms += REFRESH_MS;
     world_settle(world);
     for (int i = 0; i < MANY; i++) {
-        world_end_effect(world, record_ref(i), "look", TT_OK, OTHERS);
+        world_end_effect(world, record_ref(i), "look", TT_OK, FOREIGN);
     }
     assert_int_equal(count_repaired(world), TT_DRIFT_LIMIT);
     for (int i = 0; i < TT_DRIFT_LIMIT; i++) {
         world_end_effect(world, record_ref(i), "write", TT_OK, "");
-        world_end_effect(world, record_ref(i), "look", TT_OK, WANTED);
+        world_end_effect(world, record_ref(i), "look", TT_OK, DESIRED);
     }
-    world->now_ms += A_WHILE_MS;
+    world->now_ms += RETRY_MS;
     world_settle(world);
-    for (int i = TT_DRIFT_LIMIT; i < MANY; i++) { /* their turn has come */
+    for (int i = TT_DRIFT_LIMIT; i < MANY; i++) { /* repair slots are free now */
         world_end_effect(world, record_ref(i), "write", TT_OK, "");
     }
 }
@@ -341,20 +342,20 @@ static void what_others_change_in_many_places_is_put_back_a_few_at_a_time(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(what_was_there_before_is_not_ours_because_an_answer_was_lost),
-        TEST(what_is_there_since_is_ours),
-        TEST(a_server_that_answers_questions_only_is_told),
-        TEST(a_policy_is_no_wish_for_the_records),
-        TEST(a_refused_write_does_not_undo_what_the_one_before_proved),
-        TEST(what_an_unanswered_write_made_is_ours_though_the_wish_has_changed),
-        TEST(a_write_that_arrives_just_before_its_retry_is_ours),
-        TEST(what_others_put_in_place_of_ours_does_not_go_with_the_object),
-        TEST(what_was_last_applied_goes_though_the_wish_has_changed),
-        TEST(an_object_whose_writes_were_refused_goes_without_the_server),
-        TEST(an_object_that_waits_for_its_server_names_the_way_out),
-        TEST(a_silent_server_is_asked_ever_more_rarely),
-        TEST(conflicts_in_a_row_are_told_and_followed_by_growing_pauses),
-        TEST(what_others_change_in_many_places_is_put_back_a_few_at_a_time),
+        TEST(lost_response_does_not_claim_existing_records),
+        TEST(records_that_appear_after_a_lost_response_are_owned),
+        TEST(server_that_ignores_updates_is_reported),
+        TEST(drift_policy_change_does_not_rewrite_records),
+        TEST(rejected_write_keeps_earlier_ownership),
+        TEST(timed_out_write_is_owned_after_a_spec_change),
+        TEST(write_that_lands_just_before_its_retry_is_owned),
+        TEST(foreign_records_are_not_deleted_with_the_object),
+        TEST(last_applied_records_are_deleted_after_a_spec_change),
+        TEST(never_written_object_is_deleted_without_the_server),
+        TEST(blocked_deletion_reports_the_remedy),
+        TEST(unreachable_server_is_retried_with_backoff),
+        TEST(repeated_conflicts_are_reported_and_back_off),
+        TEST(concurrent_drift_repairs_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* What is done about a Server, case by case. */
+/* Tests the action chosen for each state of a Server. */
 #include "reconciler/infrastructure/server_decide.h"
 
 #include <setjmp.h>
@@ -12,11 +12,11 @@
 
 static const struct {
     const char *what;
-    struct server_state is;
+    struct server_state input;
     enum server_action expected;
 } cases[] = {
     {"a new one is made", {.last = SERVER_RUN_NONE}, SERVER_APPLY},
-    {"it is told how that went",
+    {"the result is reported",
      {.last = SERVER_RUN_APPLY, .has_succeeded = true, .is_recent = true, .is_applied = true},
      SERVER_REPORT},
     {"and looked after from time to time",
@@ -26,19 +26,22 @@ static const struct {
      {.last = SERVER_RUN_APPLY, .has_succeeded = true, .is_applied = true},
      SERVER_APPLY},
     {"unless what others change is to stay",
-     {.last = SERVER_RUN_APPLY, .has_succeeded = true, .is_applied = true, .drift = TT_DRIFT_REPORT},
+     {.last = SERVER_RUN_APPLY,
+      .has_succeeded = true,
+      .is_applied = true,
+      .drift = TT_DRIFT_REPORT},
      SERVER_REPORT},
-    {"a failure is told",
+    {"a failure is reported",
      {.last = SERVER_RUN_APPLY, .is_recent = true, .is_applied = true},
      SERVER_REPORT},
     {"and tried again", {.last = SERVER_RUN_APPLY, .is_applied = true}, SERVER_APPLY},
     {"also where others' changes stay: it was never made",
      {.last = SERVER_RUN_APPLY, .is_applied = true, .drift = TT_DRIFT_REPORT},
      SERVER_APPLY},
-    {"another firewall is put in force at once",
+    {"a changed firewall is applied immediately",
      {.last = SERVER_RUN_REFRESH, .has_succeeded = true, .is_recent = true, .can_refresh = true},
      SERVER_APPLY},
-    {"a machine that somebody has ended is made anew",
+    {"an externally terminated machine is recreated",
      {.last = SERVER_RUN_REFRESH,
       .has_succeeded = true,
       .is_recent = true,
@@ -71,7 +74,7 @@ static const struct {
       .is_down = true,
       .drift = TT_DRIFT_IGNORE},
      SERVER_REFRESH},
-    {"an attempt to make it anew that failed is none to repeat once it may stay ended",
+    {"a failed recreation is not retried once drift is only reported",
      {.last = SERVER_RUN_APPLY,
       .is_applied = true,
       .can_refresh = true,
@@ -92,7 +95,7 @@ static const struct {
     {"one that may be there, too",
      {.is_deleting = true, .may_exist = true, .last = SERVER_RUN_APPLY, .is_recent = true},
      SERVER_DELETE},
-    {"a deletion that failed keeps the object, and is told",
+    {"a failed deletion keeps the object and is reported",
      {.is_deleting = true, .may_exist = true, .last = SERVER_RUN_DELETE, .is_recent = true},
      SERVER_REPORT},
     {"and tried again",
@@ -103,32 +106,32 @@ static const struct {
      SERVER_RELEASE},
 };
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum server_action action = server_decide(&cases[i].is);
+        enum server_action action = server_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
     }
 }
 
-static void who_cannot_ask_has_not_learnt_that_a_machine_is_gone(void **state)
+static void provider_outage_does_not_prove_machine_loss(void **state)
 {
     (void)state;
-    assert_true(server_is_in_doubt(TT_EUNAVAILABLE, false)); /* AWS does not answer */
+    assert_true(server_is_in_doubt(TT_EUNAVAILABLE, false)); /* AWS does not respond */
     assert_true(server_is_in_doubt(TT_EFORBIDDEN, false));   /* the key has expired */
-    assert_true(server_is_in_doubt(TT_ENOTFOUND, false));    /* this leader lacks the program */
-    assert_false(server_is_in_doubt(TT_ETIMEOUT, true));     /* the program ran, and failed */
-    assert_true(server_is_in_doubt(TT_ETIMEOUT, false));  /* it hung, or the leader has changed */
-    assert_false(server_is_in_doubt(TT_EINVALID, false)); /* AWS refuses to make it */
+    assert_true(server_is_in_doubt(TT_ENOTFOUND, false));    /* this leader lacks the executable */
+    assert_false(server_is_in_doubt(TT_ETIMEOUT, true));     /* the provider ran and failed */
+    assert_true(server_is_in_doubt(TT_ETIMEOUT, false));     /* it hung, or the leader changed */
+    assert_false(server_is_in_doubt(TT_EINVALID, false));    /* AWS rejects the creation */
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_situation_has_its_action),
-        cmocka_unit_test(who_cannot_ask_has_not_learnt_that_a_machine_is_gone)};
+        cmocka_unit_test(each_state_has_its_action),
+        cmocka_unit_test(provider_outage_does_not_prove_machine_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,20 +1,20 @@
-/* A Server and its FirewallRules in a world of their own, where the test plays the provider, and
- * somebody whose hands change machines. */
+/* Tests a Server and its FirewallRules. The test acts as the provider and simulates external
+ * changes to the machine. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/outcome.h"
 
-#define INFRA     "infra.tutti.dev"
-#define MADE      "{\"address\":\"10.0.0.1\",\"created\":true,\"firewall\":true,\"looks\":true}"
-#define GONE      "{\"down\":\"it is gone\"}"
-#define RULE_A    "{\"rule\":\"a/d124acc5c57f87d6\",\"protocol\":\"TCP\",\"ports\":[1]}"
-#define RULE_B    "{\"rule\":\"b/338b51d5c6f2395b\",\"protocol\":\"TCP\",\"ports\":[2]}"
-#define TWO       "a/8c2c700f55d26a14"
-#define RULE_TWO  "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1,4]}"
-#define LEFT(net) "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1],\"from\":[\"" net "\"]}"
-#define LEFT_V4   LEFT("0.0.0.0/0")
-#define LEFT_V6   LEFT("::/0")
-enum { LOOK_MS = 31000 }; /* longer than an answer is good for */
+#define INFRA      "infra.tutti.dev"
+#define CREATED    "{\"address\":\"10.0.0.1\",\"created\":true,\"firewall\":true,\"looks\":true}"
+#define TERMINATED "{\"down\":\"it is gone\"}"
+#define RULE_A     "{\"rule\":\"a/d124acc5c57f87d6\",\"protocol\":\"TCP\",\"ports\":[1]}"
+#define RULE_B     "{\"rule\":\"b/338b51d5c6f2395b\",\"protocol\":\"TCP\",\"ports\":[2]}"
+#define TWO        "a/8c2c700f55d26a14"
+#define RULE_TWO   "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1,4]}"
+#define LEFT(net)  "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1],\"from\":[\"" net "\"]}"
+#define LEFT_V4    LEFT("0.0.0.0/0")
+#define LEFT_V6    LEFT("::/0")
+enum { REFRESH_MS = 31000 }; /* longer than the refresh interval */
 
 static struct tt_object_ref server_ref(void)
 {
@@ -26,7 +26,7 @@ static struct tt_object_ref rule_ref(const char *name)
     return world_ref(INFRA, "firewallrules", "default", name);
 }
 
-/* Others' changes of the machine and of rule a stay; rule b is put back. */
+/* Drift of the machine and of rule a is only reported; drift of rule b is repaired. */
 static int setup(void **state)
 {
     struct world *world = world_new();
@@ -51,46 +51,49 @@ static int teardown(void **state)
     return 0;
 }
 
-static void assert_says(struct world *world, struct tt_object_ref ref, const char *reason)
+static void assert_reason(struct world *world, struct tt_object_ref ref, const char *reason)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    struct tt_str said = tt_json_get_str(tt_view_condition(&view, "Ready"), "reason");
-    if (!tt_str_eq_c(said, reason)) {
-        fail_msg("%.*s says %.*s, not %s", TT_STR_ARG(ref.name), TT_STR_ARG(said), reason);
+    struct tt_str actual = tt_json_get_str(tt_view_condition(&view, "Ready"), "reason");
+    if (!tt_str_eq_c(actual, reason)) {
+        fail_msg("%.*s has reason %.*s, expected %s", TT_STR_ARG(ref.name), TT_STR_ARG(actual),
+                 reason);
     }
     tt_pass_free(pass);
 }
 
-/* The run that is under way: what is asked, and the firewall that it is told; NULL: any. */
-static void assert_runs(struct world *world, const char *what, const char *firewall)
+/* Asserts the operation of the provider run in progress, and its firewall input unless `firewall`
+ * is NULL. */
+static void assert_runs(struct world *world, const char *operation, const char *firewall)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_effect_row run = world_effect(pass, server_ref(), "run");
-    TT_AUTO_BUF struct tt_buf told;
-    tt_buf_init(&told, TT_OBJECT_SIZE_MAX);
-    assert_true(tt_str_eq_c(tt_json_get_str(run.request, "do"), what));
-    tt_json_write(&told, tt_json_get(run.request, "input.firewall"));
-    if (firewall != NULL && !tt_str_eq_c(tt_buf_view(&told), firewall)) {
-        fail_msg("it is told %.*s, not %s", TT_STR_ARG(tt_buf_view(&told)), firewall);
+    TT_AUTO_BUF struct tt_buf input;
+    tt_buf_init(&input, TT_OBJECT_SIZE_MAX);
+    assert_true(tt_str_eq_c(tt_json_get_str(run.request, "do"), operation));
+    tt_json_write(&input, tt_json_get(run.request, "input.firewall"));
+    if (firewall != NULL && !tt_str_eq_c(tt_buf_view(&input), firewall)) {
+        fail_msg("the firewall input is %.*s, expected %s", TT_STR_ARG(tt_buf_view(&input)),
+                 firewall);
     }
     tt_pass_free(pass);
 }
 
-static void end(struct world *world, int code, const char *result)
+static void end_run(struct world *world, int code, const char *result)
 {
     world_end_effect(world, server_ref(), "run", code, result);
 }
 
-static void look(struct world *world)
+static void start_refresh(struct world *world)
 {
-    world->now_ms += LOOK_MS;
+    world->now_ms += REFRESH_MS;
     world_settle(world);
     assert_runs(world, "look", NULL);
 }
 
-static bool has_turn(struct world *world)
+static bool has_repair_slot(struct world *world)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = server_ref();
@@ -110,28 +113,28 @@ static void set_port(struct tt_object *rule)
         tt_json_set(rule->doc, rule->root, "metadata.generation", yyjson_mut_sint(rule->doc, 2)));
 }
 
-static void a_rule_that_others_have_removed_stays_away_when_another_is_put_back(void **state)
+static void repairing_one_rule_does_not_restore_another(void **state)
 {
     struct world *world = *state;
     assert_runs(world, "apply", "[" RULE_A "," RULE_B "]");
-    end(world, TT_OK, MADE);
-    assert_says(world, rule_ref("a"), "Enforced");
-    look(world);
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[]}");
-    assert_says(world, rule_ref("a"), "Drifted");
+    end_run(world, TT_OK, CREATED);
+    assert_reason(world, rule_ref("a"), "Enforced");
+    start_refresh(world);
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[]}");
+    assert_reason(world, rule_ref("a"), "Drifted");
     assert_runs(world, "apply", "[" RULE_B "]");
-    assert_true(has_turn(world));
-    end(world, TT_OK, MADE);
-    assert_false(has_turn(world));
-    assert_says(world, rule_ref("a"), "Drifted");
-    assert_says(world, rule_ref("b"), "Enforced");
+    assert_true(has_repair_slot(world));
+    end_run(world, TT_OK, CREATED);
+    assert_false(has_repair_slot(world));
+    assert_reason(world, rule_ref("a"), "Drifted");
+    assert_reason(world, rule_ref("b"), "Enforced");
     world_edit(world, rule_ref("a"), set_port);
     world_settle(world);
     assert_runs(world, "apply",
                 "[{\"rule\":\"a/f87fa5ff13c192ff\",\"protocol\":\"TCP\",\"ports\":[3]}," RULE_B
                 "]");
-    end(world, TT_OK, MADE);
-    assert_says(world, rule_ref("a"), "Enforced");
+    end_run(world, TT_OK, CREATED);
+    assert_reason(world, rule_ref("a"), "Enforced");
 }
 
 static void set_two_ports(struct tt_object *rule)
@@ -158,100 +161,102 @@ static void set_repair(struct tt_object *object)
                             yyjson_mut_sint(object->doc, 4)));
 }
 
-/* The server itself is put back: what is left of the rule is the rule's, and none of its drift. */
-static void what_is_left_of_a_rule_stays_open(void **state)
+/* The Server's policy is repair, but a partly removed rule counts as drift of the rule, not of the
+ * Server. */
+static void remainder_of_a_drifted_rule_is_kept(void **state)
 {
     struct world *world = *state;
-    end(world, TT_OK, MADE);
+    end_run(world, TT_OK, CREATED);
     world_edit(world, server_ref(), set_repair);
     world_edit(world, rule_ref("a"), set_two_ports);
     world_settle(world);
     assert_runs(world, "apply", "[" RULE_TWO "," RULE_B "]");
-    end(world, TT_OK, MADE);
+    end_run(world, TT_OK, CREATED);
     for (int i = 0; i < 3; i++) {
-        look(world);
+        start_refresh(world);
         assert_runs(world, "look", "[" RULE_TWO "," RULE_B "]");
-        end(world, TT_OK,
-            "{\"address\":\"10.0.0.1\",\"firewall\":[" LEFT_V4 "," LEFT_V6 "," RULE_B "]}");
-        assert_says(world, rule_ref("a"), "Drifted");
-        assert_says(world, server_ref(), "Running");
-        assert_false(has_turn(world));
+        end_run(world, TT_OK,
+                "{\"address\":\"10.0.0.1\",\"firewall\":[" LEFT_V4 "," LEFT_V6 "," RULE_B "]}");
+        assert_reason(world, rule_ref("a"), "Drifted");
+        assert_reason(world, server_ref(), "Running");
+        assert_false(has_repair_slot(world));
     }
-    look(world); /* rule b has gone: it comes back, and rule a stays as it is */
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" LEFT_V4 "," LEFT_V6 "]}");
+    start_refresh(world); /* rule b is restored; rule a is left as it is */
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" LEFT_V4 "," LEFT_V6 "]}");
     assert_runs(world, "apply", "[" LEFT_V4 "," LEFT_V6 "," RULE_B "]");
 }
 
-static void a_policy_is_no_wish_for_a_firewall(void **state)
+static void drift_policy_change_does_not_apply_the_firewall(void **state)
 {
     struct world *world = *state;
-    end(world, TT_OK, MADE);
+    end_run(world, TT_OK, CREATED);
     world_edit(world, rule_ref("b"), set_report);
-    look(world); /* nothing ran before */
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" RULE_A "]}");
-    assert_says(world, rule_ref("b"), "Drifted");
+    start_refresh(world); /* the edit started no run */
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" RULE_A "]}");
+    assert_reason(world, rule_ref("b"), "Drifted");
     world_edit(world, rule_ref("b"), set_repair);
     world_settle(world);
     assert_runs(world, "apply", "[" RULE_A "," RULE_B "]");
-    assert_true(has_turn(world));
+    assert_true(has_repair_slot(world));
 }
 
-static void a_firewall_that_is_gone_is_the_servers_drift(void **state)
+static void missing_firewall_is_drift_of_the_server(void **state)
 {
     struct world *world = *state;
-    end(world, TT_OK, MADE);
+    end_run(world, TT_OK, CREATED);
     world_edit(world, rule_ref("b"), set_report);
     world_edit(world, server_ref(), set_repair);
-    look(world);
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":null}");
+    start_refresh(world);
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":null}");
     assert_runs(world, "apply", "[" RULE_A "," RULE_B "]");
 }
 
-static void a_machine_that_others_have_ended_is_not_made_anew_for_a_rule(void **state)
+static void rule_change_does_not_recreate_a_terminated_machine(void **state)
 {
     struct world *world = *state;
-    end(world, TT_OK, MADE);
-    look(world);
-    end(world, TT_OK, GONE);
-    assert_says(world, server_ref(), "Drifted");
+    end_run(world, TT_OK, CREATED);
+    start_refresh(world);
+    end_run(world, TT_OK, TERMINATED);
+    assert_reason(world, server_ref(), "Drifted");
     world_edit(world, rule_ref("b"), set_port);
-    look(world);
-    end(world, TT_EUNAVAILABLE, ""); /* which teaches nothing */
-    assert_says(world, server_ref(), "Unreachable");
-    look(world);
-    end(world, TT_OK, GONE);
-    assert_says(world, server_ref(), "Drifted");
-    look(world);
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" RULE_A "," RULE_B "]}");
-    assert_runs(world, "apply", /* it is back, and gets the rule */
+    start_refresh(world);
+    end_run(world, TT_EUNAVAILABLE, ""); /* inconclusive */
+    assert_reason(world, server_ref(), "Unreachable");
+    start_refresh(world);
+    end_run(world, TT_OK, TERMINATED);
+    assert_reason(world, server_ref(), "Drifted");
+    start_refresh(world);
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" RULE_A "," RULE_B "]}");
+    assert_runs(world, "apply", /* the machine is back and gets the rule */
                 "[" RULE_A
                 ",{\"rule\":\"b/f87fa5ff13c192ff\",\"protocol\":\"TCP\",\"ports\":[3]}]");
 }
 
-/* Nothing was learnt of the machine, which a pool would otherwise replace. */
-static void a_run_that_hangs_says_nothing_of_a_machine_that_ran(void **state)
+/* A timed-out run reveals nothing about the machine. If it counted as a failure, a pool would
+ * replace the machine. */
+static void timed_out_run_does_not_fail_a_running_machine(void **state)
 {
     struct world *world = *state;
-    end(world, TT_ETIMEOUT, ""); /* there is none for certain */
-    assert_says(world, server_ref(), "CreateFailed");
-    world->now_ms += LOOK_MS;
+    end_run(world, TT_ETIMEOUT, ""); /* no machine is known to exist yet */
+    assert_reason(world, server_ref(), "CreateFailed");
+    world->now_ms += REFRESH_MS;
     world_settle(world);
-    end(world, TT_OK, MADE);
+    end_run(world, TT_OK, CREATED);
     for (int i = 0; i < 2; i++) {
         world_edit(world, rule_ref("b"), i == 0 ? set_port : set_two_ports);
         world_settle(world);
         assert_runs(world, "apply", NULL);
-        end(world, TT_ETIMEOUT, i == 0 ? "" : "{}"); /* it has said that it failed */
-        assert_says(world, server_ref(), i == 0 ? "Unreachable" : "CreateFailed");
+        end_run(world, TT_ETIMEOUT, i == 0 ? "" : "{}"); /* a result means an explicit failure */
+        assert_reason(world, server_ref(), i == 0 ? "Unreachable" : "CreateFailed");
     }
 }
 
-static void a_provider_that_cannot_look_is_left_alone(void **state)
+static void provider_without_refresh_is_not_polled(void **state)
 {
     struct world *world = *state;
-    end(world, TT_OK, "{\"address\":\"10.0.0.1\",\"created\":true}");
-    assert_says(world, server_ref(), "Running");
-    world->now_ms += LOOK_MS;
+    end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"created\":true}");
+    assert_reason(world, server_ref(), "Running");
+    world->now_ms += REFRESH_MS;
     world_settle(world);
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = server_ref();
@@ -267,13 +272,12 @@ static void a_provider_that_cannot_look_is_left_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(a_rule_that_others_have_removed_stays_away_when_another_is_put_back),
-        TEST(what_is_left_of_a_rule_stays_open),
-        TEST(a_policy_is_no_wish_for_a_firewall),
-        TEST(a_firewall_that_is_gone_is_the_servers_drift),
-        TEST(a_machine_that_others_have_ended_is_not_made_anew_for_a_rule),
-        TEST(a_run_that_hangs_says_nothing_of_a_machine_that_ran),
-        TEST(a_provider_that_cannot_look_is_left_alone)};
+    const struct CMUnitTest tests[] = {TEST(repairing_one_rule_does_not_restore_another),
+                                       TEST(remainder_of_a_drifted_rule_is_kept),
+                                       TEST(drift_policy_change_does_not_apply_the_firewall),
+                                       TEST(missing_firewall_is_drift_of_the_server),
+                                       TEST(rule_change_does_not_recreate_a_terminated_machine),
+                                       TEST(timed_out_run_does_not_fail_a_running_machine),
+                                       TEST(provider_without_refresh_is_not_polled)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

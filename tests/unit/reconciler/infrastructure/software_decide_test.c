@@ -1,4 +1,4 @@
-/* What is done about a Software, case by case. */
+/* Tests the action chosen for each state of a Software object. */
 #include "reconciler/infrastructure/software_decide.h"
 
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 
 static const struct {
     const char *what;
-    struct software_state is;
+    struct software_state input;
     enum software_action expected;
 } cases[] = {
     {"a new one is installed", {.is_server_ready = true}, SOFTWARE_RUN},
@@ -19,24 +19,26 @@ static const struct {
     {"a run is waited for",
      {.is_server_ready = true, .is_server_busy = true, .is_running = true, .is_applied = true},
      SOFTWARE_WAIT},
-    {"its end is told",
+    {"its result is reported",
      {.is_server_ready = true, .is_applied = true, .is_recent = true},
      SOFTWARE_REPORT},
     {"also when others are being installed",
      {.is_server_ready = true, .is_applied = true, .is_recent = true, .is_server_busy = true},
      SOFTWARE_REPORT},
-    {"a changed wish, or machine, does not wait",
+    {"a changed spec or machine is applied immediately",
      {.is_server_ready = true, .is_recent = true},
      SOFTWARE_RUN},
     {"it is looked after", {.is_server_ready = true, .is_applied = true}, SOFTWARE_RUN},
-    {"it goes without asking the server", {.is_deleting = true, .is_running = true}, SOFTWARE_RELEASE},
+    {"it goes without asking the server",
+     {.is_deleting = true, .is_running = true},
+     SOFTWARE_RELEASE},
 };
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_its_action(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        enum software_action action = software_decide(&cases[i].is);
+        enum software_action action = software_decide(&cases[i].input);
         if (action != cases[i].expected) {
             fail_msg("%s: %d instead of %d", cases[i].what, action, cases[i].expected);
         }
@@ -45,6 +47,6 @@ static void each_situation_has_its_action(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_situation_has_its_action)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_state_has_its_action)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

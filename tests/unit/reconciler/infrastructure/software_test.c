@@ -1,5 +1,5 @@
-/* Software in a world of its own, where the test plays the program that installs it: what the
- * program is told of the machine. */
+/* Tests what the installer of a Software object is given about the machine's state. The test acts
+ * as the installer. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/outcome.h"
@@ -11,7 +11,7 @@ static struct tt_object_ref software_ref(void)
     return world_ref(INFRA, "software", "default", "shop");
 }
 
-static void make_ready(struct tt_object *server)
+static void set_ready(struct tt_object *server)
 {
     const struct tt_condition ready = {"Ready", "True", "Made", TT_STR("it is there")};
     assert_true(tt_object_set_condition(server, &ready, 0, false));
@@ -23,7 +23,7 @@ static int setup(void **state)
     world_add(world, tt_software_controller_new());
     world_create(world, INFRA "/v1", "Server", "default",
                  "{\"metadata\":{\"name\":\"one\"},\"spec\":{\"provider\":\"p\"}}");
-    world_edit(world, world_ref(INFRA, "servers", "default", "one"), make_ready);
+    world_edit(world, world_ref(INFRA, "servers", "default", "one"), set_ready);
     world_create(world, INFRA "/v1", "Software", "default",
                  "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"server\":\"one\",\"playbook\":"
                  "\"first\"}}");
@@ -38,8 +38,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The run that is under way was told that this is installed. */
-static void assert_told(struct world *world, const char *installed)
+/* Asserts that the run in progress has `installed` as its input.installed. */
+static void assert_installed(struct world *world, const char *installed)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_effect_row run = world_effect(pass, software_ref(), "run");
@@ -63,46 +63,46 @@ static void change(struct world *world, const char *playbook)
 
 static void install_first(struct world *world)
 {
-    assert_told(world, "");
+    assert_installed(world, "");
     world_end_effect(world, software_ref(), "run", 0, "{\"hash\":\"1\",\"message\":\"done\"}");
     change(world, "second");
-    assert_told(world, "1");
+    assert_installed(world, "1");
 }
 
-/* The second has done a part of its work: the first is not what is there. */
-static void after_a_failure_nothing_is_known(void **state)
+/* The second playbook was partly applied, so the first no longer describes the machine. */
+static void installed_state_is_unknown_after_a_failure(void **state)
 {
     struct world *world = *state;
     install_first(world);
     world_end_effect(world, software_ref(), "run", TT_EBADREQUEST, "");
     change(world, "first");
-    assert_told(world, "");
+    assert_installed(world, "");
 }
 
-/* It has ended well, but nobody wanted it any more, and no status tells of it. */
-static void what_nobody_wants_any_more_is_known(void **state)
+/* The run succeeded after the spec had changed again, so no status records it. */
+static void result_of_a_superseded_run_is_remembered(void **state)
 {
     struct world *world = *state;
     install_first(world);
     change(world, "first");
     world_end_effect(world, software_ref(), "run", 0, "{\"hash\":\"2\",\"message\":\"done\"}");
-    assert_told(world, "2");
+    assert_installed(world, "2");
 }
 
-static void doubt(struct tt_object *server)
+static void set_unknown(struct tt_object *server)
 {
     const struct tt_condition ready = {"Ready", "Unknown", "Unreachable", TT_STR("AWS is silent")};
     assert_true(tt_object_set_condition(server, &ready, 0, false));
 }
 
-static void a_server_that_nobody_can_ask_about_counts_as_it_was(void **state)
+static void server_with_unknown_readiness_keeps_its_state(void **state)
 {
     struct world *world = *state;
     install_first(world);
     world_end_effect(world, software_ref(), "run", 0, "{\"hash\":\"2\",\"message\":\"done\"}");
-    world_edit(world, world_ref(INFRA, "servers", "default", "one"), doubt);
+    world_edit(world, world_ref(INFRA, "servers", "default", "one"), set_unknown);
     change(world, "third");
-    assert_told(world, "2");
+    assert_installed(world, "2");
 }
 
 static bool is_running(struct world *world)
@@ -117,13 +117,13 @@ static bool is_running(struct world *world)
     return row.state == TT_EFFECT_OPEN;
 }
 
-static void what_goes_on_failing_is_tried_less_often(void **state)
+static void repeated_failures_back_off(void **state)
 {
     struct world *world = *state;
-    static const uint64_t pauses_ms[] = {10000, 20000, 40000, 80000, 160000, 320000, 320000};
-    for (size_t i = 0; i < sizeof pauses_ms / sizeof pauses_ms[0]; i++) {
+    static const uint64_t backoffs_ms[] = {10000, 20000, 40000, 80000, 160000, 320000, 320000};
+    for (size_t i = 0; i < sizeof backoffs_ms / sizeof backoffs_ms[0]; i++) {
         world_end_effect(world, software_ref(), "run", TT_EBADREQUEST, "");
-        world->now_ms += pauses_ms[i] - 1;
+        world->now_ms += backoffs_ms[i] - 1;
         world_settle(world);
         assert_false(is_running(world));
         world->now_ms += 1;
@@ -131,9 +131,9 @@ static void what_goes_on_failing_is_tried_less_often(void **state)
         assert_true(is_running(world));
     }
     world_end_effect(world, software_ref(), "run", TT_EBADREQUEST, "");
-    change(world, "second"); /* what is wanted now has not failed yet */
+    change(world, "second"); /* a new spec resets the backoff */
     world_end_effect(world, software_ref(), "run", TT_EBADREQUEST, "");
-    world->now_ms += pauses_ms[0];
+    world->now_ms += backoffs_ms[0];
     world_settle(world);
     assert_true(is_running(world));
 }
@@ -142,9 +142,9 @@ static void what_goes_on_failing_is_tried_less_often(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(what_goes_on_failing_is_tried_less_often),
-                                       TEST(after_a_failure_nothing_is_known),
-                                       TEST(what_nobody_wants_any_more_is_known),
-                                       TEST(a_server_that_nobody_can_ask_about_counts_as_it_was)};
+    const struct CMUnitTest tests[] = {TEST(repeated_failures_back_off),
+                                       TEST(installed_state_is_unknown_after_a_failure),
+                                       TEST(result_of_a_superseded_run_is_remembered),
+                                       TEST(server_with_unknown_readiness_keeps_its_state)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

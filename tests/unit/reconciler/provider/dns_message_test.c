@@ -1,4 +1,4 @@
-/* Messages of name servers: values in one form, wrong ones refused, answers that are none. */
+/* Tests DNS messages: values are canonicalized, and invalid values and responses are rejected. */
 #include "reconciler/provider/dns_message.h"
 
 #include <setjmp.h>
@@ -42,7 +42,7 @@ static struct dns_record_set set_of(const char *type, const struct tt_str *value
                                    .value_count = count};
 }
 
-static void values_are_compared_in_one_form(void **state)
+static void values_are_canonicalized(void **state)
 {
     struct fixture *f = *state;
     static const struct {
@@ -60,27 +60,27 @@ static void values_are_compared_in_one_form(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dns_record_set set = set_of(cases[i].type, cases[i].values, cases[i].count);
-        struct dns_response answer;
-        assert_int_equal(dns_values(&set, f->arena, &answer, &f->err), TT_OK);
-        assert_int_equal(answer.value_count, cases[i].expected_count);
-        for (size_t k = 0; k < answer.value_count; k++) {
-            if (!tt_str_eq_c(answer.values[k], cases[i].expected[k])) {
-                fail_msg("%s: %.*s", cases[i].type, TT_STR_ARG(answer.values[k]));
+        struct dns_response response;
+        assert_int_equal(dns_values(&set, f->arena, &response, &f->err), TT_OK);
+        assert_int_equal(response.value_count, cases[i].expected_count);
+        for (size_t k = 0; k < response.value_count; k++) {
+            if (!tt_str_eq_c(response.values[k], cases[i].expected[k])) {
+                fail_msg("%s: %.*s", cases[i].type, TT_STR_ARG(response.values[k]));
             }
         }
     }
 }
 
-static void a_long_text_comes_back_whole(void **state)
+static void long_txt_value_round_trips(void **state)
 {
     struct fixture *f = *state;
     char text[700];
     memset(text, 'k', sizeof text);
     struct tt_str value = tt_str(text, sizeof text);
     struct dns_record_set set = set_of("TXT", &value, 1);
-    struct dns_response answer;
-    assert_int_equal(dns_values(&set, f->arena, &answer, &f->err), TT_OK);
-    assert_true(tt_str_eq(answer.values[0], value));
+    struct dns_response response;
+    assert_int_equal(dns_values(&set, f->arena, &response, &f->err), TT_OK);
+    assert_true(tt_str_eq(response.values[0], value));
 }
 
 static void a_value_of_another_type_is_named(void **state)
@@ -93,46 +93,46 @@ static void a_value_of_another_type_is_named(void **state)
     assert_non_null(strstr(tt_err_cause(&f->err), "\"mail.example.test.\" is no value of type MX"));
 }
 
-static void what_is_no_answer_to_us_is_refused(void **state)
+static void unrelated_response_is_rejected(void **state)
 {
     struct fixture *f = *state;
     struct dns_record_set set = set_of("A", NULL, 0);
-    struct dns_message question;
-    struct dns_response answer;
-    assert_int_equal(dns_query(&set, &no_key, &question, &f->err), TT_OK);
-    struct tt_str echo = tt_str((const char *)question.bytes, question.size);
-    assert_int_equal(dns_response(&question, TT_STR("nonsense"), f->arena, &answer, &f->err),
+    struct dns_message query;
+    struct dns_response response;
+    assert_int_equal(dns_query(&set, &no_key, &query, &f->err), TT_OK);
+    struct tt_str echo = tt_str((const char *)query.bytes, query.size);
+    assert_int_equal(dns_response(&query, TT_STR("nonsense"), f->arena, &response, &f->err),
                      TT_EPROTO);
-    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
-    question.bytes[2] |= 0x80; /* now it says that it is an answer */
-    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_OK);
-    assert_int_equal(answer.value_count, 0);
-    question.id++;
-    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
-    dns_message_free(&question);
+    assert_int_equal(dns_response(&query, echo, f->arena, &response, &f->err), TT_EPROTO);
+    query.bytes[2] |= 0x80; /* sets the QR bit: now a response */
+    assert_int_equal(dns_response(&query, echo, f->arena, &response, &f->err), TT_OK);
+    assert_int_equal(response.value_count, 0);
+    query.id++;
+    assert_int_equal(dns_response(&query, echo, f->arena, &response, &f->err), TT_EPROTO);
+    dns_message_free(&query);
 }
 
-static void an_unsigned_answer_to_a_signed_question_is_refused(void **state)
+static void unsigned_response_to_a_signed_query_is_rejected(void **state)
 {
     struct fixture *f = *state;
     const struct dns_key key = {"tutti", "hmac-sha256", "c2VjcmV0c2VjcmV0c2VjcmV0"};
     struct dns_record_set set = set_of("A", NULL, 0);
-    struct dns_message asked, plain;
-    struct dns_response answer;
-    assert_int_equal(dns_query(&set, &key, &asked, &f->err), TT_OK);
+    struct dns_message query, plain;
+    struct dns_response response;
+    assert_int_equal(dns_query(&set, &key, &query, &f->err), TT_OK);
     assert_int_equal(dns_query(&set, &no_key, &plain, &f->err), TT_OK);
-    plain.bytes[0] = (uint8_t)(asked.id >> 8);
-    plain.bytes[1] = (uint8_t)asked.id;
+    plain.bytes[0] = (uint8_t)(query.id >> 8);
+    plain.bytes[1] = (uint8_t)query.id;
     plain.bytes[2] |= 0x80;
-    assert_int_equal(dns_response(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
-                                &answer, &f->err),
+    assert_int_equal(dns_response(&query, tt_str((const char *)plain.bytes, plain.size), f->arena,
+                                  &response, &f->err),
                      TT_EPROTO);
     assert_non_null(strstr(tt_err_cause(&f->err), "not signed with the key tutti"));
     plain.bytes[3] |= 3; /* NXDOMAIN: there is no such name */
-    assert_int_equal(dns_response(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
-                                &answer, &f->err),
+    assert_int_equal(dns_response(&query, tt_str((const char *)plain.bytes, plain.size), f->arena,
+                                  &response, &f->err),
                      TT_EPROTO);
-    dns_message_free(&asked);
+    dns_message_free(&query);
     dns_message_free(&plain);
 }
 
@@ -140,11 +140,11 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(values_are_compared_in_one_form),
-        TEST(a_long_text_comes_back_whole),
+        TEST(values_are_canonicalized),
+        TEST(long_txt_value_round_trips),
         TEST(a_value_of_another_type_is_named),
-        TEST(what_is_no_answer_to_us_is_refused),
-        TEST(an_unsigned_answer_to_a_signed_question_is_refused),
+        TEST(unrelated_response_is_rejected),
+        TEST(unsigned_response_to_a_signed_query_is_rejected),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);

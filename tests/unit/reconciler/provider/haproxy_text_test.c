@@ -1,4 +1,4 @@
-/* The runtime API of HAProxy 2.6: its answers as it gives them, and orders as it takes them. */
+/* Tests parsing responses and formatting commands of the HAProxy 2.6 runtime API. */
 #include "reconciler/provider/haproxy_text.h"
 
 #include <setjmp.h>
@@ -19,7 +19,7 @@ static struct tt_str read_table(const char *text, struct tt_buf *json)
     return tt_buf_view(json);
 }
 
-static void each_server_is_as_the_table_says(void **state)
+static void server_states_are_parsed_from_the_table(void **state)
 {
     TT_AUTO_BUF struct tt_buf json;
     (void)state;
@@ -58,7 +58,7 @@ static void a_section_may_be_empty(void **state)
     assert_string_equal(read_table(TITLES "\n", &json).ptr, "{\"servers\":[]}");
 }
 
-static void it_says_since_when_it_runs(void **state)
+static void start_time_is_parsed(void **state)
 {
     TT_AUTO_BUF struct tt_buf json;
     (void)state;
@@ -68,7 +68,7 @@ static void it_says_since_when_it_runs(void **state)
         "{\"servers\":[],\"started\":17}");
 }
 
-static void other_answers_are_refused(void **state)
+static void unexpected_responses_are_rejected(void **state)
 {
     static const struct {
         const char *text;
@@ -86,15 +86,16 @@ static void other_answers_are_refused(void **state)
     }
 }
 
-/* The line for these orders, "" when they are refused; valid until the next call. */
-static const char *line_of(const char *orders)
+/* Returns the command line for `commands`, or "" if they are rejected. The result is valid until
+ * the next call. */
+static const char *line_of(const char *commands)
 {
     static char line[4096];
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
     TT_AUTO_BUF struct tt_buf buf;
     yyjson_doc *doc = NULL;
     tt_buf_init(&buf, sizeof line - 1);
-    assert_int_equal(tt_json_read(arena, tt_str_c(orders), &doc, NULL), TT_OK);
+    assert_int_equal(tt_json_read(arena, tt_str_c(commands), &doc, NULL), TT_OK);
     bool ok = haproxy_write_commands(&buf, TT_STR("web"), yyjson_doc_get_root(doc));
     if (!ok) {
         return "";
@@ -103,7 +104,7 @@ static const char *line_of(const char *orders)
     return line;
 }
 
-static void orders_are_one_line(void **state)
+static void commands_are_joined_into_one_line(void **state)
 {
     (void)state;
     assert_string_equal(
@@ -121,7 +122,7 @@ static void orders_are_one_line(void **state)
                         "del server web/b \n");
 }
 
-static void no_word_begins_another_order(void **state)
+static void command_injection_is_rejected(void **state)
 {
     (void)state;
     assert_string_equal(line_of("[{\"do\":\"leave\",\"name\":\"a;shutdown frontend all\"}]"), "");
@@ -130,23 +131,23 @@ static void no_word_begins_another_order(void **state)
     assert_string_equal(line_of("[{\"do\":\"add\",\"name\":\"a\",\"ip\":\"1.2.3.4\\nquit\"}]"), "");
 }
 
-static void the_first_complaint_is_told(void **state)
+static void first_error_is_reported(void **state)
 {
     (void)state;
-    struct tt_str said = haproxy_first_error(
+    struct tt_str message = haproxy_first_error(
         TT_STR("New server registered.\n\n\nbackend 'web' must use dynamic balancing.\nother\n"));
-    assert_true(tt_str_eq_c(said, "backend 'web' must use dynamic balancing."));
+    assert_true(tt_str_eq_c(message, "backend 'web' must use dynamic balancing."));
     assert_int_equal(haproxy_first_error(TT_STR("\n\nServer deleted.\n\n")).len, 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_server_is_as_the_table_says),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(server_states_are_parsed_from_the_table),
                                        cmocka_unit_test(a_section_may_be_empty),
-                                       cmocka_unit_test(it_says_since_when_it_runs),
-                                       cmocka_unit_test(other_answers_are_refused),
-                                       cmocka_unit_test(orders_are_one_line),
-                                       cmocka_unit_test(no_word_begins_another_order),
-                                       cmocka_unit_test(the_first_complaint_is_told)};
+                                       cmocka_unit_test(start_time_is_parsed),
+                                       cmocka_unit_test(unexpected_responses_are_rejected),
+                                       cmocka_unit_test(commands_are_joined_into_one_line),
+                                       cmocka_unit_test(command_injection_is_rejected),
+                                       cmocka_unit_test(first_error_is_reported)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

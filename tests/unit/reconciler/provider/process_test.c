@@ -1,4 +1,4 @@
-/* Real programs under a real guard: this test is its own guard, as tuttid is. */
+/* Runs real processes under a real guard. Like tuttid, this test executable is its own guard. */
 #include "reconciler/provider/process.h"
 
 #include <errno.h>
@@ -12,9 +12,9 @@ enum { CALLS_MAX = 2, TEXT_SIZE = 4096, SOON_MS = 200, OUTPUT_SIZE_MAX = 1024 };
 
 struct world {
     struct tt_loop *loop;
-    char dir[FIXTURE_PATH_SIZE]; /* where programs get theirs */
+    char dir[FIXTURE_PATH_SIZE]; /* parent of the processes' directories */
     struct tt_process_runner *runner;
-    struct tt_process_call *call; /* the last one */
+    struct tt_process_call *call; /* most recent call */
     bool is_done;                 /* that call completed; its result follows */
     int code, exit_status;
     bool is_out_cut;
@@ -41,7 +41,7 @@ static int teardown(void **state)
     struct world *world = *state;
     tt_process_runner_close(world->runner);
     tt_loop_free(world->loop);
-    assert_int_equal(rmdir(world->dir), 0); /* nothing of any program is left */
+    assert_int_equal(rmdir(world->dir), 0); /* no process left files behind */
     tt_free(world);
     return 0;
 }
@@ -59,7 +59,7 @@ static void done(void *ctx, const struct tt_process_end *end)
     (void)snprintf(world->message, TEXT_SIZE, "%s", end->message);
 }
 
-/* A shell is as good a program as any, and says much in a line. */
+/* Starts `script` in a shell, unless `request` has its own argv. */
 static int start(struct world *world, const char *script, struct tt_process_request request)
 {
     const char *const argv[] = {"/bin/sh", "-c", script, NULL};
@@ -70,7 +70,7 @@ static int start(struct world *world, const char *script, struct tt_process_requ
     request.ctx = world;
     world->is_done = false;
     int r = tt_process_start(world->runner, &request, &world->call, NULL);
-    assert_false(world->is_done); /* never within start */
+    assert_false(world->is_done); /* never completes synchronously */
     return r;
 }
 
@@ -91,7 +91,7 @@ static int run(struct world *world, const char *script, struct tt_process_reques
 #define WITH(...) ((struct tt_process_request){__VA_ARGS__})
 #define PLAIN     WITH(.timeout_ms = 0)
 
-static void a_program_says_how_it_went(void **state)
+static void exit_status_and_output_are_reported(void **state)
 {
     struct world *world = *state;
     assert_int_equal(run(world, "cat; echo why >&2; exit 3", WITH(.input = TT_STR("hello"))),
@@ -101,22 +101,23 @@ static void a_program_says_how_it_went(void **state)
     assert_string_equal(world->log, "why\n");
     assert_int_equal(run(world, "echo one >/dev/stderr", PLAIN), TT_OK); /* a pipe, not a socket */
     assert_string_equal(world->log, "one\n");
-    assert_int_equal(run(world, "exec 0<&-; true", WITH(.input = TT_STR("nobody reads"))), TT_OK);
+    assert_int_equal(run(world, "exec 0<&-; true", WITH(.input = TT_STR("unread input"))), TT_OK);
 }
 
-static void it_finds_its_files_and_nothing_of_the_server(void **state)
+static void process_gets_its_files_and_inherits_nothing(void **state)
 {
     struct world *world = *state;
     const struct tt_process_file file = {.name = "key", .content = TT_STR("secret")};
     const char *const env[] = {"MINE=yes", NULL};
     assert_int_equal(setenv("OURS", "no", 1), 0);
-    int fd = open("/etc/passwd", O_RDONLY); /* a descriptor that somebody forgot to mark */
+    int fd = open("/etc/passwd", O_RDONLY); /* a descriptor without O_CLOEXEC */
     assert_int_equal(run(world,
                          "stat -c %a key; cat key; echo; [ $PWD = $HOME ] && echo home; "
                          "echo $MINE$OURS; ls /proc/self/fd | wc -l",
                          WITH(.files = &file, .file_count = 1, .env = env)),
                      TT_OK);
-    assert_string_equal(world->out, "600\nsecret\nhome\nyes\n4\n"); /* ls has one of its own */
+    /* Ls opens one descriptor itself. */
+    assert_string_equal(world->out, "600\nsecret\nhome\nyes\n4\n");
     (void)close(fd);
 }
 
@@ -129,7 +130,7 @@ static void the_last_output_is_kept(void **state)
     assert_string_equal(world->out + OUTPUT_SIZE_MAX - 11, "200000\nend\n");
 }
 
-static void what_cannot_run_has_not_run(void **state)
+static void missing_executable_is_reported(void **state)
 {
     struct world *world = *state;
     const char *const argv[] = {"/nowhere/to/be/found", NULL};
@@ -137,8 +138,8 @@ static void what_cannot_run_has_not_run(void **state)
     assert_true(strstr(world->message, "cannot be started") != NULL);
 }
 
-/* Waits for a process to be gone: not even a zombie. */
-static void assert_gone(const char *pid)
+/* Waits until the process no longer exists, not even as a zombie. */
+static void assert_exited(const char *pid)
 {
     uint64_t until = tt_clock_ms(tt_clock_real()) + FIXTURE_TURN_MS_MAX;
     pid_t number = (pid_t)strtol(pid, NULL, 10);
@@ -150,62 +151,64 @@ static void assert_gone(const char *pid)
     assert_int_equal(errno, ESRCH);
 }
 
-static void a_program_that_takes_too_long_ends_with_all_it_has_started(void **state)
+static void timeout_kills_the_process_and_its_children(void **state)
 {
     struct world *world = *state;
     uint32_t timeout_ms = SOON_MS;
-    do { /* a busy machine needs longer to begin */
+    do { /* a loaded machine needs longer to start it */
         assert_int_equal(run(world, "sleep 1000 & echo $!; wait", WITH(.timeout_ms = timeout_ms)),
                          TT_ETIMEOUT);
         timeout_ms *= 2;
     } while (world->out[0] == '\0' && timeout_ms < FIXTURE_TURN_MS_MAX);
     assert_string_equal(world->message, "the program was not done in time");
-    assert_gone(world->out);
-    assert_int_equal(run(world, "sleep 1000 & echo $!", PLAIN), TT_OK); /* left running */
-    assert_gone(world->out);
+    assert_exited(world->out);
+    /* The script leaves a child running. */
+    assert_int_equal(run(world, "sleep 1000 & echo $!", PLAIN), TT_OK);
+    assert_exited(world->out);
 }
 
-/* Starts a script that writes a line to $SAY; returns when it has, with the line. */
-static void start_and_hear(struct world *world, const char *script, char said[64])
+/* Starts a script, waits until it writes a line to the pipe named in its environment, and stores
+ * that line in `line`. */
+static void start_and_read_line(struct world *world, const char *script, char line[64])
 {
     int ends[2];
-    char say[64];
+    char pipe_env[64];
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-    (void)snprintf(say, sizeof say, "SAY=/proc/%d/fd/%d", (int)getpid(), ends[1]);
-    const char *const env[] = {say, NULL};
+    (void)snprintf(pipe_env, sizeof pipe_env, "SAY=/proc/%d/fd/%d", (int)getpid(), ends[1]);
+    const char *const env[] = {pipe_env, NULL};
     assert_int_equal(start(world, script, WITH(.env = env)), 0);
-    ssize_t size = read(ends[0], said, 63);
+    ssize_t size = read(ends[0], line, 63);
     assert_true(size > 0);
-    said[size] = '\0';
+    line[size] = '\0';
     (void)close(ends[0]);
     (void)close(ends[1]);
 }
 
-static void a_cancelled_program_may_tidy_up(void **state)
+static void cancelled_process_can_clean_up(void **state)
 {
     struct world *world = *state;
-    char said[64];
-    start_and_hear(
-        world, "trap 'echo tidy; exit' TERM; echo on >$SAY; while :; do sleep 0.02; done", said);
+    char line[64];
+    start_and_read_line(
+        world, "trap 'echo tidy; exit' TERM; echo on >$SAY; while :; do sleep 0.02; done", line);
     tt_process_cancel(world->call);
     wait_done(world);
     assert_int_equal(world->code, TT_ETIMEOUT);
     assert_string_equal(world->message, "the program was cancelled");
     assert_string_equal(world->out, "tidy\n");
     assert_int_equal(start(world, "sleep 1000", PLAIN), 0);
-    tt_process_cancel(world->call); /* before it runs, or its guard */
+    tt_process_cancel(world->call); /* before the process or its guard has started */
     wait_done(world);
     assert_string_equal(world->message, "the program was cancelled");
 }
 
-static void a_signal_is_told(void **state)
+static void death_by_signal_is_reported(void **state)
 {
     struct world *world = *state;
     assert_int_equal(run(world, "kill -KILL $$", PLAIN), TT_ETIMEOUT);
     assert_string_equal(world->message, "the program was ended by signal 9");
 }
 
-static void its_resources_have_limits(void **state)
+static void resource_limits_are_enforced(void **state)
 {
     struct world *world = *state;
     assert_int_equal(run(world, "ulimit -t; ulimit -v; ulimit -c",
@@ -225,33 +228,33 @@ static void its_resources_have_limits(void **state)
     }
 }
 
-/* The server is killed: its programs go with it, and so do their files. */
+/* When the server is killed, its processes are terminated and their files are removed. */
 static void nothing_outlives_the_server(void **state)
 {
     struct world *world = *state;
     int ends[2];
-    char said[64] = "";
+    char line[64] = "";
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     pid_t server = fork();
     if (server == 0) {
         struct world *own = NULL;
         (void)setenv("TMPDIR", world->dir, 1);
         (void)setup((void **)&own);
-        start_and_hear(own, "sleep 1000 & echo $! >$SAY; wait", said);
-        TT_IGNORE(write(ends[1], said, strlen(said)) < 0);
+        start_and_read_line(own, "sleep 1000 & echo $! >$SAY; wait", line);
+        TT_IGNORE(write(ends[1], line, strlen(line)) < 0);
         wait_done(own);
         _exit(0);
     }
-    assert_true(read(ends[0], said, sizeof said - 1) > 0);
+    assert_true(read(ends[0], line, sizeof line - 1) > 0);
     (void)close(ends[0]);
     (void)close(ends[1]);
     assert_int_equal(kill(server, SIGKILL), 0);
     assert_int_equal(waitpid(server, NULL, 0), server);
-    assert_gone(said);
+    assert_exited(line);
     char command[FIXTURE_PATH_SIZE + 64];
     (void)snprintf(command, sizeof command, "rmdir %s/tutti-process-*", world->dir);
     uint64_t until = tt_clock_ms(tt_clock_real()) + FIXTURE_TURN_MS_MAX;
-    do { /* the guard is removing what the program had there */
+    do { /* the guard is still removing the files */
         assert_true(tt_clock_ms(tt_clock_real()) < until);
         assert_int_equal(run(world, command, PLAIN), TT_OK);
     } while (world->exit_status != 0);
@@ -263,14 +266,14 @@ int main(int argc, char **argv)
         return tt_guard_run(argc - 2, argv + 2);
     }
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_program_says_how_it_went),
-        cmocka_unit_test(it_finds_its_files_and_nothing_of_the_server),
+        cmocka_unit_test(exit_status_and_output_are_reported),
+        cmocka_unit_test(process_gets_its_files_and_inherits_nothing),
         cmocka_unit_test(the_last_output_is_kept),
-        cmocka_unit_test(what_cannot_run_has_not_run),
-        cmocka_unit_test(a_program_that_takes_too_long_ends_with_all_it_has_started),
-        cmocka_unit_test(a_cancelled_program_may_tidy_up),
-        cmocka_unit_test(a_signal_is_told),
-        cmocka_unit_test(its_resources_have_limits),
+        cmocka_unit_test(missing_executable_is_reported),
+        cmocka_unit_test(timeout_kills_the_process_and_its_children),
+        cmocka_unit_test(cancelled_process_can_clean_up),
+        cmocka_unit_test(death_by_signal_is_reported),
+        cmocka_unit_test(resource_limits_are_enforced),
         cmocka_unit_test(nothing_outlives_the_server),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

@@ -1,7 +1,9 @@
-/* A world with a Site, a Deployment that names a ConfigMap, and a Placement of all there is.
+/* Provides a test world with a Site, a Deployment that references a ConfigMap, and a Placement that
+ * selects everything.
  *
- * Ownership: the world is the test's, from setup to teardown. Thread: the test's. Errors:
- * assertions of cmocka. */
+ * Ownership: the test owns the world, from setup to teardown.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_SITES_HUB_H
 #define TESTS_UNIT_RECONCILER_SITES_HUB_H
 
@@ -11,7 +13,7 @@
 
 #define SITES "site.tutti.dev/v1"
 
-/* What sites say is gathered for a moment. */
+/* Settles the world while advancing time, because status reports from sites are batched briefly. */
 static inline void settle(struct world *world)
 {
     for (int i = 0; i < 6; i++) {
@@ -55,7 +57,8 @@ static inline struct tt_object_ref delivery(const char *name)
     return world_ref("site.tutti.dev", "deliveries", "site-north", name);
 }
 
-/* What stands there as text: "" when there is nothing; "-" when there is no such object. */
+/* Asserts that the JSON text at `dotted` equals `expected`: "" if the field is absent, "-" if the
+ * object does not exist. */
 static inline void check(struct world *world, struct tt_object_ref ref, const char *dotted,
                          const char *expected)
 {
@@ -77,7 +80,7 @@ static inline void check(struct world *world, struct tt_object_ref ref, const ch
     assert_string_equal(text.ptr, expected);
 }
 
-static inline void say(struct tt_object *delivery, const char *state, int64_t ready)
+static inline void report_state(struct tt_object *delivery, const char *state, int64_t ready)
 {
     int64_t generation = tt_json_mut_get_i64(delivery->root, "metadata.generation", 0);
     assert_true(tt_json_set(delivery->doc, delivery->root, "status.observedGeneration",

@@ -1,5 +1,5 @@
-/* Golden cases of placements: sites, Placements and Deployments go in, who is to have what comes
- * out. */
+/* Tests placement decisions against golden files. The input is sites, Placements and Deployments;
+ * the output is the objects for each site. */
 #include "reconciler/sites/placement_decide.h"
 
 #include "model/schema/registry.h"
@@ -23,44 +23,44 @@ static yyjson_val *named(yyjson_val *object, struct tt_str name)
     return yyjson_obj_getn(object, name.ptr, name.len);
 }
 
-/* ctx: the case. */
-static int stand(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *work,
-                 struct placement_site_state *ret_standing)
+/* Reads a site's state from the test case, which is `ctx`. */
+static int get_standing(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *work,
+                        struct placement_site_state *ret_standing)
 {
-    yyjson_val *said =
+    yyjson_val *recorded =
         named(yyjson_obj_get(ctx, "standings"), tt_json_get_str(site, "metadata.name"));
-    (void)placement; /* there is one */
-    (void)work;      /* likewise */
-    *ret_standing =
-        (struct placement_site_state){.is_assigned = yyjson_is_true(yyjson_obj_get(said, "hasIt")),
-                                    .since_ms = (uint64_t)tt_json_get_i64(said, "since", 0),
-                                    .replicas = tt_json_get_i64(said, "replicas", 0),
-                                    .score = tt_json_get_i64(said, "merit", 0),
-                                    .is_lost = yyjson_is_true(yyjson_obj_get(said, "isLost"))};
+    (void)placement; /* each case has only one */
+    (void)work;      /* each case has only one */
+    *ret_standing = (struct placement_site_state){
+        .is_assigned = yyjson_is_true(yyjson_obj_get(recorded, "hasIt")),
+        .since_ms = (uint64_t)tt_json_get_i64(recorded, "since", 0),
+        .replicas = tt_json_get_i64(recorded, "replicas", 0),
+        .score = tt_json_get_i64(recorded, "merit", 0),
+        .is_lost = yyjson_is_true(yyjson_obj_get(recorded, "isLost"))};
     return TT_OK;
 }
 
-/* The same at all sites. */
-static int told_secret(void *ctx, yyjson_val *site, struct tt_str function,
-                       struct tt_str *ret_secret)
+/* Returns the Secret of a Function as it was last delivered, which is the same for all sites. */
+static int delivered_secret(void *ctx, yyjson_val *site, struct tt_str function,
+                            struct tt_str *ret_secret)
 {
     (void)site;
     *ret_secret = tt_json_str_of(named(yyjson_obj_get(ctx, "toldSecrets"), function));
     return TT_OK;
 }
 
-static void write_wishes(const struct placement_bindings *wishes, struct tt_buf *text)
+static void write_assignments(const struct placement_bindings *assignments, struct tt_buf *text)
 {
-    for (size_t i = 0; i < wishes->count; i++) {
-        const struct placement_binding *wish = &wishes->items[i];
-        tt_buf_printf(text, "%.*s %s/%.*s%s", TT_STR_ARG(wish->site), wish->resource,
-                      TT_STR_ARG(wish->name),
-                      wish->is_lost   ? " (lost)"
-                      : wish->is_dynamic ? " (open)"
-                                      : "");
-        if (wish->object != NULL) {
+    for (size_t i = 0; i < assignments->count; i++) {
+        const struct placement_binding *assignment = &assignments->items[i];
+        tt_buf_printf(text, "%.*s %s/%.*s%s", TT_STR_ARG(assignment->site), assignment->resource,
+                      TT_STR_ARG(assignment->name),
+                      assignment->is_lost      ? " (lost)"
+                      : assignment->is_dynamic ? " (open)"
+                                               : "");
+        if (assignment->object != NULL) {
             tt_buf_c(text, " ");
-            tt_json_mut_write(text, wish->object);
+            tt_json_mut_write(text, assignment->object);
         }
         tt_buf_c(text, "\n");
     }
@@ -72,7 +72,7 @@ static void check(const char *name)
     TT_AUTO(tt_registry) registry = NULL;
     TT_AUTO_BUF struct tt_buf text;
     struct tt_buf json;
-    struct placement_bindings wishes;
+    struct placement_bindings assignments;
     struct tt_err err;
     yyjson_doc *doc = NULL;
     tt_err_init(&err);
@@ -91,26 +91,26 @@ static void check(const char *name)
         .placements = list_of(arena, yyjson_obj_get(root, "placements")),
         .workloads = list_of(arena, yyjson_obj_get(root, "works")),
         .functions = list_of(arena, yyjson_obj_get(root, "functions")),
-        .site_state = stand,
-        .delivered_secret = told_secret,
+        .site_state = get_standing,
+        .delivered_secret = delivered_secret,
         .ctx = root};
-    if (placement_decide(&input, &wishes, &err) == TT_OK) {
-        write_wishes(&wishes, &text);
+    if (placement_decide(&input, &assignments, &err) == TT_OK) {
+        write_assignments(&assignments, &text);
     } else {
-        tt_buf_printf(&text, "placement %zu: %s\n", wishes.processed, tt_err_cause(&err));
+        tt_buf_printf(&text, "placement %zu: %s\n", assignments.processed, tt_err_cause(&err));
     }
     golden_assert("sites", name, &text);
     tt_kinds_unref(kinds);
     tt_buf_fini(&json);
 }
 
-static void each_site_has_all_and_what_it_names(void **state)
+static void each_site_gets_all_objects_and_their_dependencies(void **state)
 {
     (void)state;
     check("each");
 }
 
-static void replicas_are_divided_and_overrides_count_last(void **state)
+static void replicas_are_divided_and_overrides_apply_last(void **state)
 {
     (void)state;
     check("divide");
@@ -122,32 +122,32 @@ static void other_kinds_are_placed_when_the_placement_names_them(void **state)
     check("kinds");
 }
 
-static void what_stacks_and_state_machines_name_goes_along(void **state)
+static void dependencies_of_stacks_and_state_machines_are_placed(void **state)
 {
     (void)state;
     check("named");
 }
 
-static void a_placement_stays_at_the_sites_that_it_names(void **state)
+static void placement_is_confined_to_its_named_sites(void **state)
 {
     (void)state;
     check("reach");
 }
 
-static void one_that_names_its_sites_takes_no_work_from_others(void **state)
+static void confined_placement_takes_no_work_from_others(void **state)
 {
     (void)state;
     check("confined");
     check("confined_some");
 }
 
-static void the_first_placement_has_a_deployment(void **state)
+static void first_matching_placement_wins(void **state)
 {
     (void)state;
     check("first");
 }
 
-static void a_placement_that_cannot_be_followed_is_named(void **state)
+static void invalid_placement_is_named_in_the_error(void **state)
 {
     (void)state;
     check("wrong");
@@ -160,7 +160,7 @@ static void others_share_the_work_of_a_site_that_is_lost(void **state)
     check("all_lost");
 }
 
-static void some_sites_are_enough_and_those_that_have_it_keep_it(void **state)
+static void site_count_is_met_and_current_sites_are_preferred(void **state)
 {
     (void)state;
     check("some");
@@ -168,13 +168,13 @@ static void some_sites_are_enough_and_those_that_have_it_keep_it(void **state)
     check("back");
 }
 
-static void what_is_placed_at_once_is_spread_by_what_is_left(void **state)
+static void batch_is_spread_by_remaining_capacity(void **state)
 {
     (void)state;
     check("capacity");
 }
 
-static void the_rest_of_a_division_goes_round(void **state)
+static void remainder_is_assigned_round_robin(void **state)
 {
     (void)state;
     check("turns");
@@ -183,18 +183,18 @@ static void the_rest_of_a_division_goes_round(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_site_has_all_and_what_it_names),
-        cmocka_unit_test(replicas_are_divided_and_overrides_count_last),
+        cmocka_unit_test(each_site_gets_all_objects_and_their_dependencies),
+        cmocka_unit_test(replicas_are_divided_and_overrides_apply_last),
         cmocka_unit_test(other_kinds_are_placed_when_the_placement_names_them),
-        cmocka_unit_test(what_stacks_and_state_machines_name_goes_along),
-        cmocka_unit_test(a_placement_stays_at_the_sites_that_it_names),
-        cmocka_unit_test(one_that_names_its_sites_takes_no_work_from_others),
-        cmocka_unit_test(the_first_placement_has_a_deployment),
+        cmocka_unit_test(dependencies_of_stacks_and_state_machines_are_placed),
+        cmocka_unit_test(placement_is_confined_to_its_named_sites),
+        cmocka_unit_test(confined_placement_takes_no_work_from_others),
+        cmocka_unit_test(first_matching_placement_wins),
         cmocka_unit_test(others_share_the_work_of_a_site_that_is_lost),
-        cmocka_unit_test(some_sites_are_enough_and_those_that_have_it_keep_it),
-        cmocka_unit_test(what_is_placed_at_once_is_spread_by_what_is_left),
-        cmocka_unit_test(the_rest_of_a_division_goes_round),
-        cmocka_unit_test(a_placement_that_cannot_be_followed_is_named),
+        cmocka_unit_test(site_count_is_met_and_current_sites_are_preferred),
+        cmocka_unit_test(batch_is_spread_by_remaining_capacity),
+        cmocka_unit_test(remainder_is_assigned_round_robin),
+        cmocka_unit_test(invalid_placement_is_named_in_the_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

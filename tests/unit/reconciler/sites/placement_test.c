@@ -1,29 +1,30 @@
-/* Placements in a world of their own: what sites are told, and what is never taken for an order. */
+/* Tests the Deliveries that Placements produce, and the situations that must never cause a removal
+ * at a site. */
 #include "tests/unit/reconciler/sites/hub.h"
 
-static void say_applied(struct tt_object *delivery)
+static void report_applied(struct tt_object *delivery)
 {
-    say(delivery, "Applied", 2);
+    report_state(delivery, "Applied", 2);
 }
 
-static void say_there(struct tt_object *delivery)
+static void report_present(struct tt_object *delivery)
 {
-    say(delivery, "Applied", 0);
+    report_state(delivery, "Applied", 0);
 }
 
-static void say_removed(struct tt_object *delivery)
+static void report_removed(struct tt_object *delivery)
 {
-    say(delivery, "Removed", 0);
+    report_state(delivery, "Removed", 0);
 }
 
-static void be_a_cloud(struct tt_object *site)
+static void label_as_cloud(struct tt_object *site)
 {
     assert_true(tt_json_set_str(site->doc, site->root, "metadata.labels.kind", TT_STR("cloud")));
 }
 
-static void say_settled(struct tt_object *delivery)
+static void report_settled(struct tt_object *delivery)
 {
-    say(delivery, "Applied", 2);
+    report_state(delivery, "Applied", 2);
     assert_true(tt_json_set(delivery->doc, delivery->root, "status.settled",
                             yyjson_mut_true(delivery->doc)));
 }
@@ -34,12 +35,12 @@ static bool is_placed(struct world *world)
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &all, &view, NULL), 0);
-    bool is = tt_view_condition_true(&view, "Ready", NULL);
+    bool is_ready = tt_view_condition_true(&view, "Ready", NULL);
     tt_pass_free(pass);
-    return is;
+    return is_ready;
 }
 
-static void a_site_is_told_what_it_is_to_have(void **state)
+static void site_receives_its_deliveries(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
@@ -48,41 +49,42 @@ static void a_site_is_told_what_it_is_to_have(void **state)
     check(world, all, "status.objects", "2");
     check(world, all, "status.applied", "0");
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), beat);
-    world_edit(world, delivery("shop.deployments.web"), say_applied);
-    world_edit(world, delivery("shop.configmaps.conf"), say_there);
+    world_edit(world, delivery("shop.deployments.web"), report_applied);
+    world_edit(world, delivery("shop.configmaps.conf"), report_present);
     settle(world);
     check(world, all, "status.applied", "2");
     check(world, all, "status.readyReplicas", "2");
-    assert_false(is_placed(world)); /* those that are ready may be the old ones */
-    world_edit(world, delivery("shop.deployments.web"), say_settled);
+    assert_false(is_placed(world)); /* the ready pods may be old ones */
+    world_edit(world, delivery("shop.deployments.web"), report_settled);
     settle(world);
     assert_true(is_placed(world));
 }
 
-static void what_is_missing_is_no_order(void **state)
+static void missing_dependency_causes_no_removal(void **state)
 {
     struct world *world = *state;
     world_delete(world, world_ref("", "configmaps", "shop", "conf"));
-    world->now_ms += 3600000; /* and the site is silent */
+    world->now_ms += 3600000; /* the site is also unreachable */
     settle(world);
     check(world, delivery("shop.configmaps.conf"), "spec.remove", "");
     check(world, delivery("shop.deployments.web"), "spec.remove", "");
 }
 
-static void take_machines(struct tt_object *placement)
+static void include_state_machines(struct tt_object *placement)
 {
     yyjson_mut_val *kinds = yyjson_mut_arr(placement->doc);
     assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "StateMachine"));
     assert_true(tt_json_set(placement->doc, placement->root, "spec.kinds", kinds));
 }
 
-/* The site still calls the Function as it was told, and needs its Secret for that. */
-static void a_missing_function_takes_no_secret_away(void **state)
+/* The site still calls the Function as it was delivered, and needs its Secret to do so. */
+static void missing_function_does_not_remove_its_secret(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref function =
         world_ref("workflow.tutti.dev", "functions", "shop", "charge");
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_machines);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"),
+               include_state_machines);
     world_create(world, "v1", "Secret", "shop", "{\"metadata\":{\"name\":\"bank\"}}");
     world_create(world, "workflow.tutti.dev/v1", "Function", "shop",
                  "{\"metadata\":{\"name\":\"charge\"},\"spec\":{\"endpoint\":\"https://bank/\","
@@ -103,23 +105,23 @@ static void a_missing_function_takes_no_secret_away(void **state)
     check(world, delivery("shop.secrets.bank"), "spec.remove", "true");
 }
 
-static void what_nobody_wants_goes_when_the_site_says_so(void **state)
+static void delivery_is_deleted_once_the_site_confirms_removal(void **state)
 {
     struct world *world = *state;
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), be_a_cloud);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), label_as_cloud);
     settle(world);
     check(world, delivery("shop.deployments.web"), "spec.remove", "true");
-    world_edit(world, delivery("shop.deployments.web"), say_removed);
+    world_edit(world, delivery("shop.deployments.web"), report_removed);
     settle(world);
     check(world, delivery("shop.deployments.web"), "spec", "-");
     check(world, delivery("shop.configmaps.conf"), "spec.remove", "true");
     world_delete(world, world_ref("site.tutti.dev", "placements", "shop", "all"));
-    world_edit(world, delivery("shop.configmaps.conf"), say_removed);
+    world_edit(world, delivery("shop.configmaps.conf"), report_removed);
     settle(world);
     check(world, delivery("shop.configmaps.conf"), "spec", "-");
 }
 
-/* ---- more than a transaction holds ---- */
+/* ---- more writes than fit in a transaction ---- */
 
 enum { MAPS = 300 };
 
@@ -142,22 +144,22 @@ static void place_maps(struct world *world)
     world->now_ms += 100;
 }
 
-/* What the last plan tells of the Placement is no reason to plan again at once. */
-static void a_large_plan_is_made_in_as_few_transactions_as_hold_it(void **state)
+/* The last pass's update of the Placement's status does not trigger another immediate pass. */
+static void large_placement_uses_the_fewest_transactions(void **state)
 {
     struct world *world = *state;
-    int plans = 0;
+    int passes = 0;
     place_maps(world);
     while (world_step(world, 1)) {
-        plans++;
+        passes++;
     }
-    assert_int_equal(plans, (MAPS + TT_PASS_WRITES_MAX) / TT_PASS_WRITES_MAX);
+    assert_int_equal(passes, (MAPS + TT_PASS_WRITES_MAX) / TT_PASS_WRITES_MAX);
     check(world, delivery("shop.configmaps.m0"), "spec.object.metadata.name", "\"m0\"");
     check(world, delivery("shop.configmaps.m299"), "spec.object.metadata.name", "\"m299\"");
     check(world, world_ref("site.tutti.dev", "placements", "shop", "all"), "status.objects", "303");
 }
 
-static void count_on(struct tt_object *map)
+static void increment(struct tt_object *map)
 {
     int64_t count = tt_json_mut_get_i64(map->root, "data.count", 0);
     assert_true(
@@ -169,19 +171,19 @@ static void change_maps(struct world *world)
     for (int i = 0; i < MAPS; i++) {
         char name[64];
         (void)snprintf(name, sizeof name, "m%d", i);
-        world_edit(world, world_ref("", "configmaps", "shop", name), count_on);
+        world_edit(world, world_ref("", "configmaps", "shop", name), increment);
     }
     world->now_ms += 100;
 }
 
-/* Each plan finds all of them changed again, and has room for some. */
-static void what_changes_all_the_time_keeps_no_other_from_its_site(void **state)
+/* Each pass finds all ConfigMaps changed again, and can write only some of them. */
+static void constant_changes_starve_no_delivery(void **state)
 {
     struct world *world = *state;
     char name[64];
     place_maps(world);
     settle(world);
-    for (int plans = 0; plans < MAPS / TT_PASS_WRITES_MAX + 1; plans++) {
+    for (int passes = 0; passes < MAPS / TT_PASS_WRITES_MAX + 1; passes++) {
         change_maps(world);
         assert_true(world_step(world, 1));
     }
@@ -195,15 +197,15 @@ static void what_changes_all_the_time_keeps_no_other_from_its_site(void **state)
     }
 }
 
-/* It may be what does the work until the others are there. */
-static void nothing_is_taken_back_before_what_is_wanted_has_been_told(void **state)
+/* The object to be removed may be serving until its replacements are delivered. */
+static void removals_wait_for_pending_deliveries(void **state)
 {
     struct world *world = *state;
     place_maps(world);
     settle(world);
     world_delete(world, world_ref("apps", "deployments", "shop", "web"));
     change_maps(world);
-    for (int plans = 0; plans < MAPS / TT_PASS_WRITES_MAX; plans++) {
+    for (int passes = 0; passes < MAPS / TT_PASS_WRITES_MAX; passes++) {
         assert_true(world_step(world, 1));
         check(world, delivery("shop.configmaps.conf"), "spec.remove", "");
     }
@@ -213,7 +215,7 @@ static void nothing_is_taken_back_before_what_is_wanted_has_been_told(void **sta
 
 /* ---- waves ---- */
 
-static void let_north_begin(struct tt_object *placement)
+static void add_first_wave(struct tt_object *placement)
 {
     yyjson_mut_doc *doc = placement->doc;
     yyjson_mut_val *waves = yyjson_mut_arr(doc);
@@ -222,37 +224,37 @@ static void let_north_begin(struct tt_object *placement)
     assert_true(tt_json_set(doc, placement->root, "spec.waves", waves));
 }
 
-static void be_first(struct tt_object *site)
+static void label_first_wave(struct tt_object *site)
 {
     assert_true(tt_json_set_str(site->doc, site->root, "metadata.labels.turn", TT_STR("first")));
 }
 
-static void change_here(struct tt_object *map)
+static void change_source(struct tt_object *map)
 {
     assert_true(tt_json_set_str(map->doc, map->root, "data.a", TT_STR("2")));
 }
 
-static void change_there(struct tt_object *delivery)
+static void change_delivery(struct tt_object *delivery)
 {
     assert_true(tt_json_set_str(delivery->doc, delivery->root, "spec.object.data.a", TT_STR("3")));
 }
 
-/* Plans leave out what was as it should be, until it is another one. */
-static void a_copy_that_has_settled_is_looked_at_once_it_changes(void **state)
+/* The controller skips a settled Delivery until the Delivery or its source changes. */
+static void settled_delivery_is_rechecked_on_change(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
     for (int i = 0; i < 2; i++) {
-        world_edit(world, delivery("shop.configmaps.conf"), say_settled);
+        world_edit(world, delivery("shop.configmaps.conf"), report_settled);
         settle(world);
         settle(world);
         check(world, all, "status.applied", "1");
-        world_edit(world, world_ref("", "configmaps", "shop", "conf"), change_here);
+        world_edit(world, world_ref("", "configmaps", "shop", "conf"), change_source);
         settle(world);
         check(world, delivery("shop.configmaps.conf"), "spec.object.data", "{\"a\":\"2\"}");
         check(world, all, "status.applied", i == 0 ? "0" : "1");
     }
-    world_edit(world, delivery("shop.configmaps.conf"), change_there);
+    world_edit(world, delivery("shop.configmaps.conf"), change_delivery);
     settle(world);
     check(world, delivery("shop.configmaps.conf"), "spec.object.data", "{\"a\":\"2\"}");
 }
@@ -262,22 +264,23 @@ static void the_next_wave_waits_until_the_first_has_settled(void **state)
     struct world *world = *state;
     struct tt_object_ref last =
         world_ref("site.tutti.dev", "deliveries", "site-south", "shop.deployments.web");
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), let_north_begin);
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), be_first);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), add_first_wave);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), label_first_wave);
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
     settle(world);
     check(world, last, "spec", "-");
-    world_edit(world, delivery("shop.configmaps.conf"), say_settled);
-    world_edit(world, delivery("shop.deployments.web"), say_applied); /* with pods of before */
+    world_edit(world, delivery("shop.configmaps.conf"), report_settled);
+    /* Still with the old pods. */
+    world_edit(world, delivery("shop.deployments.web"), report_applied);
     settle(world);
     check(world, last, "spec", "-");
-    world_edit(world, delivery("shop.deployments.web"), say_settled);
+    world_edit(world, delivery("shop.deployments.web"), report_settled);
     settle(world);
     check(world, last, "spec.object.spec.replicas", "2");
 }
 
-/* ---- sites that are lost ---- */
+/* ---- lost sites ---- */
 
 static void divide_and_move(struct tt_object *placement)
 {
@@ -288,81 +291,81 @@ static void divide_and_move(struct tt_object *placement)
         tt_json_set(doc, placement->root, "spec.failover.afterSeconds", yyjson_mut_sint(doc, 60)));
 }
 
-static void beat_again(struct tt_object *site)
+static void next_heartbeat(struct tt_object *site)
 {
-    int64_t beat = tt_json_mut_get_i64(site->root, "status.heartbeat", 0);
+    int64_t heartbeat = tt_json_mut_get_i64(site->root, "status.heartbeat", 0);
     assert_true(tt_json_set(site->doc, site->root, "status.heartbeat",
-                            yyjson_mut_sint(site->doc, beat + 1)));
+                            yyjson_mut_sint(site->doc, heartbeat + 1)));
 }
 
-/* All servers were off for an hour: no site could be heard. */
-static void a_new_leader_listens_before_it_calls_a_site_lost(void **state)
+/* All servers were off for an hour, so no heartbeat could be received. */
+static void new_leader_waits_before_declaring_a_site_lost(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref south = world_ref("site.tutti.dev", "sites", "", "south");
-    const struct tt_object_ref there = delivery("shop.deployments.web");
-    const struct tt_object_ref other =
+    const struct tt_object_ref at_north = delivery("shop.deployments.web");
+    const struct tt_object_ref at_south =
         world_ref("site.tutti.dev", "deliveries", "site-south", "shop.deployments.web");
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), beat_again);
-    world_edit(world, south, beat_again);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), next_heartbeat);
+    world_edit(world, south, next_heartbeat);
     settle(world);
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), divide_and_move);
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "2");
+    check(world, at_south, "spec.object.spec.replicas", "2");
 
     world->now_ms += 3600000;
     tt_controller_reset(world->controllers[1]);
     world->cursor.next_revision = 1;
-    world_edit(world, south, beat_again);
+    world_edit(world, south, next_heartbeat);
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "2");
-    check(world, there, "spec.moved", "");
+    check(world, at_south, "spec.object.spec.replicas", "2");
+    check(world, at_north, "spec.moved", "");
     world->now_ms += 61000;
-    world_edit(world, south, beat_again);
+    world_edit(world, south, next_heartbeat);
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "4");
-    check(world, there, "spec.moved", "true");
+    check(world, at_south, "spec.object.spec.replicas", "4");
+    check(world, at_north, "spec.moved", "true");
 }
 
-static void the_work_of_a_lost_site_moves_and_comes_back_to_pods_that_run(void **state)
+static void work_fails_over_and_returns_once_pods_run(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref north = world_ref("site.tutti.dev", "sites", "", "north");
     const struct tt_object_ref south = world_ref("site.tutti.dev", "sites", "", "south");
-    const struct tt_object_ref there = delivery("shop.deployments.web");
-    const struct tt_object_ref other =
+    const struct tt_object_ref at_north = delivery("shop.deployments.web");
+    const struct tt_object_ref at_south =
         world_ref("site.tutti.dev", "deliveries", "site-south", "shop.deployments.web");
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
-    world_edit(world, north, beat_again);
-    world_edit(world, south, beat_again);
+    world_edit(world, north, next_heartbeat);
+    world_edit(world, south, next_heartbeat);
     settle(world);
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), divide_and_move);
     settle(world);
-    world_edit(world, there, say_settled);
-    check(world, other, "spec.object.spec.replicas", "2");
+    world_edit(world, at_north, report_settled);
+    check(world, at_south, "spec.object.spec.replicas", "2");
 
     world->now_ms += 54000;
-    world_edit(world, south, beat_again);
+    world_edit(world, south, next_heartbeat);
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "2");
+    check(world, at_south, "spec.object.spec.replicas", "2");
     world->now_ms += 5000;
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "4");
-    check(world, there, "spec.moved", "true");
-    check(world, there, "spec.object.spec.replicas", "2");
-    check(world, there, "spec.remove", "");
+    check(world, at_south, "spec.object.spec.replicas", "4");
+    check(world, at_north, "spec.moved", "true");
+    check(world, at_north, "spec.object.spec.replicas", "2");
+    check(world, at_north, "spec.remove", "");
 
-    world_edit(world, north, beat_again); /* its pods may have ended meanwhile */
+    world_edit(world, north, next_heartbeat); /* its pods may have exited in the meantime */
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "4");
-    world_edit(world, there, say_settled);
+    check(world, at_south, "spec.object.spec.replicas", "4");
+    world_edit(world, at_north, report_settled);
     settle(world);
-    check(world, there, "spec.moved", "");
-    check(world, there, "spec.object.spec.replicas", "2");
-    check(world, other, "spec.object.spec.replicas", "2");
+    check(world, at_north, "spec.moved", "");
+    check(world, at_north, "spec.object.spec.replicas", "2");
+    check(world, at_south, "spec.object.spec.replicas", "2");
 }
 
 static void divide_four(struct tt_object *placement)
@@ -373,75 +376,76 @@ static void divide_four(struct tt_object *placement)
                     yyjson_mut_sint(placement->doc, 4)));
 }
 
-static void say_four(struct tt_object *delivery)
+static void report_four_ready(struct tt_object *delivery)
 {
-    say_settled(delivery);
+    report_settled(delivery);
     assert_true(tt_json_set(delivery->doc, delivery->root, "status.readyReplicas",
                             yyjson_mut_sint(delivery->doc, 4)));
 }
 
-/* An invitation alone is no site, and one that joined may not let anything run. */
-static void a_new_site_takes_its_part_once_it_is_heard_and_its_pods_run(void **state)
+/* A site that was only invited gets no work, and a site that has joined may be unable to run
+ * pods. */
+static void new_site_takes_its_share_once_its_pods_run(void **state)
 {
     struct world *world = *state;
-    const struct tt_object_ref there = delivery("shop.deployments.web");
-    const struct tt_object_ref other =
+    const struct tt_object_ref at_north = delivery("shop.deployments.web");
+    const struct tt_object_ref at_south =
         world_ref("site.tutti.dev", "deliveries", "site-south", "shop.deployments.web");
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), beat_again);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), next_heartbeat);
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), divide_four);
     settle(world);
-    world_edit(world, there, say_four);
+    world_edit(world, at_north, report_four_ready);
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
     settle(world);
-    check(world, other, "spec", "-");
-    check(world, there, "spec.object.spec.replicas", "4");
+    check(world, at_south, "spec", "-");
+    check(world, at_north, "spec.object.spec.replicas", "4");
 
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "south"), beat_again);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "south"), next_heartbeat);
     settle(world);
-    check(world, other, "spec.object.spec.replicas", "2");
-    check(world, there, "spec.object.spec.replicas", "4");
-    world_edit(world, other, say_settled);
+    check(world, at_south, "spec.object.spec.replicas", "2");
+    check(world, at_north, "spec.object.spec.replicas", "4");
+    world_edit(world, at_south, report_settled);
     settle(world);
-    check(world, there, "spec.object.spec.replicas", "2");
+    check(world, at_north, "spec.object.spec.replicas", "2");
 }
 
-/* ---- a leader that was not given the cluster's key ---- */
+/* ---- a leader without the encryption key ---- */
 
-static int open_nothing(const struct tt_pass_seal *seal, const struct tt_item *item,
+static int fail_decrypt(const struct tt_pass_seal *seal, const struct tt_item *item,
                         struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
 {
     (void)seal, (void)item, (void)arena, (void)ret_text;
     return TT_FAIL(err, TT_EUNAVAILABLE, "there is no key");
 }
 
-static int close_stacks(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
-                        struct tt_arena *arena, struct tt_err *err)
+static int encrypt_stacks(const struct tt_pass_seal *seal, struct tt_str key,
+                          struct tt_value *value, struct tt_arena *arena, struct tt_err *err)
 {
-    (void)seal, (void)arena, (void)err; /* the text may stay: nobody opens it */
+    (void)seal, (void)arena, (void)err; /* left as plaintext: it is never decrypted */
     if (tt_str_starts(key, TT_STR("o/infra.tutti.dev/stacks/"))) {
         value->codec = TT_CODEC_SEALED;
     }
     return TT_OK;
 }
 
-static void take_stacks(struct tt_object *placement)
+static void include_stacks(struct tt_object *placement)
 {
     yyjson_mut_val *kinds = yyjson_mut_arr(placement->doc);
     assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "Stack"));
     assert_true(tt_json_set(placement->doc, placement->root, "spec.kinds", kinds));
 }
 
-static void a_stack_that_does_not_open_stops_the_plan(void **state)
+static void undecryptable_stack_fails_the_pass(void **state)
 {
-    static const struct tt_pass_seal seal = {open_nothing, close_stacks, NULL};
+    static const struct tt_pass_seal seal = {fail_decrypt, encrypt_stacks, NULL};
     struct world *world = *state;
     struct tt_err err;
     tt_err_init(&err);
     world->seal = &seal;
     world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
                  "{\"metadata\":{\"name\":\"net\"},\"spec\":{\"resources\":[]}}");
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_stacks);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), include_stacks);
     struct tt_pass *pass = world_pass_for(world, 1, TT_STR("shop"));
     struct tt_controller *placement = world->controllers[1];
     assert_int_equal(tt_controller_reconcile(placement, pass, pass->key, &err), TT_EUNAVAILABLE);
@@ -451,7 +455,7 @@ static void a_stack_that_does_not_open_stops_the_plan(void **state)
 
 /* ---- mass changes ---- */
 
-enum { MANY = 11, SIGN_SIZE = 9 };
+enum { MANY = 11, TOKEN_SIZE = 9 };
 
 static void add_many(struct world *world)
 {
@@ -468,27 +472,27 @@ static void add_many(struct world *world)
     settle(world);
 }
 
-static void take_new_image(struct tt_object *deployment)
+static void change_template(struct tt_object *deployment)
 {
     assert_true(tt_json_set_str(deployment->doc, deployment->root, "spec.template.metadata.name",
                                 TT_STR("other")));
 }
 
-/* The reconcilers look when all have changed. */
+/* Changes the first `count` Deployments, then runs the controllers. */
 static void change_first(struct world *world, int count)
 {
     for (int i = 0; i < count; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "w%02d", i);
-        world_edit(world, world_ref("apps", "deployments", "shop", name), take_new_image);
+        world_edit(world, world_ref("apps", "deployments", "shop", name), change_template);
     }
     settle(world);
 }
 
-/* What the Placement says is to be confirmed: behind "shop=". */
-static char asked_sign[SIGN_SIZE];
+/* The confirmation token from the Placement's status, which follows "shop=". */
+static char confirm_token[TOKEN_SIZE];
 
-static void read_sign(struct world *world)
+static void read_token(struct world *world)
 {
     struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
     struct tt_pass *pass = world_pass(world);
@@ -498,20 +502,20 @@ static void read_sign(struct world *world)
     assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "Held"));
     struct tt_str message = tt_json_get_str(ready, "message");
     ptrdiff_t at = tt_str_find_str(message, TT_STR("north shop="));
-    assert_true(at > 0 && message.len == (size_t)at + 11 + SIGN_SIZE - 1);
-    memcpy(asked_sign, message.ptr + at + 11, SIGN_SIZE - 1);
+    assert_true(at > 0 && message.len == (size_t)at + 11 + TOKEN_SIZE - 1);
+    memcpy(confirm_token, message.ptr + at + 11, TOKEN_SIZE - 1);
     tt_pass_free(pass);
 }
 
 static void confirm(struct tt_object *site)
 {
-    yyjson_mut_val *marks = yyjson_mut_obj(site->doc);
-    assert_true(
-        yyjson_mut_obj_add_strcpy(site->doc, marks, "confirm.site.tutti.dev/shop", asked_sign));
-    assert_true(tt_json_set(site->doc, site->root, "metadata.annotations", marks));
+    yyjson_mut_val *annotations = yyjson_mut_obj(site->doc);
+    assert_true(yyjson_mut_obj_add_strcpy(site->doc, annotations, "confirm.site.tutti.dev/shop",
+                                          confirm_token));
+    assert_true(tt_json_set(site->doc, site->root, "metadata.annotations", annotations));
 }
 
-static void ten_may_change_at_once_and_eleven_wait_for_people(void **state)
+static void more_than_ten_changes_need_confirmation(void **state)
 {
     struct world *world = *state;
     const char *name = "spec.object.spec.template.metadata.name";
@@ -526,7 +530,7 @@ static void ten_may_change_at_once_and_eleven_wait_for_people(void **state)
     settle(world);
     check(world, delivery("shop.deployments.w00"), "spec.remove", "");
     check(world, delivery("shop.deployments.w10"), "spec.remove", "");
-    read_sign(world);
+    read_token(world);
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), confirm);
     settle(world);
     check(world, delivery("shop.deployments.w00"), "spec.remove", "true");
@@ -534,7 +538,7 @@ static void ten_may_change_at_once_and_eleven_wait_for_people(void **state)
     check(world, delivery("shop.deployments.web"), "spec.remove", "");
 }
 
-static void let_one_site_do_it(struct tt_object *placement)
+static void use_one_site(struct tt_object *placement)
 {
     yyjson_mut_doc *doc = placement->doc;
     assert_true(
@@ -549,30 +553,30 @@ static struct tt_object_ref many(const char *ns, int i)
     return world_ref("site.tutti.dev", "deliveries", ns, name);
 }
 
-/* The substitute gives all of it back, and nobody has to agree. */
-static void however_much_was_moved_comes_back_by_itself(void **state)
+/* The substitute site returns all of the work without a confirmation. */
+static void failback_needs_no_confirmation(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref north = world_ref("site.tutti.dev", "sites", "", "north");
     const struct tt_object_ref south = world_ref("site.tutti.dev", "sites", "", "south");
-    world_edit(world, north, beat_again);
+    world_edit(world, north, next_heartbeat);
     settle(world);
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), let_one_site_do_it);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), use_one_site);
     add_many(world);
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
-    world_edit(world, south, beat_again);
+    world_edit(world, south, next_heartbeat);
     settle(world);
     check(world, many("site-south", 0), "spec", "-");
     world->now_ms += 61000;
-    world_edit(world, south, beat_again);
+    world_edit(world, south, next_heartbeat);
     settle(world);
     check(world, many("site-south", 0), "spec.object.spec.replicas", "2");
     check(world, many("site-north", 0), "spec.moved", "true");
-    world_edit(world, north, beat_again);
-    world_edit(world, delivery("shop.deployments.web"), say_settled);
+    world_edit(world, north, next_heartbeat);
+    world_edit(world, delivery("shop.deployments.web"), report_settled);
     for (int i = 0; i < MANY; i++) {
-        world_edit(world, many("site-north", i), say_settled);
+        world_edit(world, many("site-north", i), report_settled);
     }
     settle(world);
     for (int i = 0; i < MANY; i++) {
@@ -581,59 +585,59 @@ static void however_much_was_moved_comes_back_by_itself(void **state)
     }
 }
 
-static void what_was_confirmed_is_that_and_no_other_change(void **state)
+static void confirmation_covers_only_the_confirmed_change(void **state)
 {
     struct world *world = *state;
     const char *name = "spec.object.spec.template.metadata.name";
     add_many(world);
     change_first(world, MANY);
     check(world, delivery("shop.deployments.w00"), name, "");
-    read_sign(world);
+    read_token(world);
     world_delete(world, world_ref("apps", "deployments", "shop", "web"));
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), confirm);
     settle(world);
     check(world, delivery("shop.deployments.w00"), name, "");
-    read_sign(world); /* of what is wanted by now */
+    read_token(world); /* the token for the new desired state */
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), confirm);
     settle(world);
     check(world, delivery("shop.deployments.w00"), name, "\"other\"");
     check(world, delivery("shop.deployments.web"), "spec.remove", "true");
 }
 
-static void want_none(struct tt_object *placement)
+static void scale_to_zero(struct tt_object *placement)
 {
     yyjson_mut_doc *doc = placement->doc;
     assert_true(tt_json_set(doc, placement->root, "spec.replicas", yyjson_mut_sint(doc, 0)));
 }
 
-static void nothing_is_left_running_only_when_people_agree(void **state)
+static void bulk_scale_to_zero_needs_confirmation(void **state)
 {
     struct world *world = *state;
     add_many(world);
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), want_none);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), scale_to_zero);
     settle(world);
     check(world, many("site-north", 0), "spec.object.spec.replicas", "2");
-    read_sign(world);
+    read_token(world);
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), confirm);
     settle(world);
     check(world, many("site-north", 0), "spec.object.spec.replicas", "0");
 }
 
-static void leave_it_to_sites(struct tt_object *placement)
+static void set_local_replicas(struct tt_object *placement)
 {
     yyjson_mut_val *local = yyjson_mut_arr(placement->doc);
     assert_true(yyjson_mut_arr_add_str(placement->doc, local, "spec.replicas"));
     assert_true(tt_json_set(placement->doc, placement->root, "spec.local", local));
 }
 
-static void what_a_site_scales_itself_is_not_stopped_by_home(void **state)
+static void site_local_replicas_need_no_confirmation(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref all = world_ref("site.tutti.dev", "placements", "shop", "all");
     add_many(world);
-    world_edit(world, all, leave_it_to_sites);
+    world_edit(world, all, set_local_replicas);
     settle(world);
-    world_edit(world, all, want_none);
+    world_edit(world, all, scale_to_zero);
     settle(world);
     check(world, many("site-north", 0), "spec.object.spec.replicas", "0");
 }
@@ -645,13 +649,13 @@ static void share_one(struct tt_object *placement)
                 tt_json_set(doc, placement->root, "spec.replicas", yyjson_mut_sint(doc, 1)));
 }
 
-/* With so many sites, the turn of none of the works is that of "north", which is the last one. */
+/* With this many sites, round-robin would assign no workload to "north", which sorts last. */
 static void a_replica_stays_where_it_runs_when_sites_join(void **state)
 {
     struct world *world = *state;
     char name[24], json[128];
     add_many(world);
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), beat_again);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), next_heartbeat);
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), share_one);
     settle(world);
     check(world, many("site-north", 0), "spec.object.spec.replicas", "1");
@@ -660,7 +664,7 @@ static void a_replica_stays_where_it_runs_when_sites_join(void **state)
         (void)snprintf(json, sizeof json,
                        "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"kind\":\"shop\"}}}", name);
         world_create(world, SITES, "Site", "", json);
-        world_edit(world, world_ref("site.tutti.dev", "sites", "", name), beat_again);
+        world_edit(world, world_ref("site.tutti.dev", "sites", "", name), next_heartbeat);
     }
     settle(world);
     check(world, many("site-east-05", 0), "spec.object.spec.replicas", "0");
@@ -672,11 +676,11 @@ static void drop_resources(struct tt_object *stack)
     assert_true(tt_json_set(stack->doc, stack->root, "spec.resources", yyjson_mut_arr(stack->doc)));
 }
 
-static void stacks_lose_resources_only_when_people_agree(void **state)
+static void bulk_stack_pruning_needs_confirmation(void **state)
 {
     struct world *world = *state;
     char name[16], json[256];
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_stacks);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), include_stacks);
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(
             json, sizeof json,
@@ -694,17 +698,17 @@ static void stacks_lose_resources_only_when_people_agree(void **state)
     check(world, delivery("shop.stacks.s00"), "spec.object.spec.resources",
           "[{\"name\":\"a\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"},"
           "\"deletionPolicy\":\"Delete\"}]");
-    read_sign(world);
+    read_token(world);
     world_edit(world, world_ref("site.tutti.dev", "sites", "", "north"), confirm);
     settle(world);
     check(world, delivery("shop.stacks.s00"), "spec.object.spec.resources", "[]");
 }
 
-/* Else the site had two that write it. */
-static void what_a_placed_stack_makes_is_not_sent_beside_it(void **state)
+/* Otherwise the object would have two writers at the site. */
+static void objects_of_a_placed_stack_are_not_delivered(void **state)
 {
     struct world *world = *state;
-    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), take_stacks);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), include_stacks);
     world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
                  "{\"metadata\":{\"name\":\"maker\"},\"spec\":{\"resources\":[{\"name\":\"made\","
                  "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}]}}");
@@ -727,27 +731,27 @@ static void what_a_placed_stack_makes_is_not_sent_beside_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_site_is_told_what_it_is_to_have),
-        TEST(what_is_missing_is_no_order),
-        TEST(a_missing_function_takes_no_secret_away),
-        TEST(a_large_plan_is_made_in_as_few_transactions_as_hold_it),
-        TEST(what_changes_all_the_time_keeps_no_other_from_its_site),
-        TEST(nothing_is_taken_back_before_what_is_wanted_has_been_told),
-        TEST(what_nobody_wants_goes_when_the_site_says_so),
-        TEST(a_copy_that_has_settled_is_looked_at_once_it_changes),
+        TEST(site_receives_its_deliveries),
+        TEST(missing_dependency_causes_no_removal),
+        TEST(missing_function_does_not_remove_its_secret),
+        TEST(large_placement_uses_the_fewest_transactions),
+        TEST(constant_changes_starve_no_delivery),
+        TEST(removals_wait_for_pending_deliveries),
+        TEST(delivery_is_deleted_once_the_site_confirms_removal),
+        TEST(settled_delivery_is_rechecked_on_change),
         TEST(the_next_wave_waits_until_the_first_has_settled),
-        TEST(a_new_leader_listens_before_it_calls_a_site_lost),
-        TEST(the_work_of_a_lost_site_moves_and_comes_back_to_pods_that_run),
-        TEST(a_new_site_takes_its_part_once_it_is_heard_and_its_pods_run),
-        TEST(a_stack_that_does_not_open_stops_the_plan),
-        TEST(ten_may_change_at_once_and_eleven_wait_for_people),
-        TEST(however_much_was_moved_comes_back_by_itself),
-        TEST(what_was_confirmed_is_that_and_no_other_change),
-        TEST(nothing_is_left_running_only_when_people_agree),
-        TEST(what_a_site_scales_itself_is_not_stopped_by_home),
+        TEST(new_leader_waits_before_declaring_a_site_lost),
+        TEST(work_fails_over_and_returns_once_pods_run),
+        TEST(new_site_takes_its_share_once_its_pods_run),
+        TEST(undecryptable_stack_fails_the_pass),
+        TEST(more_than_ten_changes_need_confirmation),
+        TEST(failback_needs_no_confirmation),
+        TEST(confirmation_covers_only_the_confirmed_change),
+        TEST(bulk_scale_to_zero_needs_confirmation),
+        TEST(site_local_replicas_need_no_confirmation),
         TEST(a_replica_stays_where_it_runs_when_sites_join),
-        TEST(stacks_lose_resources_only_when_people_agree),
-        TEST(what_a_placed_stack_makes_is_not_sent_beside_it),
+        TEST(bulk_stack_pruning_needs_confirmation),
+        TEST(objects_of_a_placed_stack_are_not_delivered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Sites that report, fall silent and come back. */
+/* Tests sites that send heartbeats, become unreachable and recover. */
 #include "reconciler/sites/sites.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -17,7 +17,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* "status reason" of the condition Ready. */
+/* Asserts the Ready condition, given as "status reason". */
 static void check_ready(struct world *world, const char *expected)
 {
     struct tt_pass *pass = world_pass(world);
@@ -32,20 +32,20 @@ static void check_ready(struct world *world, const char *expected)
     assert_string_equal(text, expected);
 }
 
-static void beat(struct tt_object *site)
+static void send_heartbeat(struct tt_object *site)
 {
     int64_t last = tt_json_mut_get_i64(site->root, "status.heartbeat", 0);
     assert_true(tt_json_set(site->doc, site->root, "status.heartbeat",
                             yyjson_mut_sint(site->doc, last + 1)));
 }
 
-static void a_site_is_known_while_it_reports(void **state)
+static void site_is_ready_while_it_sends_heartbeats(void **state)
 {
     struct world *world = *state;
     world_settle(world);
     check_ready(world, "Unknown NotJoined");
     for (int i = 0; i < 5; i++) {
-        world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), beat);
+        world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), send_heartbeat);
         world_settle(world);
         check_ready(world, "True HeartbeatReceived");
         world->now_ms += 20000;
@@ -55,7 +55,7 @@ static void a_site_is_known_while_it_reports(void **state)
     world->now_ms += 10001;
     world_settle(world);
     check_ready(world, "Unknown HeartbeatMissed");
-    world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), beat);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "shop"), send_heartbeat);
     world_settle(world);
     check_ready(world, "True HeartbeatReceived");
 }
@@ -63,7 +63,7 @@ static void a_site_is_known_while_it_reports(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_site_is_known_while_it_reports, setup, teardown),
+        cmocka_unit_test_setup_teardown(site_is_ready_while_it_sends_heartbeats, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Values of providers: on the wire and back, what is set, what is proposed, what is shown. */
+/* Tests provider values: wire round trips, configuration, proposed state and display. */
 #include "reconciler/terraform/settings.h"
 
 #include <setjmp.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-/* A block with one field of each sort. */
+/* A schema with one field of each kind. */
 static const struct tf_type string = {.kind = TF_STRING}, number = {.kind = TF_NUMBER},
                             boolean = {.kind = TF_BOOL}, any = {.kind = TF_ANY},
                             texts = {.kind = TF_SET, .item = &string},
@@ -94,13 +94,13 @@ static yyjson_mut_val *settings(struct fixture *f, const char *text)
     "\"on\":null,\"secret\":null,\"groups\":null,\"tags\":null,\"extra\":null,\"disk\":[],"        \
     "\"port\":[]}"
 
-static void what_is_not_set_is_null_or_an_empty_block(void **state)
+static void unset_field_is_null_or_an_empty_block(void **state)
 {
     assert_json(settings(*state, "{\"name\": 7}"),
                 "{\"id\":null,\"name\":\"7\",\"zone\":null," NOTHING_ELSE);
 }
 
-static void what_does_not_fit_is_named(void **state)
+static void invalid_argument_is_named(void **state)
 {
     static const char *const wrong[][2] = {
         {"{\"id\": \"x\"}", "id is set by the provider only"},
@@ -143,7 +143,7 @@ static void a_value_survives_the_wire(void **state)
         "[\"tuple\",[\"number\",\"dynamic\"]]}],\"value\":{\"x\":[1,null]}},\"disk\":["
         "{\"size\":-3,\"path\":null},{\"size\":0.1,\"path\":null},"
         "{\"size\":18446744073709551615,\"path\":null}],\"port\":[]}");
-    for (size_t size = 0; size < bytes.len; size++) { /* cut anywhere, it is no value */
+    for (size_t size = 0; size < bytes.len; size++) { /* every truncation is rejected */
         assert_int_equal(tf_value_read(f->doc, &server, tt_str(bytes.ptr, size), &back, NULL),
                          TT_EPROTO);
     }
@@ -175,7 +175,8 @@ static void numbers_come_in_every_form(void **state)
     }
 }
 
-/* What is set counts; what can be computed and is not set stays as it was; the rest goes. */
+/* Configured values win, unset computed values keep their prior state, and all others become
+ * null. */
 static void a_proposal_keeps_what_was_computed(void **state)
 {
     struct fixture *f = *state;
@@ -184,9 +185,9 @@ static void a_proposal_keeps_what_was_computed(void **state)
                 "\"groups\":null,\"tags\":{\"k\":\"v\"},\"extra\":null,"
                 "\"disk\":[{\"size\":1,\"path\":\"/dev/a\"},{\"size\":2,\"path\":\"/dev/b\"}],"
                 "\"port\":[{\"size\":1,\"path\":\"p1\"},{\"size\":2,\"path\":\"p2\"}]}");
-    yyjson_mut_val *wanted = settings(
+    yyjson_mut_val *desired = settings(
         f, "{\"name\":\"b\",\"disk\":[{\"size\":2},{\"size\":3}],\"port\":[{\"size\":9}]}");
-    assert_json(tf_propose(f->doc, &server, prior, wanted),
+    assert_json(tf_propose(f->doc, &server, prior, desired),
                 "{\"id\":\"i-1\",\"name\":\"b\",\"zone\":\"z1\",\"on\":null,\"secret\":null,"
                 "\"groups\":null,\"tags\":null,\"extra\":null,"
                 "\"disk\":[{\"size\":2,\"path\":\"/dev/b\"},{\"size\":3,\"path\":null}],"
@@ -195,8 +196,8 @@ static void a_proposal_keeps_what_was_computed(void **state)
                 "{\"id\":null,\"name\":\"b\",\"zone\":null," NOTHING_ELSE);
 }
 
-/* Numbers and whole blocks as well as texts, also where only a part of a text is missing. */
-static void what_a_plan_cannot_fill_in_yet_is_unknown(void **state)
+/* Numbers and whole blocks can be unknown, and so is a string with any unknown part. */
+static void unresolved_references_are_unknown(void **state)
 {
 #define UNKNOWN "\"(known after apply)\""
     struct fixture *f = *state;
@@ -220,7 +221,7 @@ static void what_a_plan_cannot_fill_in_yet_is_unknown(void **state)
     assert_true(tf_is_unknown(tt_json_member(read, TT_STR("port"))));
 }
 
-static void nobody_is_shown_what_is_sensitive(void **state)
+static void sensitive_values_are_hidden(void **state)
 {
     struct fixture *f = *state;
     assert_json(
@@ -228,21 +229,21 @@ static void nobody_is_shown_what_is_sensitive(void **state)
         "{\"name\":\"b\",\"extra\":[1],\"disk\":[],\"port\":[]}");
 }
 
-static void what_is_there_says_what_was_set(void **state)
+static void settings_are_derived_from_existing_state(void **state)
 {
     struct fixture *f = *state;
-    yyjson_mut_val *there = json(
+    yyjson_mut_val *existing = json(
         f, "{\"id\":\"i-1\",\"name\":\"a\",\"zone\":\"z1\",\"on\":true,\"secret\":\"x\","
            "\"groups\":null,\"tags\":{\"k\":\"v\"},\"extra\":{\"type\":\"number\",\"value\":1},"
            "\"disk\":[{\"size\":1,\"path\":\"/dev/a\"}],\"port\":[]}");
     yyjson_mut_val *given = json(f, "{\"secret\":\"known\"}"), *none = json(f, "{}");
-    assert_int_equal(tf_settings_derive(f->doc, &server, there, given, NULL), TT_OK);
+    assert_int_equal(tf_settings_derive(f->doc, &server, existing, given, NULL), TT_OK);
     assert_json(given, "{\"secret\":\"known\",\"name\":\"a\",\"on\":true,\"tags\":{\"k\":\"v\"},"
                        "\"extra\":1,\"disk\":[{\"size\":1}],\"port\":[]}");
-    assert_int_equal(tf_settings_derive(f->doc, &server, there, none, NULL), TT_EINVALID);
+    assert_int_equal(tf_settings_derive(f->doc, &server, existing, none, NULL), TT_EINVALID);
 }
 
-static void a_type_without_members_is_none(void **state)
+static void type_without_members_is_rejected(void **state)
 {
     static const char *const wrong[] = {"[\"object\"]", "[\"object\",\"abc\"]",
                                         "[\"tuple\",\"abc\"]", "[\"tuple\",{\"a\":\"bool\"}]"};
@@ -258,17 +259,16 @@ static void a_type_without_members_is_none(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_is_not_set_is_null_or_an_empty_block, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(what_does_not_fit_is_named, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(unset_field_is_null_or_an_empty_block, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(invalid_argument_is_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_value_survives_the_wire, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_type_without_members_is_none, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(type_without_members_is_rejected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(numbers_come_in_every_form, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_proposal_keeps_what_was_computed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_a_plan_cannot_fill_in_yet_is_unknown, set_up,
+        cmocka_unit_test_setup_teardown(unresolved_references_are_unknown, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(settings_are_derived_from_existing_state, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(what_is_there_says_what_was_set, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nobody_is_shown_what_is_sensitive, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(sensitive_values_are_hidden, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Executions on a virtual clock, with the test as the worker. */
+/* Tests executions on a virtual clock. The test acts as the worker. */
 #include "model/object/condition.h"
 #include "tests/unit/reconciler/workflow/executions.h"
 
@@ -11,7 +11,8 @@ static int take_name(void *ctx, const struct tt_view *view, struct tt_err *err)
     return 0;
 }
 
-/* Names of all tasks, in their order, with a space behind each. */
+/* Writes the names of all tasks to `names` in order, each followed by a space, and returns their
+ * number. */
 static size_t tasks(struct world *world, struct tt_buf *names)
 {
     struct tt_pass *pass = world_pass(world);
@@ -39,8 +40,8 @@ static void fail_busy(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "status.error", TT_STR("Busy")));
 }
 
-/* Answers the first task there is. */
-static void answer(struct world *world, void (*how)(struct tt_object *object))
+/* Completes the first task by applying `how` to it. */
+static void complete_task(struct world *world, void (*how)(struct tt_object *object))
 {
     TT_AUTO_BUF struct tt_buf names;
     char name[300];
@@ -60,12 +61,12 @@ static void assert_tasks(struct world *world, size_t count)
     assert_int_equal(tasks(world, &names), count);
 }
 
-static void one_that_needs_nothing_ends_in_one_commit(void **state)
+static void execution_without_tasks_ends_in_one_commit(void **state)
 {
     struct world *world = *state;
     uint64_t before = world->index;
     run(world, quick, "\"stateMachine\":\"m\",\"input\":{\"n\":5},\"ttlSecondsAfterFinished\":60");
-    assert_int_equal(world->index - before, 4); /* namespace, two objects, and the end */
+    assert_int_equal(world->index - before, 4); /* namespace, two objects, and the completion */
     assert_status(world, "status.phase", "\"Succeeded\"");
     assert_status(world, "status.output", "{\"x\":5}");
     assert_status(world, "status.eventCount", "6");
@@ -74,7 +75,7 @@ static void one_that_needs_nothing_ends_in_one_commit(void **state)
     before = world->index;
     world->now_ms += 61000;
     world_settle(world);
-    assert_gone(world);
+    assert_deleted(world);
     assert_int_equal(rows(world, "histories"), 0);
     assert_int_equal(world->index - before, 1);
 }
@@ -83,14 +84,14 @@ static const char sleeps[] =
     "{'StartAt':'A','States':{'A':{'Type':'Wait','Seconds':100,'Next':'B'},'B':{'Type':'Wait',"
     "'Seconds':100,'End':true}}}";
 
-/* A new leader that sees it has nothing to plan before its time. */
-static void one_that_waits_is_left_alone(void **state)
+/* A new leader does not reconcile a waiting execution before its wake time. */
+static void waiting_execution_is_not_reconciled_early(void **state)
 {
     struct world *world = *state;
     struct tt_str key;
     run(world, sleeps, "\"stateMachine\":\"m\"");
     tt_key_queue_clear(world->queues[0]);
-    world_settle(world); /* shows everything anew */
+    world_settle(world); /* replays every object */
     assert_false(tt_key_queue_take(world->queues[0], world->now_ms + 99999, &key));
     world->now_ms += 100000;
     world_settle(world);
@@ -101,7 +102,7 @@ static void one_that_waits_is_left_alone(void **state)
     assert_int_equal(rows(world, "executions"), 0);
 }
 
-static void become_quick(struct tt_object *machine)
+static void shorten_definition(struct tt_object *machine)
 {
     assert_true(tt_json_set_str(
         machine->doc, machine->root, "spec.definition",
@@ -109,8 +110,9 @@ static void become_quick(struct tt_object *machine)
                "\"End\":true}}}")));
 }
 
-/* However many begin with it, it is kept once, and as long as one of them needs it. */
-static void executions_share_the_machine_they_began_with(void **state)
+/* A definition is stored once for all executions that started with it, and kept as long as any of
+ * them needs it. */
+static void executions_share_their_original_definition(void **state)
 {
     struct world *world = *state;
     static const char next[] = "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"stateMachine\":\"m\"}}";
@@ -121,7 +123,7 @@ static void executions_share_the_machine_they_began_with(void **state)
     world_settle(world);
     assert_int_equal(rows(world, "executions"), 2);
     assert_int_equal(rows(world, "machines"), 1);
-    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), become_quick);
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), shorten_definition);
     (void)snprintf(text, sizeof text, next, "third");
     world_create(world, GROUP "/v1", "Execution", "shop", text);
     world_settle(world);
@@ -130,7 +132,7 @@ static void executions_share_the_machine_they_began_with(void **state)
     world->now_ms += 100000;
     world_settle(world);
     assert_status(world, "status.state", "\"B\"");
-    assert_int_equal(rows(world, "machines"), 1); /* the third has ended */
+    assert_int_equal(rows(world, "machines"), 1); /* the third execution has finished */
     world->now_ms += 100000;
     world_settle(world);
     assert_status(world, "status.phase", "\"Succeeded\"");
@@ -145,21 +147,21 @@ static void put_row(struct tt_pass *pass, const char *id, const char *json)
     assert_int_equal(tt_pass_put_row(pass, TT_STR("executions"), tt_str_c(id), &text, NULL), 0);
 }
 
-static void seem_old(struct tt_object *object)
+static void set_running(struct tt_object *object)
 {
     assert_true(tt_json_set_str(object->doc, object->root, "status.phase", TT_STR("Running")));
 }
 
-/* Before ADR 0135 each had the definition, and its state said what it was. Such a version of the
- * language is refused today. */
-static void one_that_began_long_ago_goes_on(void **state)
+/* Before ADR 0135, each execution stored its own definition, and its state row held its identity.
+ * The language version used here would be rejected today. */
+static void execution_in_the_legacy_format_continues(void **state)
 {
     struct world *world = *state;
     struct tt_view view;
     char id[64];
     world_create(world, GROUP "/v1", "Execution", "shop",
                  "{\"metadata\":{\"name\":\"e\"},\"spec\":{\"stateMachine\":\"gone\"}}");
-    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), seem_old);
+    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), set_running);
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = world_ref(GROUP, "executions", "shop", "e");
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
@@ -187,8 +189,9 @@ static void one_that_began_long_ago_goes_on(void **state)
     assert_int_equal(rows(world, "executions"), 0);
 }
 
-/* A thousand transitions each time; were it to go on at once, the log would be full of it. */
-static void one_that_never_ends_gets_a_share(void **state)
+/* Each pass runs a thousand transitions. Without a delay between passes, such an execution would
+ * flood the log. */
+static void endless_execution_is_throttled(void **state)
 {
     struct world *world = *state;
     run(world,
@@ -203,30 +206,30 @@ static void one_that_never_ends_gets_a_share(void **state)
     assert_in_range(world->index - before, 2, 20);
 }
 
-static void forget_time(struct tt_object *object)
+static void clear_wake_time(struct tt_object *object)
 {
     assert_true(tt_json_remove_path(object->root, "status.wakeTime"));
 }
 
-static void a_time_that_somebody_took_away_is_found_again(void **state)
+static void removed_wake_time_is_restored(void **state)
 {
     struct world *world = *state;
     run(world, sleeps, "\"stateMachine\":\"m\"");
-    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), forget_time);
+    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), clear_wake_time);
     world_settle(world);
     world->now_ms += 100000;
     world_settle(world);
     assert_status(world, "status.state", "\"B\"");
 }
 
-static void one_that_was_stopped_before_it_began_ends(void **state)
+static void execution_stopped_before_its_start_is_aborted(void **state)
 {
     struct world *world = *state;
     run(world, sleeps, "\"stateMachine\":\"m\",\"stop\":true");
     assert_status(world, "status.phase", "\"Aborted\"");
 }
 
-static void a_task_is_tried_again_with_another_object(void **state)
+static void retry_creates_a_new_task(void **state)
 {
     struct world *world = *state;
     run(world,
@@ -236,11 +239,11 @@ static void a_task_is_tried_again_with_another_object(void **state)
         "\"stateMachine\":\"m\"");
     assert_status(world, "status.phase", "\"Running\"");
     assert_tasks(world, 1);
-    answer(world, fail_busy);
-    assert_tasks(world, 0); /* until its time has come */
+    complete_task(world, fail_busy);
+    assert_tasks(world, 0); /* until the retry interval has passed */
     world->now_ms += 10000;
     world_settle(world);
-    answer(world, succeed);
+    complete_task(world, succeed);
     assert_tasks(world, 0);
     assert_status(world, "status.state", "\"B\"");
     world->now_ms += 30000;
@@ -259,7 +262,7 @@ static const char wide[] =
     "{'StartAt':'M','States':{'M':{'Type':'Map','ItemProcessor':{'StartAt':'T','States':{'T':{"
     "'Type':'Task','Resource':'w','End':true}}},'End':true}}}";
 
-static void many_tasks_are_made_and_taken_away_in_parts(void **state)
+static void many_tasks_are_created_and_deleted_in_batches(void **state)
 {
     struct world *world = *state;
     char spec[2000];
@@ -274,7 +277,7 @@ static void many_tasks_are_made_and_taken_away_in_parts(void **state)
     world_settle(world);
     assert_tasks(world, 0);
     assert_status(world, "status.phase", "\"Aborted\"");
-    assert_int_equal(rows(world, "executions"), 1); /* what it could go on from */
+    assert_int_equal(rows(world, "executions"), 1); /* the state is kept for a redrive */
 }
 
 static void redrive(struct tt_object *object)
@@ -284,28 +287,28 @@ static void redrive(struct tt_object *object)
     assert_true(tt_json_set(doc, object->root, "metadata.generation", yyjson_mut_sint(doc, 2)));
 }
 
-static const char frail[] =
+static const char fallible[] =
     "{'StartAt':'A','States':{'A':{'Type':'Pass','Result':{'n':1},'Next':'B'},'B':{'Type':'Task',"
     "'Resource':'w','End':true}}}";
 
-static void one_that_failed_goes_on_where_it_was(void **state)
+static void redrive_resumes_at_the_failed_state(void **state)
 {
     struct world *world = *state;
-    run(world, frail, "\"stateMachine\":\"m\"");
-    answer(world, fail_busy);
+    run(world, fallible, "\"stateMachine\":\"m\"");
+    complete_task(world, fail_busy);
     assert_status(world, "status.phase", "\"Failed\"");
     world_edit(world, world_ref(GROUP, "executions", "shop", "e"), redrive);
     world_settle(world);
     assert_status(world, "status.phase", "\"Running\"");
     assert_status(world, "status.state", "\"B\"");
     assert_status(world, "status.error", "null");
-    answer(world, succeed);
+    complete_task(world, succeed);
     assert_status(world, "status.phase", "\"Succeeded\"");
     assert_status(world, "status.redriveCount", "1");
     assert_int_equal(rows(world, "executions"), 0);
 }
 
-static void an_activity_that_nobody_made_ends_it(void **state)
+static void missing_activity_fails_the_execution(void **state)
 {
     struct world *world = *state;
     run(world,
@@ -333,13 +336,14 @@ static void reject(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "status.by", TT_STR("eve")));
 }
 
-static const char asks[] =
+static const char needs_approval[] =
     "{'StartAt':'A','States':{'A':{'Type':'Task','Resource':'approval','Parameters':{'title':'?',"
     "'assignees':['eve']},'Next':'B'},'B':{'Type':'Task','Resource':'approval','End':true}}}";
 
-/* The names of what stands for tasks: execution, beginning of its uid, number. */
-static struct tt_object_ref stand_in(struct world *world, const char *plural, int number,
-                                     char name[64])
+/* Returns a reference to the object created for a task. Its name consists of the execution's name,
+ * a prefix of its uid, and `number`. */
+static struct tt_object_ref task_object_ref(struct world *world, const char *plural, int number,
+                                            char name[64])
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = world_ref(GROUP, "executions", "shop", "e");
@@ -350,21 +354,21 @@ static struct tt_object_ref stand_in(struct world *world, const char *plural, in
     return world_ref(GROUP, plural, "shop", name);
 }
 
-static void people_decide(void **state)
+static void approval_decisions_are_applied(void **state)
 {
     struct world *world = *state;
     char name[64];
-    run(world, asks, "\"stateMachine\":\"m\"");
-    world_edit(world, stand_in(world, "approvals", 1, name), approve);
+    run(world, needs_approval, "\"stateMachine\":\"m\"");
+    world_edit(world, task_object_ref(world, "approvals", 1, name), approve);
     world_settle(world);
     assert_status(world, "status.state", "\"B\"");
-    world_edit(world, stand_in(world, "approvals", 2, name), reject);
+    world_edit(world, task_object_ref(world, "approvals", 2, name), reject);
     world_settle(world);
     assert_status(world, "status.error", "\"Rejected\"");
     assert_status(world, "status.cause", "\"rejected by eve\"");
 }
 
-static void make_another(struct world *world, const char *name)
+static void create_foreign_approval(struct world *world, const char *name)
 {
     char text[200];
     (void)snprintf(text, sizeof text,
@@ -374,7 +378,7 @@ static void make_another(struct world *world, const char *name)
     world_create(world, GROUP "/v1", "Approval", "shop", text);
 }
 
-static void assert_there(struct world *world, struct tt_object_ref ref)
+static void assert_exists(struct world *world, struct tt_object_ref ref)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
@@ -383,34 +387,34 @@ static void assert_there(struct world *world, struct tt_object_ref ref)
     tt_pass_free(pass);
 }
 
-/* Who may make Approvals decides nothing that others are asked. */
-static void an_approval_of_somebodys_own_does_not_count(void **state)
+/* Permission to create Approvals must not allow deciding an approval that is assigned to others. */
+static void forged_approval_fails_the_task(void **state)
 {
     struct world *world = *state;
     char name[64];
-    run(world, asks, "\"stateMachine\":\"m\"");
-    struct tt_object_ref ref = stand_in(world, "approvals", 1, name);
+    run(world, needs_approval, "\"stateMachine\":\"m\"");
+    struct tt_object_ref ref = task_object_ref(world, "approvals", 1, name);
     world_delete(world, ref);
-    make_another(world, name);
+    create_foreign_approval(world, name);
     world_edit(world, ref, approve);
     world_settle(world);
     assert_status(world, "status.phase", "\"Failed\"");
     assert_status(world, "status.error", "\"States.TaskFailed\"");
-    assert_there(world, ref); /* it is not ours to delete */
+    assert_exists(world, ref); /* not deleted: the execution does not own it */
 }
 
-/* It would be tried for ever otherwise. */
+/* Otherwise the creation would be retried forever. */
 static void a_name_that_is_taken_fails_the_task(void **state)
 {
     struct world *world = *state;
     char first[64], second[64];
-    run(world, asks, "\"stateMachine\":\"m\"");
-    struct tt_object_ref taken = stand_in(world, "approvals", 2, second);
-    make_another(world, second);
-    world_edit(world, stand_in(world, "approvals", 1, first), approve);
+    run(world, needs_approval, "\"stateMachine\":\"m\"");
+    struct tt_object_ref taken = task_object_ref(world, "approvals", 2, second);
+    create_foreign_approval(world, second);
+    world_edit(world, task_object_ref(world, "approvals", 1, first), approve);
     world_settle(world);
     assert_status(world, "status.error", "\"States.TaskFailed\"");
-    assert_there(world, taken);
+    assert_exists(world, taken);
 }
 
 static const char nests[] =
@@ -448,14 +452,14 @@ static const char endless[] =
     "{'StartAt':'B','States':{'B':{'Type':'Task','Resource':'arn:aws:states:::states:"
     "startExecution.sync','Parameters':{'StateMachineArn':'m'},'End':true}}}";
 
-static void one_that_starts_itself_comes_to_an_end(void **state)
+static void recursive_execution_is_bounded(void **state)
 {
     struct world *world = *state;
     run(world, endless, "\"stateMachine\":\"m\"");
     assert_status(world, "status.phase", "\"Failed\"");
 }
 
-static void make_inner(struct world *world, int number)
+static void create_nested(struct world *world, int number)
 {
     char text[200];
     (void)snprintf(text, sizeof text,
@@ -465,14 +469,14 @@ static void make_inner(struct world *world, int number)
     world_create(world, GROUP "/v1", "Execution", "shop", text);
 }
 
-/* Ended ones, too, as long as they are there. */
+/* Finished executions also count as long as they exist. */
 static void executions_within_executions_are_counted(void **state)
 {
-    enum { INNER = 10000, AT_ONCE = 1000 };
+    enum { INNER = 10000, BATCH = 1000 };
     struct world *world = *state;
     for (int i = 0; i < INNER; i++) {
-        make_inner(world, i);
-        if (i % AT_ONCE == AT_ONCE - 1) {
+        create_nested(world, i);
+        if (i % BATCH == BATCH - 1) {
             world_settle(world);
         }
     }
@@ -480,19 +484,19 @@ static void executions_within_executions_are_counted(void **state)
     assert_status(world, "status.error", "\"StepFunctions.ExecutionLimitExceeded\"");
 }
 
-static const char holds[] =
+static const char waits_for_nested[] =
     "{'StartAt':'A','States':{'A':{'Type':'Choice','Choices':[{'Variable':'$.wait','IsPresent':"
     "true,'Next':'C'}],'Default':'B'},'B':{'Type':'Task','Resource':'arn:aws:states:::states:"
     "startExecution.sync','Parameters':{'StateMachineArn':'m','Input':{'wait':1}},'End':true},"
     "'C':{'Type':'Wait','Seconds':1000,'End':true}}}";
 
-static void what_it_waits_for_is_stopped_with_it(void **state)
+static void stopping_aborts_the_awaited_execution(void **state)
 {
     struct world *world = *state;
     struct tt_view view;
     char name[64];
-    run(world, holds, "\"stateMachine\":\"m\"");
-    struct tt_object_ref inner = stand_in(world, "executions", 1, name);
+    run(world, waits_for_nested, "\"stateMachine\":\"m\"");
+    struct tt_object_ref inner = task_object_ref(world, "executions", 1, name);
     world_edit(world, world_ref(GROUP, "executions", "shop", "e"), stop);
     world_settle(world);
     struct tt_pass *pass = world_pass(world);
@@ -519,7 +523,7 @@ static void allow_none(struct tt_object *quota)
                 tt_json_set(quota->doc, quota->root, "status.used", used));
 }
 
-/* What it changes is held to the quotas, as what it makes is. */
+/* Quotas apply to the objects that an execution updates, as to those that it creates. */
 static void an_object_is_not_changed_beyond_a_quota(void **state)
 {
     struct world *world = *state;
@@ -544,7 +548,7 @@ static void an_object_is_not_changed_beyond_a_quota(void **state)
                   "services.nodeports=0\"");
 }
 
-/* Whoever may do what it says wrote the definition: that is judged elsewhere. */
+/* Runs a definition that bypasses admission. The author's permissions are checked elsewhere. */
 static void run_trusted(struct world *world, void (*define)(struct tt_object *machine))
 {
     world_create(
@@ -569,8 +573,8 @@ static void apply_each_item(struct tt_object *machine)
                "\"End\":true}}}}}}")));
 }
 
-/* A transaction writes nothing twice. */
-static void tasks_about_one_object_take_turns(void **state)
+/* A transaction cannot write the same key twice. */
+static void tasks_on_one_object_are_serialized(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"c\"}}");
@@ -644,7 +648,7 @@ static void delete_version(struct tt_object *machine)
                "\"apiVersion\":\"workflow.tutti.dev/v1\",\"metadata\":{\"name\":\"n.1\"}}}}}")));
 }
 
-static void no_workflow_takes_a_version_from_its_alias(void **state)
+static void workflow_cannot_delete_an_aliased_version(void **state)
 {
     static const char *const rows[][2] = {
         {"StateMachine", "{\"metadata\":{\"name\":\"n\"},\"spec\":{\"definition\":\"{"
@@ -670,8 +674,8 @@ static void manage_some(struct tt_object *state)
     assert_true(tt_json_set(state->doc, state->root, "status.resources", count));
 }
 
-/* Such a definition is refused today, and may be there from before. */
-static void no_workflow_forgets_what_terraform_manages(void **state)
+/* Such a definition is rejected today, but an older one may still be stored. */
+static void workflow_cannot_delete_a_terraform_state_in_use(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref web = world_ref("infra.tutti.dev", "terraformstates", "shop", "web");
@@ -684,17 +688,17 @@ static void no_workflow_forgets_what_terraform_manages(void **state)
                   "(terraform destroy) or out of it (terraform state rm) first\"");
 }
 
-/* Its tasks name it as their owner: they follow it as all dependents do. */
-static void a_deleted_execution_is_let_go(void **state)
+/* Its tasks have an owner reference to it, so the garbage collector deletes them. */
+static void deleted_execution_is_removed(void **state)
 {
     struct world *world = *state;
     run(world, wide, "\"stateMachine\":\"m\",\"input\":[1,2]");
     world_delete(world, world_ref(GROUP, "executions", "shop", "e"));
     world_settle(world);
-    assert_gone(world);
+    assert_deleted(world);
 }
 
-static void a_machine_that_is_not_there_is_told(void **state)
+static void missing_state_machine_is_reported(void **state)
 {
     struct world *world = *state;
     run(world, quick, "\"stateMachine\":\"other\"");
@@ -705,39 +709,38 @@ static void a_machine_that_is_not_there_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(one_that_needs_nothing_ends_in_one_commit, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_waits_is_left_alone, setup, teardown),
-        cmocka_unit_test_setup_teardown(no_workflow_takes_a_version_from_its_alias, setup,
+        cmocka_unit_test_setup_teardown(execution_without_tasks_ends_in_one_commit, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(no_workflow_forgets_what_terraform_manages, setup,
+        cmocka_unit_test_setup_teardown(waiting_execution_is_not_reconciled_early, setup, teardown),
+        cmocka_unit_test_setup_teardown(workflow_cannot_delete_an_aliased_version, setup, teardown),
+        cmocka_unit_test_setup_teardown(workflow_cannot_delete_a_terraform_state_in_use, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(executions_share_the_machine_they_began_with, setup,
+        cmocka_unit_test_setup_teardown(executions_share_their_original_definition, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(one_that_began_long_ago_goes_on, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_never_ends_gets_a_share, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_time_that_somebody_took_away_is_found_again, setup,
+        cmocka_unit_test_setup_teardown(execution_in_the_legacy_format_continues, setup, teardown),
+        cmocka_unit_test_setup_teardown(endless_execution_is_throttled, setup, teardown),
+        cmocka_unit_test_setup_teardown(removed_wake_time_is_restored, setup, teardown),
+        cmocka_unit_test_setup_teardown(execution_stopped_before_its_start_is_aborted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(one_that_was_stopped_before_it_began_ends, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_task_is_tried_again_with_another_object, setup, teardown),
-        cmocka_unit_test_setup_teardown(many_tasks_are_made_and_taken_away_in_parts, setup,
+        cmocka_unit_test_setup_teardown(retry_creates_a_new_task, setup, teardown),
+        cmocka_unit_test_setup_teardown(many_tasks_are_created_and_deleted_in_batches, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(one_that_failed_goes_on_where_it_was, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_activity_that_nobody_made_ends_it, setup, teardown),
-        cmocka_unit_test_setup_teardown(people_decide, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_approval_of_somebodys_own_does_not_count, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(redrive_resumes_at_the_failed_state, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_activity_fails_the_execution, setup, teardown),
+        cmocka_unit_test_setup_teardown(approval_decisions_are_applied, setup, teardown),
+        cmocka_unit_test_setup_teardown(forged_approval_fails_the_task, setup, teardown),
         cmocka_unit_test_setup_teardown(a_name_that_is_taken_fails_the_task, setup, teardown),
         cmocka_unit_test_setup_teardown(an_execution_waits_for_another, setup, teardown),
         cmocka_unit_test_setup_teardown(express_executions_may_share_a_name, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_starts_itself_comes_to_an_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(recursive_execution_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(executions_within_executions_are_counted, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_it_waits_for_is_stopped_with_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(stopping_aborts_the_awaited_execution, setup, teardown),
         cmocka_unit_test_setup_teardown(an_object_is_not_changed_beyond_a_quota, setup, teardown),
-        cmocka_unit_test_setup_teardown(tasks_about_one_object_take_turns, setup, teardown),
+        cmocka_unit_test_setup_teardown(tasks_on_one_object_are_serialized, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_that_fails_fails_its_state, setup, teardown),
         cmocka_unit_test_setup_teardown(an_execution_does_not_delete_itself, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_deleted_execution_is_let_go, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_machine_that_is_not_there_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(deleted_execution_is_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_state_machine_is_reported, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

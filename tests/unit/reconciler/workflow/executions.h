@@ -1,7 +1,8 @@
-/* A world of executions: the state machine "m" and its execution "e" in the namespace "shop".
+/* Provides a test world with the state machine "m" and its execution "e" in the namespace "shop".
  *
- * Ownership: nothing outlives a call but the world. Thread: the test's. Errors: assertions of
- * cmocka. */
+ * Ownership: only the world outlives a call.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_WORKFLOW_EXECUTIONS_H
 #define TESTS_UNIT_RECONCILER_WORKFLOW_EXECUTIONS_H
 
@@ -27,7 +28,8 @@ static inline int teardown(void **state)
     return 0;
 }
 
-/* The definition is JSON with ' for ". */
+/* Creates the state machine and its execution, and settles the world. `definition` is JSON with
+ * single instead of double quotes. */
 static inline void run(struct world *world, const char *definition, const char *spec)
 {
     char text[4096];
@@ -54,7 +56,7 @@ static inline void run(struct world *world, const char *definition, const char *
     world_settle(world);
 }
 
-static inline void assert_status(struct world *world, const char *field, const char *wanted)
+static inline void assert_status(struct world *world, const char *field, const char *expected)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = world_ref(GROUP, "executions", "shop", "e");
@@ -64,13 +66,13 @@ static inline void assert_status(struct world *world, const char *field, const c
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_non_null(view.item);
     tt_json_write(&text, tt_json_get(view.root, field));
-    if (!tt_str_eq_c(tt_buf_view(&text), wanted)) {
-        fail_msg("%s is %.*s, not %s", field, TT_STR_ARG(tt_buf_view(&text)), wanted);
+    if (!tt_str_eq_c(tt_buf_view(&text), expected)) {
+        fail_msg("%s is %.*s, not %s", field, TT_STR_ARG(tt_buf_view(&text)), expected);
     }
     tt_pass_free(pass);
 }
 
-static inline void assert_gone(struct world *world)
+static inline void assert_deleted(struct world *world)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = world_ref(GROUP, "executions", "shop", "e");
@@ -85,7 +87,7 @@ static inline uint64_t rows(struct world *world, const char *table)
     struct tt_pass *pass = world_pass(world);
     char from[64], to[64];
     (void)snprintf(from, sizeof from, "t/%s/", table);
-    (void)snprintf(to, sizeof to, "t/%s0", table); /* behind '/' */
+    (void)snprintf(to, sizeof to, "t/%s0", table); /* '0' sorts right after '/' */
     uint64_t count = tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to));
     tt_pass_free(pass);
     return count;

@@ -1,7 +1,7 @@
-/* How long executions stay after their end. */
+/* Tests how long finished executions are retained. */
 #include "tests/unit/reconciler/workflow/executions.h"
 
-static void many_that_are_over_their_time_go_together(void **state)
+static void expired_executions_are_deleted_in_one_commit(void **state)
 {
     struct world *world = *state;
     char text[100];
@@ -21,12 +21,13 @@ static void many_that_are_over_their_time_go_together(void **state)
     world->now_ms += 2000;
     world_settle(world);
     assert_int_equal(rows(world, "histories"), 0);
-    assert_gone(world);
+    assert_deleted(world);
     assert_int_equal(world->index - before, 1);
 }
 
-/* Three may stay; they have a week, and the one that has just ended is left for whoever asks. */
-static void when_there_are_too_many_the_oldest_go_early(void **state)
+/* The limit is three executions and their TTL is a week. One that has just finished is kept, so
+ * that clients can read its result. */
+static void oldest_executions_are_evicted_over_the_limit(void **state)
 {
     struct world *world = *state;
     char text[100];
@@ -43,7 +44,7 @@ static void when_there_are_too_many_the_oldest_go_early(void **state)
         world_settle(world);
     }
     assert_int_equal(rows(world, "histories"), 3);
-    assert_gone(world);
+    assert_deleted(world);
     world_create(
         world, GROUP "/v1", "Execution", "shop",
         "{\"metadata\":{\"name\":\"e\"},\"spec\":{\"stateMachine\":\"m\",\"input\":{\"n\":1}}}");
@@ -51,7 +52,7 @@ static void when_there_are_too_many_the_oldest_go_early(void **state)
     assert_status(world, "status.phase", "\"Succeeded\"");
 }
 
-static void end_one(struct world *world, int number, int ttl_s)
+static void finish_execution(struct world *world, int number, int ttl_s)
 {
     char text[200];
     (void)snprintf(text, sizeof text,
@@ -62,23 +63,23 @@ static void end_one(struct world *world, int number, int ttl_s)
     world_settle(world);
 }
 
-/* There is always one that has just ended, and whose time is nearer than that of all others. */
-static void those_that_come_and_go_do_not_keep_the_others(void **state)
+/* There is always an execution that has just finished and that expires before all others. */
+static void short_lived_executions_do_not_block_eviction(void **state)
 {
     struct world *world = *state;
     tt_controller_free(world->controllers[1]);
     world->controllers[1] = tt_expiry_controller_new((struct tt_executions_kept){3, UINT64_MAX});
     run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":604800");
     for (int i = 0; i < 10; i += 2) {
-        end_one(world, i, 604800);
-        end_one(world, i + 1, 55);
+        finish_execution(world, i, 604800);
+        finish_execution(world, i + 1, 55);
         world->now_ms += 50000;
     }
-    assert_gone(world);
+    assert_deleted(world);
     assert_true(rows(world, "histories") <= 5);
 }
 
-static void large_ones_count_for_many(void **state)
+static void size_limit_also_causes_eviction(void **state)
 {
     struct world *world = *state;
     char text[8192];
@@ -95,23 +96,23 @@ static void large_ones_count_for_many(void **state)
         world->now_ms += 100000;
     }
     world_settle(world);
-    assert_gone(world);
+    assert_deleted(world);
     assert_true(rows(world, "histories") < 3);
 }
 
-/* As a merge patch of the list does: ours is gone with it. */
-static void hold_alone(struct tt_object *execution)
+/* Replaces the finalizers, including the controller's, as a merge patch of the list does. */
+static void replace_finalizers(struct tt_object *execution)
 {
     yyjson_mut_val *list = yyjson_mut_arr(execution->doc);
     assert_true(yyjson_mut_arr_add_str(execution->doc, list, "example.com/archive"));
     assert_true(tt_json_set(execution->doc, execution->root, "metadata.finalizers", list));
 }
 
-static void one_that_somebody_holds_stays_beyond_its_time(void **state)
+static void finalizer_keeps_an_execution_beyond_its_ttl(void **state)
 {
     struct world *world = *state;
     run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60");
-    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), hold_alone);
+    world_edit(world, world_ref(GROUP, "executions", "shop", "e"), replace_finalizers);
     world->now_ms += 61000;
     world_settle(world);
     assert_status(world, "metadata.finalizers", "[\"example.com/archive\"]");
@@ -120,13 +121,14 @@ static void one_that_somebody_holds_stays_beyond_its_time(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(many_that_are_over_their_time_go_together, setup, teardown),
-        cmocka_unit_test_setup_teardown(when_there_are_too_many_the_oldest_go_early, setup,
+        cmocka_unit_test_setup_teardown(expired_executions_are_deleted_in_one_commit, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(those_that_come_and_go_do_not_keep_the_others, setup,
+        cmocka_unit_test_setup_teardown(oldest_executions_are_evicted_over_the_limit, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(large_ones_count_for_many, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_somebody_holds_stays_beyond_its_time, setup,
+        cmocka_unit_test_setup_teardown(short_lived_executions_do_not_block_eviction, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(size_limit_also_causes_eviction, setup, teardown),
+        cmocka_unit_test_setup_teardown(finalizer_keeps_an_execution_beyond_its_ttl, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);

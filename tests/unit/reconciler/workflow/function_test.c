@@ -1,4 +1,5 @@
-/* Tasks of Lambda functions: who is asked, and what answers mean; the test is the endpoint. */
+/* Tests tasks that invoke Lambda functions: which endpoint is called, and how responses are
+ * interpreted. The test acts as the endpoint. */
 #include "tests/unit/reconciler/outcome.h"
 
 #include "reconciler/workflow/function.h"
@@ -42,18 +43,18 @@ static void create_function(struct world *world, const char *name, const char *s
     world_settle(world);
 }
 
-static void assert_json(yyjson_val *value, const char *wanted)
+static void assert_json(yyjson_val *value, const char *expected)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 64 << 10);
     tt_buf_c(&text, "");
     tt_json_write(&text, value);
-    if (!tt_str_eq_c(tt_buf_view(&text), wanted)) {
-        fail_msg("%.*s, not %s", TT_STR_ARG(tt_buf_view(&text)), wanted);
+    if (!tt_str_eq_c(tt_buf_view(&text), expected)) {
+        fail_msg("%.*s, not %s", TT_STR_ARG(tt_buf_view(&text)), expected);
     }
 }
 
-static void assert_status(struct world *world, const char *task, const char *wanted)
+static void assert_status(struct world *world, const char *task, const char *expected)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
@@ -63,15 +64,15 @@ static void assert_status(struct world *world, const char *task, const char *wan
                                  &view, NULL),
                      0);
     assert_non_null(view.item);
-    assert_json(tt_json_get(view.root, "status"), wanted);
+    assert_json(tt_json_get(view.root, "status"), expected);
     tt_pass_free(pass);
 }
 
-static void functions_are_asked_at_their_endpoints(void **state)
+static void functions_are_invoked_at_their_endpoints(void **state)
 {
     struct world *world = *state;
     static const struct {
-        const char *resource, *input, *request; /* request: of the effect */
+        const char *resource, *input, *request; /* request: the effect's expected input */
     } rows[] = {
         {ARN "Charge_Card", "{\"n\":1}",
          "{\"ApiEndpoint\":\"https://f.example.com/2015-03-31/functions/Charge_Card/invocations\","
@@ -107,14 +108,14 @@ static void functions_are_asked_at_their_endpoints(void **state)
     }
 }
 
-static void answers_have_the_names_that_retry_knows(void **state)
+static void responses_map_to_standard_error_names(void **state)
 {
     struct world *world = *state;
     static const struct {
-        const char *resource; /* of the function f, or lambda:invoke of it */
-        int code;             /* of the effect */
-        const char *result;   /* of the effect */
-        const char *status;   /* of the task */
+        const char *resource; /* the ARN of function f, or lambda:invoke */
+        int code;             /* the effect's result code */
+        const char *result;   /* the effect's result */
+        const char *status;   /* the task's expected status */
     } rows[] = {
         {ARN "f", 0, "{\"StatusCode\":200,\"Headers\":{},\"ResponseBody\":{\"a\":null}}",
          "{\"phase\":\"Succeeded\",\"output\":{\"a\":null}}"},
@@ -158,7 +159,7 @@ static void answers_have_the_names_that_retry_knows(void **state)
     }
 }
 
-static void an_endpoint_that_comes_later_takes_what_no_worker_has_taken(void **state)
+static void new_function_picks_up_its_pending_tasks(void **state)
 {
     struct world *world = *state;
     create_task(world, "waits", ARN "late", "{}");
@@ -176,8 +177,8 @@ static void succeed(struct tt_object *task)
     assert_true(tt_json_set_str(task->doc, task->root, "status.phase", TT_STR("Succeeded")));
 }
 
-/* A function may answer by the token before it returns. */
-static void what_was_answered_by_token_stays(void **state)
+/* A function may complete its task with the task token before it returns. */
+static void completion_by_token_is_not_overwritten(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref ref = world_ref(GROUP, "tasks", "shop", "t");
@@ -191,11 +192,10 @@ static void what_was_answered_by_token_stays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(functions_are_asked_at_their_endpoints, setup, teardown),
-        cmocka_unit_test_setup_teardown(answers_have_the_names_that_retry_knows, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_endpoint_that_comes_later_takes_what_no_worker_has_taken,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_answered_by_token_stays, setup, teardown),
+        cmocka_unit_test_setup_teardown(functions_are_invoked_at_their_endpoints, setup, teardown),
+        cmocka_unit_test_setup_teardown(responses_map_to_standard_error_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(new_function_picks_up_its_pending_tasks, setup, teardown),
+        cmocka_unit_test_setup_teardown(completion_by_token_is_not_overwritten, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* The order flow of docs/examples, with a new leader after every single commit: nothing is charged,
- * held or released twice, and nothing is forgotten, whatever step the one before died at. */
+/* Runs the order workflow of docs/examples with a new leader after every commit. Nothing is
+ * charged, held or released twice, and no step is skipped, wherever the previous leader failed. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "base/file.h"
@@ -12,7 +12,7 @@ enum { ROUNDS_MAX = 200 };
 
 struct bench {
     struct world *world;
-    struct tt_buf done; /* "name what\n" of each task that was worked on, once */
+    struct tt_buf done; /* one "name what\n" line per distinct task */
 };
 
 static int setup(void **state)
@@ -37,7 +37,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The leader dies: what it knew is gone, what it had planned never happened. */
+/* Simulates a leader change, which discards all caches and queued work. */
 static void change_leader(struct world *world)
 {
     for (size_t i = 0; i < world->controller_count; i++) {
@@ -50,7 +50,7 @@ static void change_leader(struct world *world)
     world_show_all(world);
 }
 
-/* False: there is nothing to do. */
+/* Runs the controllers until one commit is made. Returns false if there is nothing to do. */
 static bool commit_one(struct world *world)
 {
     uint64_t before = world->index;
@@ -68,9 +68,9 @@ static bool commit_one(struct world *world)
 /* ---- the workers ---- */
 
 struct task {
-    char name[100], what[32]; /* "": none is open */
+    char name[100], what[32]; /* "": no task is open */
     bool is_declined;
-    bool is_busy; /* the first try of a customer who has to be patient */
+    bool is_busy; /* the first attempt fails with Busy */
 };
 
 static int find_open(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -101,7 +101,7 @@ static void decline(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "status.error", TT_STR("Declined")));
 }
 
-static void be_busy(struct tt_object *object)
+static void fail_busy(struct tt_object *object)
 {
     assert_true(tt_json_set_str(object->doc, object->root, "status.phase", TT_STR("Failed")));
     assert_true(tt_json_set_str(object->doc, object->root, "status.error", TT_STR("Busy")));
@@ -117,35 +117,35 @@ static void reject(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "status.decision", TT_STR("Rejected")));
 }
 
-static int find_question(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int find_approval(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct task *question = ctx;
+    struct task *approval = ctx;
     (void)err;
     if (tt_view_str(view, "status.decision").len == 0) {
-        (void)snprintf(question->name, sizeof question->name, "%.*s", TT_STR_ARG(view->ref.name));
-        question->is_declined = tt_str_starts(tt_view_str(view, "spec.title"), TT_STR("Rex"));
+        (void)snprintf(approval->name, sizeof approval->name, "%.*s", TT_STR_ARG(view->ref.name));
+        approval->is_declined = tt_str_starts(tt_view_str(view, "spec.title"), TT_STR("Rex"));
     }
     return 0;
 }
 
-/* False: nothing is asked. */
+/* Decides one pending Approval. Returns false if there is none. */
 static bool decide(struct bench *b)
 {
     struct tt_pass *pass = world_pass(b->world);
     struct tt_object_ref ref = world_ref(GROUP, "approvals", "shop", "");
-    struct task question = {.name = ""};
-    assert_int_equal(tt_pass_each(pass, &ref, find_question, &question, NULL), 0);
+    struct task approval = {.name = ""};
+    assert_int_equal(tt_pass_each(pass, &ref, find_approval, &approval, NULL), 0);
     tt_pass_free(pass);
-    if (question.name[0] == '\0') {
+    if (approval.name[0] == '\0') {
         return false;
     }
-    tt_buf_printf(&b->done, "%s question\n", question.name);
-    world_edit(b->world, world_ref(GROUP, "approvals", "shop", question.name),
-               question.is_declined ? reject : approve);
+    tt_buf_printf(&b->done, "%s question\n", approval.name);
+    world_edit(b->world, world_ref(GROUP, "approvals", "shop", approval.name),
+               approval.is_declined ? reject : approve);
     return true;
 }
 
-/* False: no task is open. */
+/* Completes one open task. Returns false if there is none. */
 static bool work(struct bench *b)
 {
     struct tt_pass *pass = world_pass(b->world);
@@ -164,7 +164,7 @@ static bool work(struct bench *b)
     }
     world_edit(b->world, world_ref(GROUP, "tasks", "shop", task.name),
                task.is_declined ? decline
-               : task.is_busy   ? be_busy
+               : task.is_busy   ? fail_busy
                                 : succeed);
     return true;
 }
@@ -192,7 +192,7 @@ static bool has_phase(struct world *world, const char *phase)
     return has_it;
 }
 
-/* Nobody but the clock can make it go on. */
+/* Advances the clock, and reports whether the execution is still running. */
 static bool let_time_pass(struct world *world)
 {
     world->now_ms += 100;
@@ -234,7 +234,7 @@ static void an_order_is_paid_once(void **state)
     assert_int_equal(count(*state, " release"), 0);
 }
 
-static void a_declined_one_gives_its_stock_back_once(void **state)
+static void declined_order_releases_its_stock_once(void **state)
 {
     order(*state, "Bob", 40, "Failed");
     assert_int_equal(count(*state, " hold"), 1);
@@ -243,7 +243,7 @@ static void a_declined_one_gives_its_stock_back_once(void **state)
     assert_int_equal(count(*state, " shipping"), 0);
 }
 
-static void an_expensive_one_is_asked_about_once(void **state)
+static void expensive_order_requests_approval_once(void **state)
 {
     order(*state, "Ada", 5000, "Succeeded");
     assert_int_equal(count(*state, " question"), 1);
@@ -252,7 +252,7 @@ static void an_expensive_one_is_asked_about_once(void **state)
     assert_int_equal(count(*state, " release"), 0);
 }
 
-static void a_rejected_one_is_never_paid(void **state)
+static void rejected_order_is_never_paid(void **state)
 {
     order(*state, "Rex", 5000, "Failed");
     assert_int_equal(count(*state, " question"), 1);
@@ -260,8 +260,8 @@ static void a_rejected_one_is_never_paid(void **state)
     assert_int_equal(count(*state, " release"), 1);
 }
 
-/* Leaders change while it waits for its next try, too. */
-static void what_is_tried_again_is_paid_once(void **state)
+/* Leaders also change while the execution waits for its retry. */
+static void retried_payment_is_charged_once(void **state)
 {
     order(*state, "Pat", 40, "Succeeded");
     assert_int_equal(count(*state, " busy"), 1);
@@ -274,10 +274,10 @@ int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(an_order_is_paid_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_declined_one_gives_its_stock_back_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_expensive_one_is_asked_about_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_rejected_one_is_never_paid, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_tried_again_is_paid_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(declined_order_releases_its_stock_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(expensive_order_requests_approval_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(rejected_order_is_never_paid, setup, teardown),
+        cmocka_unit_test_setup_teardown(retried_payment_is_charged_once, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

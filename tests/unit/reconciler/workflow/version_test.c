@@ -1,4 +1,4 @@
-/* Executions of versions, and what is logged of executions. */
+/* Tests executions of state machine versions, and the execution log. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 #include "tests/unit/reconciler/workflow/executions.h"
 
 #define API GROUP "/v1"
-/* Within JSON. */
+/* Quotes text inside a JSON string. */
 #define Q(text)    "\\\"" text "\\\""
 #define ONE(state) "{" Q("StartAt") ":" Q("A") "," Q("States") ":{" Q("A") ":{" state "}}}"
 #define TASK(what) Q("Type") ":" Q("Task") "," Q("Resource") ":" Q(what) "," Q("End") ":true"
@@ -20,14 +20,15 @@
 #define GIVEN      Q("StateMachineArn") ":" Q("m:prod")
 #define NESTED                                                                                     \
     ONE(TASK("arn:aws:states:::states:startExecution.sync:2") "," Q("Parameters") ":{" GIVEN "}")
-#define MADE(name, spec) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec "}}"
+#define OBJECT(name, spec) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec "}}"
 
 static void publish(struct world *world, const char *definition)
 {
     char text[1000];
-    (void)snprintf(text, sizeof text, MADE("m", "\"definition\":\"%s\""), definition);
+    (void)snprintf(text, sizeof text, OBJECT("m", "\"definition\":\"%s\""), definition);
     world_create(world, API, "StateMachine", "shop", text);
-    world_create(world, API, "StateMachineVersion", "shop", MADE("m.1", "\"stateMachine\":\"m\""));
+    world_create(world, API, "StateMachineVersion", "shop",
+                 OBJECT("m.1", "\"stateMachine\":\"m\""));
 }
 
 static void stop(struct tt_object *object)
@@ -40,7 +41,7 @@ static void an_execution_keeps_a_version_that_is_deleted(void **state)
     struct world *world = *state;
     publish(world, WORK);
     world_create(world, API, "Execution", "shop",
-                 MADE("e", "\"stateMachine\":\"m\",\"version\":1"));
+                 OBJECT("e", "\"stateMachine\":\"m\",\"version\":1"));
     world_settle(world);
     assert_status(world, "status.phase", "\"Running\"");
     assert_int_equal(rows(world, "machines"), 1);
@@ -56,25 +57,25 @@ static void an_execution_keeps_a_version_that_is_deleted(void **state)
     assert_int_equal(rows(world, "machines"), 0);
 }
 
-static void one_that_is_not_there_is_told(void **state)
+static void missing_version_is_reported(void **state)
 {
     struct world *world = *state;
     publish(world, FAIL);
     world_create(world, API, "Execution", "shop",
-                 MADE("e", "\"stateMachine\":\"m\",\"version\":2"));
+                 OBJECT("e", "\"stateMachine\":\"m\",\"version\":2"));
     world_settle(world);
     assert_status(world, "status.cause", "\"the StateMachine has no such version or alias\"");
 }
 
-/* Its first one was deleted, and what it owned was left in place. */
-static void what_another_machine_left_is_not_run(void **state)
+/* The original state machine was deleted, and its versions were orphaned. */
+static void orphaned_version_is_not_run(void **state)
 {
     struct world *world = *state;
     publish(world, WORK);
     world_delete(world, world_ref(GROUP, "statemachines", "shop", "m"));
-    world_create(world, API, "StateMachine", "shop", MADE("m", "\"definition\":\"" FAIL "\""));
+    world_create(world, API, "StateMachine", "shop", OBJECT("m", "\"definition\":\"" FAIL "\""));
     world_create(world, API, "Execution", "shop",
-                 MADE("e", "\"stateMachine\":\"m\",\"version\":1"));
+                 OBJECT("e", "\"stateMachine\":\"m\",\"version\":1"));
     world_settle(world);
     assert_status(world, "status.cause", "\"the StateMachine has no such version or alias\"");
 }
@@ -86,10 +87,10 @@ static void another_workflow_may_start_an_alias(void **state)
     const struct tt_object_ref tasks = world_ref(GROUP, "tasks", "shop", "");
     publish(world, WORK);
     world_create(world, API, "StateMachineAlias", "shop",
-                 MADE("m.prod", "\"stateMachine\":\"m\",\"routes\":[{\"version\":1,"
-                                "\"weight\":100}]"));
-    world_create(world, API, "StateMachine", "shop", MADE("o", "\"definition\":\"" NESTED "\""));
-    world_create(world, API, "Execution", "shop", MADE("e", "\"stateMachine\":\"o\""));
+                 OBJECT("m.prod", "\"stateMachine\":\"m\",\"routes\":[{\"version\":1,"
+                                  "\"weight\":100}]"));
+    world_create(world, API, "StateMachine", "shop", OBJECT("o", "\"definition\":\"" NESTED "\""));
+    world_create(world, API, "Execution", "shop", OBJECT("e", "\"stateMachine\":\"o\""));
     world_settle(world);
     struct tt_pass *pass = world_pass(world);
     TT_AUTO_BUF struct tt_buf from;
@@ -101,7 +102,7 @@ static void another_workflow_may_start_an_alias(void **state)
     tt_key_prefix_end(tt_buf_view(&from), &to);
     assert_int_equal(
         tt_scan_new(pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL), TT_OK);
-    const struct tt_item *task = tt_scan_next(scan); /* of the inner one */
+    const struct tt_item *task = tt_scan_next(scan); /* the nested execution's task */
     assert_non_null(task);
     assert_int_equal(tt_pass_view(pass, task, &view, NULL), TT_OK);
     const struct tt_object_ref inner = {TT_STR(GROUP), TT_STR("executions"), TT_STR("shop"),
@@ -135,16 +136,16 @@ static void create_logged(struct world *world, const char *level)
 {
     char text[1000];
     (void)snprintf(text, sizeof text,
-                   MADE("m%c", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"%s\"}"),
+                   OBJECT("m%c", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"%s\"}"),
                    level[0] + 'a' - 'A', level);
     world_create(world, API, "StateMachine", "shop", text);
-    (void)snprintf(text, sizeof text, MADE("e%c", "\"stateMachine\":\"m%c\",\"input\":[7]"),
+    (void)snprintf(text, sizeof text, OBJECT("e%c", "\"stateMachine\":\"m%c\",\"input\":[7]"),
                    level[0] + 'a' - 'A', level[0] + 'a' - 'A');
     world_create(world, API, "Execution", "shop", text);
 }
 
-/* The file is complete when its controller has ended. */
-static void each_level_has_its_events_once(void **state)
+/* The log file is complete only after its controller has been freed. */
+static void each_level_logs_its_events_once(void **state)
 {
     char dir[] = "/tmp/tutti-events-XXXXXX", other[] = "/tmp/tutti-events-XXXXXX";
     struct world *world = *state;
@@ -157,30 +158,31 @@ static void each_level_has_its_events_once(void **state)
     create_logged(world, "Fatal");
     create_logged(world, "Off");
     world_run(world);
-    tt_controller_reset(log); /* the engine lost track: all is seen anew, and is not told again */
+    tt_controller_reset(log); /* cache reset: replayed objects are not logged again */
     world_show_all(world);
-    world->now_ms += 60000; /* another server leads, then this one again */
+    world->now_ms += 60000; /* leadership moves away and returns */
     world_add(world, tt_event_log_controller_new(other));
     tt_controller_reset(log);
     world_show_all(world);
-    world_create(world, API, "Execution", "shop", MADE("new", "\"stateMachine\":\"ma\""));
+    world_create(world, API, "Execution", "shop", OBJECT("new", "\"stateMachine\":\"ma\""));
     world_run(world);
     world_free(world);
     *state = NULL;
     assert_int_equal(count_lines(dir, ":execution:ma:ea\""), 3);
-    assert_int_equal(count_lines(dir, ":execution:me:ee\""), 2); /* the state, and all of it */
+    /* The state's failure and the execution's. */
+    assert_int_equal(count_lines(dir, ":execution:me:ee\""), 2);
     assert_int_equal(count_lines(dir, ":execution:mf:ef\""), 1);
     assert_int_equal(count_lines(dir, ":execution:mo:eo\""), 0);
     assert_int_equal(count_lines(dir, "\"LinesLost\",\"changes\":2}"), 1);
     assert_int_equal(count_lines(dir, ":execution:ma:new\""), 3);
     assert_int_equal(count_lines(other, ":execution:"), 3);
-    assert_int_equal(count_lines(dir, "[7]"), 0); /* nobody asked for data */
+    assert_int_equal(count_lines(dir, "[7]"), 0); /* data is not logged by default */
     assert_int_equal(count_lines(dir, "secret"), 0);
     assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
     assert_int_equal(tt_dir_remove_tree(other, NULL), TT_OK);
 }
 
-static int teardown_left(void **state)
+static int teardown_if_needed(void **state)
 {
     return *state != NULL ? teardown(state) : 0;
 }
@@ -190,10 +192,10 @@ int main(void)
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(an_execution_keeps_a_version_that_is_deleted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(one_that_is_not_there_is_told, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_another_machine_left_is_not_run, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_version_is_reported, setup, teardown),
+        cmocka_unit_test_setup_teardown(orphaned_version_is_not_run, setup, teardown),
         cmocka_unit_test_setup_teardown(another_workflow_may_start_an_alias, setup, teardown),
-        cmocka_unit_test_setup_teardown(each_level_has_its_events_once, setup, teardown_left),
+        cmocka_unit_test_setup_teardown(each_level_logs_its_events_once, setup, teardown_if_needed),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

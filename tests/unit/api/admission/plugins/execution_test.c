@@ -10,7 +10,7 @@
 #include "tests/support/store_fixture.h"
 
 #define UID "0b8cd57a-7a58-4d3e-9c3c-111111111111"
-#define STATE_MACHINE(definition)                                                                        \
+#define STATE_MACHINE(definition)                                                                  \
     "{\"kind\":\"StateMachine\",\"apiVersion\":\"workflow.tutti.dev/v1\",\"metadata\":{\"name\":"  \
     "\"m\",\"namespace\":\"shop\"},\"spec\":{\"definition\":\"" definition "\"}}"
 #define STATES(first)                                                                              \
@@ -22,18 +22,22 @@ static const struct {
     size_t rows;               /* additional rows in the same write */
 } machines[] = {
     {"echo", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true")), "Succeeded", 1},
-    {"late", STATE_MACHINE(STATES("\\\"Wait\\\",\\\"Seconds\\\":5,\\\"End\\\":true")), "Running", 3},
-    {"work", STATE_MACHINE(STATES("\\\"Task\\\",\\\"Resource\\\":\\\"w\\\",\\\"End\\\":true")), "", 0},
+    {"late", STATE_MACHINE(STATES("\\\"Wait\\\",\\\"Seconds\\\":5,\\\"End\\\":true")), "Running",
+     3},
+    {"work", STATE_MACHINE(STATES("\\\"Task\\\",\\\"Resource\\\":\\\"w\\\",\\\"End\\\":true")), "",
+     0},
     {"fail", STATE_MACHINE(STATES("\\\"Fail\\\"")), "", 0},
     {"spin", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"Next\\\":\\\"A\\\"")), "", 0},
-    {"fast", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true") "\",\"type\":\"Express"), "Succeeded",
-     1},
-    {"kept", STATE_MACHINE(STATES("\\\"Fail\\\"") "\",\"ttlSecondsAfterFinished\":7,\"type\":\"Express"),
+    {"fast", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true") "\",\"type\":\"Express"),
+     "Succeeded", 1},
+    {"kept",
+     STATE_MACHINE(STATES("\\\"Fail\\\"") "\",\"ttlSecondsAfterFinished\":7,\"type\":\"Express"),
      "", 0},
     /* A stored definition that current validation would reject still runs. */
     {"once",
-     STATE_MACHINE("{\\\"Version\\\":\\\"0.9\\\",\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{"
-             "\\\"Type\\\":\\\"Succeed\\\"}}}"),
+     STATE_MACHINE(
+         "{\\\"Version\\\":\\\"0.9\\\",\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{"
+         "\\\"Type\\\":\\\"Succeed\\\"}}}"),
      "Succeeded", 1},
     {"none", NULL, "", 0},
 };
@@ -113,7 +117,8 @@ static void first_step_runs_in_create_write(void **state)
     for (size_t i = 0; i < sizeof machines / sizeof machines[0]; i++) {
         struct tt_object execution = create(b, machines[i].name);
         struct tt_str phase = tt_json_mut_get_str(execution.root, "status.phase");
-        size_t finalizers = yyjson_mut_arr_size(tt_json_mut_get(execution.root, "metadata.finalizers"));
+        size_t finalizers =
+            yyjson_mut_arr_size(tt_json_mut_get(execution.root, "metadata.finalizers"));
         if (!tt_str_eq_c(phase, machines[i].phase)) {
             fail_msg("%s: %.*s", machines[i].name, TT_STR_ARG(phase));
         }
@@ -228,12 +233,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(write_includes_history_and_state_machine_compare, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(ttl_defaults_from_state_machine, setup, teardown),
-        cmocka_unit_test_setup_teardown(redrive_clears_stop, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(update_without_ttl_keeps_ttl, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(internal_create_defers_first_step, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(redrive_clears_stop, setup, teardown),
+        cmocka_unit_test_setup_teardown(update_without_ttl_keeps_ttl, setup, teardown),
+        cmocka_unit_test_setup_teardown(internal_create_defers_first_step, setup, teardown),
         cmocka_unit_test_setup_teardown(inline_definition_has_extra_checks, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);

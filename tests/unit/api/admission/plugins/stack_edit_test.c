@@ -49,21 +49,21 @@ struct resource {
 struct stack_spec {
     struct resource resources[RESOURCES_MAX + 3]; /* in order; edits add at most three */
     size_t count;
-    uint64_t head;                                /* index into heads */
+    uint64_t head; /* index into heads */
 };
 struct harness {
     struct tt_rng rng;             /* shared by all runs */
     struct store_fixture store;    /* per run */
     struct tt_arena *arena;        /* owned; reset after each run */
     struct tt_admission admission; /* as the user eve */
-    unsigned trimmed_count;          /* runs that omitted resources */
-    unsigned rejected_count;        /* such runs that admission rejected */
+    unsigned trimmed_count;        /* runs that omitted resources */
+    unsigned rejected_count;       /* such runs that admission rejected */
 };
 
 static struct stack_spec random_spec(struct tt_rng *rng)
 {
     struct stack_spec spec = {.count = tt_rng_below(rng, RESOURCES_MAX + 1),
-                        .head = tt_rng_below(rng, GOOD_HEADS)};
+                              .head = tt_rng_below(rng, GOOD_HEADS)};
     for (size_t i = 0; i < spec.count; i++) {
         spec.resources[i] =
             (struct resource){i, tt_rng_below(rng, GOOD_OPTIONS), tt_rng_below(rng, GOOD_OBJECTS)};
@@ -97,7 +97,8 @@ static void edit(struct tt_rng *rng, struct stack_spec *spec)
     }
 }
 
-static struct tt_stack_resource stack_resource_of(const struct harness *harness, const struct stack_spec *spec)
+static struct tt_stack_resource stack_resource_of(const struct harness *harness,
+                                                  const struct stack_spec *spec)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
@@ -212,7 +213,7 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
     struct tt_object object = *write->object;
     int r = admission_stack_edit(&harness->admission, &object, write->old, write->edit, err);
     bool is_trimmed = yyjson_mut_arr_size(tt_json_mut_get(object.root, "spec.resources")) <
-                    write->edit->graph->resource_count;
+                      write->edit->graph->resource_count;
     harness->trimmed_count += is_trimmed;
     harness->rejected_count += is_trimmed && r != TT_OK;
     return r;

@@ -24,7 +24,7 @@
 #define INNER(more, spec)                                                                          \
     "{\"name\":\"a\"" more ",\"object\":{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":"          \
     "\"Stack\",\"metadata\":{\"name\":\"inner\"},\"spec\":{" spec "}}}"
-#define RESOURCES(more)                                                                                 \
+#define RESOURCES(more)                                                                            \
     "\"resources\":[{\"name\":\"b\"" more ",\"object\":" PROVIDER("new", ",\"secrets\":[]") "}]"
 
 /* The user eve may write Providers, Stacks and ClusterRoles, but may not read Secrets. */
@@ -80,7 +80,8 @@ static const struct {
 } empty[] = {
     {GIVEN, "\"x\":\"${provider/cloud:metadata.name}\"", TT_OK},
     {GIVEN, "\"x\":\"${configmap/private:data.y}\"", TT_EFORBIDDEN},
-    {"[\"at ${provider/cloud:metadata.name}\"]", "", TT_EINVALID}, /* parameters are not interpolated */
+    /* Parameters are not interpolated. */
+    {"[\"at ${provider/cloud:metadata.name}\"]", "", TT_EINVALID},
     {"\"echo ${HOME} $${a.b}\"", "", TT_OK},
 };
 
@@ -92,7 +93,8 @@ static const struct test_case deletions[] = {
 };
 
 /* Asserts that creating or deleting a Stack with this spec returns `code`. */
-static void check_admission(struct tt_admission *admission, const char *spec, bool is_deletion, int code)
+static void check_admission(struct tt_admission *admission, const char *spec, bool is_deletion,
+                            int code)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
     struct tt_issues causes;
@@ -118,7 +120,7 @@ static void check_admission(struct tt_admission *admission, const char *spec, bo
 }
 
 static void check_cases(struct tt_admission *admission, const struct test_case *list, size_t count,
-                      bool is_deletion)
+                        bool is_deletion)
 {
     for (size_t i = 0; i < count; i++) {
         TT_AUTO_FREE char *spec = tt_xasprintf(

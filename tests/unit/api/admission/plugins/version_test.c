@@ -276,7 +276,8 @@ static void there_are_at_most_a_thousand_versions(void **state)
         put_version(b, i);
     }
     (void)store_fixture_put(&b->fixture, KEY "statemachines/shop/m", MACHINE("one", "999"));
-    assert_int_equal(create(b, "StateMachineVersion", VERSION("m.1000", OF_M), "u", &created), TT_OK);
+    assert_int_equal(create(b, "StateMachineVersion", VERSION("m.1000", OF_M), "u", &created),
+                     TT_OK);
     put_version(b, 1000);
     (void)store_fixture_put(&b->fixture, KEY "statemachines/shop/m", MACHINE("one", "1000"));
     assert_int_equal(create(b, "StateMachineVersion", VERSION("m.1001", OF_M), "u", &created),
@@ -294,7 +295,8 @@ static void total_version_size_is_limited(void **state)
     text[SIZE] = '\0';
     memcpy(text, "{\"metadata\":{}}", strlen("{\"metadata\":{}}"));
     for (unsigned i = 1; i <= COUNT; i++) {
-        assert_int_equal(create(b, "StateMachineVersion", VERSION("m.3", OF_M), "u", &created), TT_OK);
+        assert_int_equal(create(b, "StateMachineVersion", VERSION("m.3", OF_M), "u", &created),
+                         TT_OK);
         (void)snprintf(key, sizeof key, KEY "statemachineversions/shop/m.%u", i);
         (void)store_fixture_put(&b->fixture, key, text);
     }
@@ -389,8 +391,8 @@ static void alias_distributes_executions_by_weight(void **state)
     put_alias(b, "a", ROUTE("1", "10") "," ROUTE("2", "90"));
     for (unsigned i = 0; i < 1000; i++) {
         (void)snprintf(uid, sizeof uid, "%08x-0000-4000-8000-%012x", i * 2654435761u, i);
-        assert_int_equal(create(b, "Execution", VERSION("e", OF_M ",\"alias\":\"a\""), uid, &created),
-                         TT_OK);
+        assert_int_equal(
+            create(b, "Execution", VERSION("e", OF_M ",\"alias\":\"a\""), uid, &created), TT_OK);
         counts[tt_json_mut_get_i64(created.root, "spec.version", 0)]++;
         assert_true(has_compare(b, KEY "statemachinealiases/shop/m.a"));
         assert_true(has_compare(b, KEY "statemachines/shop/m"));
@@ -401,7 +403,8 @@ static void alias_distributes_executions_by_weight(void **state)
     /* No version is chosen when the alias does not exist. */
     assert_int_equal(create(b, "Execution", VERSION("e", OF_M ",\"alias\":\"b\""), uid, &created),
                      TT_OK);
-    assert_true(has_compare(b, KEY "statemachinealiases/shop/m.b")); /* guards against its concurrent creation */
+    /* Guards against its concurrent creation. */
+    assert_true(has_compare(b, KEY "statemachinealiases/shop/m.b"));
     assert_null(tt_json_mut_get(created.root, "spec.version"));
     assert_null(tt_json_mut_get(created.root, "status.phase"));
 }
@@ -417,11 +420,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(mismatched_version_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(there_are_at_most_a_thousand_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(total_version_size_is_limited, setup, teardown),
-        cmocka_unit_test_setup_teardown(unchanged_spec_is_not_published_again, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(unchanged_spec_is_not_published_again, setup, teardown),
         cmocka_unit_test_setup_teardown(alias_routes_only_to_existing_versions, setup, teardown),
-        cmocka_unit_test_setup_teardown(aliased_version_cannot_be_deleted, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(aliased_version_cannot_be_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(alias_distributes_executions_by_weight, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);

@@ -29,7 +29,8 @@ static void token_round_trips(void **state)
     assert_int_equal(api_list_token_encode(*state, &token, PREFIX, &text, NULL), TT_OK);
     assert_true(memchr(text.ptr, '=', text.len) == NULL && memchr(text.ptr, '/', text.len) == NULL);
     assert_int_equal(api_list_token_decode(*state, text, PREFIX, &decoded, NULL), TT_OK);
-    assert_true(decoded.revision == 4711 && decoded.remaining == 12 && tt_str_eq(decoded.key, token.key));
+    assert_true(decoded.revision == 4711 && decoded.remaining == 12 &&
+                tt_str_eq(decoded.key, token.key));
 }
 
 static void foreign_token_cannot_escape_list_prefix(void **state)

@@ -42,7 +42,8 @@ static void newest_key_comes_first(void **state)
     for (unsigned i = 0; i < KEYS; i++) {
         (void)test_put(store, &index, key_of(text, i), TT_STR("1"));
     }
-    (void)test_put(store, &index, key_of(text, 5), TT_STR("2")); /* an update keeps the creation order */
+    /* An update keeps the creation order. */
+    (void)test_put(store, &index, key_of(text, 5), TT_STR("2"));
     tt_store_publish(store);
     struct tt_version *version = tt_store_version(store);
     uint64_t half = tt_version_get(version, key_of(text, KEYS / 2 - 1))->create_revision;

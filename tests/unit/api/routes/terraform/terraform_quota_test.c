@@ -42,7 +42,7 @@ static void new_states_hit_quota_before_existing_ones(void **state)
 {
     static const struct {
         uint64_t stored, reserved, growth; /* MiB */
-        bool allows_new, allows_existing;           /* whether a new or existing state may be written */
+        bool allows_new, allows_existing;  /* whether a new or existing state may be written */
         size_t revisions;                  /* revisions kept per state */
     } cases[] = {
         {0, 0, 1, true, true, 10},    {200, 55, 1, true, true, 10},  {200, 56, 1, false, true, 10},

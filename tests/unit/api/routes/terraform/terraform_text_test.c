@@ -93,8 +93,10 @@ static void corrupt_data_does_not_unpack(void **state)
     struct tt_str packed, unpacked;
     assert_int_equal(terraform_pack(*state, TT_STR("{\"version\":4,\"serial\":1}"), &packed, NULL),
                      TT_OK);
-    assert_int_equal(terraform_unpack(*state, tt_str_skip(packed, 4), &unpacked, NULL), TT_ECORRUPT);
-    assert_int_equal(terraform_unpack(*state, tt_str_head(packed, 8), &unpacked, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, tt_str_skip(packed, 4), &unpacked, NULL),
+                     TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, tt_str_head(packed, 8), &unpacked, NULL),
+                     TT_ECORRUPT);
     assert_int_equal(terraform_unpack(*state, TT_STR("no base64!"), &unpacked, NULL), TT_ECORRUPT);
     assert_int_equal(terraform_unpack(*state, TT_STR(""), &unpacked, NULL), TT_ECORRUPT);
 }

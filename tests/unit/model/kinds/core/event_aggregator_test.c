@@ -30,14 +30,14 @@ static void record(struct fixture *f, struct tt_str text, uint64_t at_ms)
     reason = tt_str_skip(reason, warning ? 1 : 0);
     (void)snprintf(name, sizeof name, "%.*s", TT_STR_ARG(reason));
     const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
-                                       .kind = TT_STR("Pod"),
-                                       .ns = TT_STR("shop"),
-                                       .name = object,
-                                       .uid = TT_STR("u"),
-                                       .component = "tester",
-                                       .warning = warning,
-                                       .reason = name,
-                                       .message = text};
+                                             .kind = TT_STR("Pod"),
+                                             .ns = TT_STR("shop"),
+                                             .name = object,
+                                             .uid = TT_STR("u"),
+                                             .component = "tester",
+                                             .warning = warning,
+                                             .reason = name,
+                                             .message = text};
     tt_event_aggregator_record(f->aggregator, &what, at_ms);
 }
 
@@ -61,10 +61,10 @@ static void settle(struct fixture *f, struct tt_str outcome)
 {
     assert_non_null(f->taken);
     tt_event_aggregator_complete(f->aggregator, f->taken,
-                         tt_str_eq_c(outcome, "written") ? TT_EVENT_WRITTEN
-                         : tt_str_eq_c(outcome, "gone")  ? TT_EVENT_NOT_FOUND
-                         : tt_str_eq_c(outcome, "later") ? TT_EVENT_RETRY
-                                                         : TT_EVENT_DROPPED);
+                                 tt_str_eq_c(outcome, "written") ? TT_EVENT_WRITTEN
+                                 : tt_str_eq_c(outcome, "gone")  ? TT_EVENT_NOT_FOUND
+                                 : tt_str_eq_c(outcome, "later") ? TT_EVENT_RETRY
+                                                                 : TT_EVENT_DROPPED);
     f->taken = NULL;
 }
 
@@ -159,14 +159,14 @@ static void event_json_matches_kubernetes(void **state)
     (void)state;
     TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
     const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
-                                       .kind = TT_STR("Pod"),
-                                       .ns = TT_STR("shop"),
-                                       .name = TT_STR("web-1"),
-                                       .uid = TT_STR("u1"),
-                                       .field_path = TT_STR("spec.containers{c}"),
-                                       .component = "tutti-agent",
-                                       .reason = "Started",
-                                       .message = TT_STR("line 1\nline \"2\"")};
+                                             .kind = TT_STR("Pod"),
+                                             .ns = TT_STR("shop"),
+                                             .name = TT_STR("web-1"),
+                                             .uid = TT_STR("u1"),
+                                             .field_path = TT_STR("spec.containers{c}"),
+                                             .component = "tutti-agent",
+                                             .reason = "Started",
+                                             .message = TT_STR("line 1\nline \"2\"")};
     tt_event_aggregator_record(aggregator, &what, 1700000000000);
     const struct tt_event *event = tt_event_aggregator_take(aggregator);
     TT_AUTO_BUF struct tt_buf text;
@@ -202,11 +202,11 @@ static void long_names_and_messages_are_truncated(void **state)
         message[i] = i % 2 == 0 ? '\xc3' : '\xa9'; /* two-byte characters */
     }
     const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
-                                       .kind = TT_STR("Node"),
-                                       .name = tt_str(name, 253),
-                                       .component = "tester",
-                                       .reason = "Long",
-                                       .message = tt_str(message + 1, sizeof message - 1)};
+                                             .kind = TT_STR("Node"),
+                                             .name = tt_str(name, 253),
+                                             .component = "tester",
+                                             .reason = "Long",
+                                             .message = tt_str(message + 1, sizeof message - 1)};
     tt_event_aggregator_record(aggregator, &what, 1);
     const struct tt_event *event = tt_event_aggregator_take(aggregator);
     assert_int_equal(strlen(event->name), TT_EVENT_NAME_SIZE - 1);

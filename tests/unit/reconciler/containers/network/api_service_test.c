@@ -116,10 +116,10 @@ static void loopback_servers_are_not_endpoints(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(service_has_its_cluster_ip_and_the_servers, setup, teardown),
+        cmocka_unit_test_setup_teardown(service_has_its_cluster_ip_and_the_servers, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(service_is_recreated_and_tracks_members, setup, teardown),
-        cmocka_unit_test_setup_teardown(loopback_servers_are_not_endpoints,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(loopback_servers_are_not_endpoints, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

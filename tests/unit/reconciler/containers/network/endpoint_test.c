@@ -184,14 +184,14 @@ static void manual_endpoints_apply_until_a_selector_is_set(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(service_routes_to_pods_matching_all_labels, setup, teardown),
-        cmocka_unit_test_setup_teardown(unready_pod_is_listed_as_not_ready, setup,
+        cmocka_unit_test_setup_teardown(service_routes_to_pods_matching_all_labels, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(unready_pod_is_listed_as_not_ready, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_with_other_ports_get_a_separate_slice, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(selector_change_applies_immediately, setup, teardown),
-        cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,12 +17,12 @@ enum { NODES = 40, KINDS_OF_PODS = 12, STEPS = 3000 };
 static const struct pod_info default_pod = {.priority = 0};
 
 struct scene {
-    struct tt_arena *arena;              /* owned */
-    struct sched_cache cache;          /* only its nodes are used */
-    struct node_info nodes[NODES];  /* the scheduler cache's nodes */
-    struct node_info *order[NODES]; /* the cache's array of node pointers */
-    struct tt_view pods[KINDS_OF_PODS];  /* one pod of each kind */
-    struct resources pod_requests[KINDS_OF_PODS];    /* resources that each pod requests */
+    struct tt_arena *arena;                       /* owned */
+    struct sched_cache cache;                     /* only its nodes are used */
+    struct node_info nodes[NODES];                /* the scheduler cache's nodes */
+    struct node_info *order[NODES];               /* the cache's array of node pointers */
+    struct tt_view pods[KINDS_OF_PODS];           /* one pod of each kind */
+    struct resources pod_requests[KINDS_OF_PODS]; /* resources that each pod requests */
 };
 
 static yyjson_val *parse(struct scene *scene, const char *text)
@@ -43,9 +43,9 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
         struct node_info *node = &scene->nodes[i];
         bool has_taint = tt_rng_below(rng, 4) == 0;
         *node = (struct node_info){.name = (char *)(uintptr_t) "node",
-                                        .is_ready = tt_rng_below(rng, 10) > 0,
-                                        .is_cordoned = tt_rng_below(rng, 10) == 0,
-                                        .index = i};
+                                   .is_ready = tt_rng_below(rng, 10) > 0,
+                                   .is_cordoned = tt_rng_below(rng, 10) == 0,
+                                   .index = i};
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
         node->view.root = parse(scene, tt_rng_below(rng, 2) == 0
@@ -53,9 +53,10 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
                                            : "{\"metadata\":{}}");
         node->taints =
             has_taint ? parse(scene, "[{\"key\":\"k\",\"effect\":\"NoSchedule\"}]") : NULL;
-        node->allocatable = (struct resources){.cpu_milli = 1000 + 1000 * (int64_t)tt_rng_below(rng, 4),
-                                  .memory = INT64_C(1) << 30,
-                                  .pods = 20};
+        node->allocatable =
+            (struct resources){.cpu_milli = 1000 + 1000 * (int64_t)tt_rng_below(rng, 4),
+                               .memory = INT64_C(1) << 30,
+                               .pods = 20};
         scene->order[i] = node;
     }
     scene->cache.nodes = scene->order;
@@ -75,8 +76,8 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
 static bool place(struct scene *scene, struct rankings *shared, size_t kind)
 {
     struct rankings *fresh = rankings_new();
-    const struct demand demand = {&scene->pods[kind], &scene->pod_requests[kind], TT_STR(""), &default_pod,
-                                  NULL};
+    const struct demand demand = {&scene->pods[kind], &scene->pod_requests[kind], TT_STR(""),
+                                  &default_pod, NULL};
     const struct ranking *seen;
     const struct ranking *expected;
     size_t evaluated = 0;
@@ -124,12 +125,12 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     tt_rng_seed(&rng, 6);
     set_up(&scene, &rng);
     struct rankings *shared = rankings_new();
-    const struct demand demand = {&scene.pods[0], &scene.pod_requests[0], TT_STR(""), &default_pod, NULL};
+    const struct demand demand = {&scene.pods[0], &scene.pod_requests[0], TT_STR(""), &default_pod,
+                                  NULL};
     const struct ranking *seen;
     size_t evaluated = 0;
     for (int i = 0; i < 20; i++) {
-        struct node_info *node =
-            rankings_choose(shared, &scene.cache, &demand, &seen, &evaluated);
+        struct node_info *node = rankings_choose(shared, &scene.cache, &demand, &seen, &evaluated);
         assert_non_null(node);
         resources_add(&node->requested, &scene.pod_requests[0]);
     }

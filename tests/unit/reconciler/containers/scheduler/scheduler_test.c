@@ -174,7 +174,7 @@ static void incremental_cache_matches_a_full_list(void **state)
         disturb(world, &rng);
         world_settle(world);
         assert_no_node_overcommitted(world); /* resources counted as free are free */
-        if (i % 10 == 0) {                /* a new leader also has nothing to do */
+        if (i % 10 == 0) {                   /* a new leader also has nothing to do */
             uint64_t index = world->index;
             tt_controller_reset(world->controllers[0]);
             world->cursor.next_revision = 1;
@@ -618,20 +618,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_waits_for_a_missing_device, setup, teardown),
-        cmocka_unit_test_setup_teardown(binding_to_a_healthy_node_causes_no_reconcile, setup, teardown),
+        cmocka_unit_test_setup_teardown(binding_to_a_healthy_node_causes_no_reconcile, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(incremental_cache_matches_a_full_list, setup, teardown),
         cmocka_unit_test_setup_teardown(preemption_picks_the_fewest_lowest_victims, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(freed_resources_are_reserved_for_the_preemptor, setup, teardown),
+        cmocka_unit_test_setup_teardown(freed_resources_are_reserved_for_the_preemptor, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_budget_is_respected_where_there_is_a_choice, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(budget_counts_all_victims_together, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(budget_counts_all_victims_together, setup, teardown),
         cmocka_unit_test_setup_teardown(daemonset_pods_are_not_preempted, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_preempts_again_if_its_resources_are_taken, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(victims_are_preempted_atomically, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(victims_are_preempted_atomically, setup, teardown),
         cmocka_unit_test_setup_teardown(required_node_affinity_is_honored, setup, teardown),
         cmocka_unit_test_setup_teardown(large_pods_share_transactions, setup, teardown),
         cmocka_unit_test_setup_teardown(the_largest_pod_of_a_client_is_bound_and_deleted, setup,

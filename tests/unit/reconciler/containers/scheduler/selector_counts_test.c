@@ -33,15 +33,15 @@ static const char *const selectors[SELECTORS] = {
 struct test_pod {
     struct counted_pod resident;
     bool is_present; /* added to the selector counts */
-    size_t space;  /* index into spaces */
-    size_t label;  /* index into labels */
-    size_t holds;  /* index into selectors; SELECTORS for none */
+    size_t space;    /* index into spaces */
+    size_t label;    /* index into labels */
+    size_t holds;    /* index into selectors; SELECTORS for none */
 };
 struct scene {
-    struct tt_arena *arena;     /* owned */
-    struct selector_counts *counts;      /* owned */
-    struct test_pod pods[PODS]; /* present or not */
-    bool is_of_team[SPACES];    /* namespaces with the label team=x */
+    struct tt_arena *arena;         /* owned */
+    struct selector_counts *counts; /* owned */
+    struct test_pod pods[PODS];     /* present or not */
+    bool is_of_team[SPACES];        /* namespaces with the label team=x */
 };
 
 static yyjson_val *parse(struct scene *scene, const char *text)
@@ -74,7 +74,8 @@ static bool is_selected(const struct scene *scene, size_t selector, const struct
 static void compare(const struct scene *scene)
 {
     for (size_t i = 0; i < SELECTORS; i++) {
-        const struct selector_count *counter = selector_counts_find(scene->counts, tt_str_c(selectors[i]));
+        const struct selector_count *counter =
+            selector_counts_find(scene->counts, tt_str_c(selectors[i]));
         bool is_held = false;
         struct node_tally expected[PLACES] = {{.pods = 0}};
         for (size_t k = 0; k < PODS; k++) {
@@ -118,13 +119,15 @@ static void change_namespace(struct scene *scene, size_t space)
     scene->is_of_team[space] = !scene->is_of_team[space];
     const char *json =
         scene->is_of_team[space] ? "{\"metadata\":{\"labels\":{\"team\":\"x\"}}}" : "{}";
-    (void)selector_counts_update_namespace(scene->counts, tt_str_c(spaces[space]), parse(scene, json));
+    (void)selector_counts_update_namespace(scene->counts, tt_str_c(spaces[space]),
+                                           parse(scene, json));
 }
 
 static void counts_match_a_full_recount(void **state)
 {
     (void)state;
-    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .counts = selector_counts_new()};
+    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20),
+                          .counts = selector_counts_new()};
     struct tt_rng rng;
     tt_rng_seed(&rng, 3);
     for (size_t i = 0; i < STEPS; i++) {
@@ -157,7 +160,8 @@ static void counts_match_a_full_recount(void **state)
 }
 
 /* Requests `count` new selector counts for a pod in `ns` and returns how many were granted. */
-static size_t hold_new(struct scene *scene, struct counted_pod *resident, const char *ns, size_t count)
+static size_t hold_new(struct scene *scene, struct counted_pod *resident, const char *ns,
+                       size_t count)
 {
     const struct tt_view view = {.root = parse(scene, "{}"), .ref = {.ns = tt_str_c(ns)}};
     size_t held = 0;
@@ -179,7 +183,8 @@ static void selector_counts_are_limited_per_namespace(void **state)
     (void)state;
     enum { SHARE = 4096, GREEDY = 8 };
     static const char *const greedy[GREEDY] = {"a", "b", "c", "d", "e", "f", "g", "h"};
-    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .counts = selector_counts_new()};
+    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20),
+                          .counts = selector_counts_new()};
     struct counted_pod pods[GREEDY] = {{.slot = 0}}, other = {.slot = 0};
     for (size_t i = 0; i < GREEDY; i++) {
         assert_int_equal(hold_new(&scene, &other, "shop", 1), 1);

@@ -50,7 +50,7 @@ static void add(struct world *world, const char *name, const char *app, const ch
 #define REQUIRED(kind, terms)                                                                      \
     "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[" terms "]}}" \
     ","
-#define PREFERRED(kind, term)                                                                         \
+#define PREFERRED(kind, term)                                                                      \
     "\"affinity\":{\"" kind "\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{"           \
     "\"weight\":1,\"podAffinityTerm\":" term "}]}},"
 #define SPREAD(key, otherwise, more)                                                               \
@@ -73,7 +73,7 @@ static void anti_affinity_gives_each_pod_its_own_zone(void **state)
     add(world, "w3", "web", REQUIRED("podAntiAffinity", TERM("zone", APP("web"))));
     assert_string_equal(node_of(world, "w3"), "");
     assert_true(world_has_event(world, "0/5 nodes are available: 5 node(s) didn't match pod "
-                                   "anti-affinity rules"));
+                                       "anti-affinity rules"));
     force_delete_pod(world, "w0");
     world_settle(world);
     assert_string_not_equal(node_of(world, "w3"), "");
@@ -88,7 +88,8 @@ static void anti_affinity_of_existing_pods_is_honored(void **state)
     add(world, "web", "web", "");
     assert_string_equal(node_of(world, "other"), "a0");
     assert_string_equal(node_of(world, "web"), "");
-    assert_true(world_has_event(world, "1 node(s) didn't satisfy existing pods anti-affinity rules"));
+    assert_true(
+        world_has_event(world, "1 node(s) didn't satisfy existing pods anti-affinity rules"));
     add_labelled_node(world, "b0", "\"zone\":\"b\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "web"), "b0");
@@ -374,15 +375,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(skewed_pod_follows_when_unsatisfiable, setup, teardown),
         cmocka_unit_test_setup_teardown(missing_min_domains_count_as_empty, setup, teardown),
         cmocka_unit_test_setup_teardown(preferences_rank_feasible_nodes, setup, teardown),
-        cmocka_unit_test_setup_teardown(preferred_nodes_are_chosen_until_full, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(preferred_nodes_are_chosen_until_full, setup, teardown),
         cmocka_unit_test_setup_teardown(terms_reach_the_namespaces_that_they_name, setup, teardown),
         cmocka_unit_test_setup_teardown(relabelling_a_running_pod_takes_effect, setup, teardown),
-        cmocka_unit_test_setup_teardown(deselected_namespace_unblocks_its_pods, setup,
+        cmocka_unit_test_setup_teardown(deselected_namespace_unblocks_its_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(anti_affinity_applies_within_one_pass, setup, teardown),
+        cmocka_unit_test_setup_teardown(preferred_terms_do_not_starve_required_terms, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(anti_affinity_applies_within_one_pass, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(preferred_terms_do_not_starve_required_terms, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pod_whose_terms_cannot_be_counted_waits, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

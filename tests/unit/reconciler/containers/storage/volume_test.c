@@ -211,7 +211,8 @@ static void static_volumes_are_matched_by_size_and_kept(void **state)
     force_delete_pod(world, "a");
     world_delete(world, claim("c"));
     world_settle(world);
-    assert_string_equal(text(world, volume("right"), "status.phase"), "Failed"); /* not provisioned by tutti */
+    /* Not provisioned by tutti. */
+    assert_string_equal(text(world, volume("right"), "status.phase"), "Failed");
     assert_string_equal(text(world, volume("large"), "status.phase"), "Released");
     world_delete(world, volume("right"));
     world_settle(world);
@@ -390,8 +391,8 @@ static void claim_rejected_by_quota_is_reported(void **state)
     world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
     world_settle(world);
     assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "-");
-    assert_true(
-        world_has_event(world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
+    assert_true(world_has_event(
+        world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
 }
 
 int main(void)
@@ -407,10 +408,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(two_templates_of_one_name_are_one_claim, setup, teardown),
         cmocka_unit_test_setup_teardown(volume_is_not_deleted_while_a_pod_uses_it, setup, teardown),
         cmocka_unit_test_setup_teardown(claim_rejected_by_quota_is_reported, setup, teardown),
-        cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

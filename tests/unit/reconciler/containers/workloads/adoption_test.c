@@ -52,8 +52,7 @@ static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     struct tt_str unused;
     (void)err;
     if (tt_view_is_deleting(pod) ||
-        (tally->app != NULL &&
-         !tt_str_eq_c(tt_view_str(pod, "metadata.labels.app"), tally->app))) {
+        (tally->app != NULL && !tt_str_eq_c(tt_view_str(pod, "metadata.labels.app"), tally->app))) {
         return 0;
     }
     if (tally->count < 64) {
@@ -142,7 +141,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_pod_that_is_relabelled_is_adopted, setup, teardown),
-        cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup, teardown),
+        cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* DaemonSets, StatefulSets and PodDisruptionBudgets as their users see them; the test plays the
- * nodes. */
+/* Tests the user-visible behaviour of DaemonSets, StatefulSets and PodDisruptionBudgets. The test
+ * acts as the nodes. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "api/admission/object.h"
@@ -31,8 +31,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Budgets are looked at a moment after their pods. */
-static void calm(struct world *world)
+/* Settles the world, including budgets, which are reconciled shortly after their pods change. */
+static void settle_all(struct world *world)
 {
     world_run(world);
     world->now_ms += 100;
@@ -46,65 +46,66 @@ static void add_node(struct world *world, const char *name, const char *spec)
     world_create(world, "v1", "Node", "", json);
 }
 
-/* What there is of pods, by name. */
+/* A summary of the existing pods. */
 struct census {
-    struct tt_pass *pass;       /* makes those that wait run; NULL: only looks */
-    size_t count, ready, newer; /* not being deleted; of these ready, and with the image i:2 */
-    char names[512];            /* of those that are not being deleted, in order */
+    struct tt_pass *pass; /* starts pending pods; NULL: only counts */
+    /* Pods that are not being deleted; of those, the ready ones and those with the image i:2. */
+    size_t count, ready, newer;
+    char names[512]; /* pods that are not being deleted, in order */
 };
 
 static int visit(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     static const char ready[] = "[{\"type\":\"Ready\",\"status\":\"True\",\"lastTransitionTime\":"
                                 "\"2023-11-14T22:13:20Z\"}]";
-    struct census *census = ctx;
+    struct census *tally = ctx;
     struct tt_object object;
     yyjson_mut_doc *doc;
     (void)err;
     if (tt_view_is_deleting(pod)) {
-        return census->pass != NULL ? tt_pass_remove(census->pass, pod, NULL) : 0;
+        return tally->pass != NULL ? tt_pass_remove(tally->pass, pod, NULL) : 0;
     }
     yyjson_val *container = yyjson_arr_get_first(tt_json_get(pod->root, "spec.containers"));
-    size_t size = strlen(census->names);
-    (void)snprintf(census->names + size, sizeof census->names - size, " %.*s",
+    size_t size = strlen(tally->names);
+    (void)snprintf(tally->names + size, sizeof tally->names - size, " %.*s",
                    TT_STR_ARG(pod->ref.name));
-    census->count++;
-    census->ready += tt_str_eq_c(tt_view_str(pod, "status.phase"), "Running");
-    census->newer += tt_str_eq_c(tt_json_get_str(container, "image"), "i:2");
-    if (census->pass == NULL || !tt_str_eq_c(tt_view_str(pod, "status.phase"), "Pending")) {
+    tally->count++;
+    tally->ready += tt_str_eq_c(tt_view_str(pod, "status.phase"), "Running");
+    tally->newer += tt_str_eq_c(tt_json_get_str(container, "image"), "i:2");
+    if (tally->pass == NULL || !tt_str_eq_c(tt_view_str(pod, "status.phase"), "Pending")) {
         return 0;
     }
-    assert_int_equal(tt_pass_edit(census->pass, pod, &object, NULL), 0);
-    assert_int_equal(tt_json_parse(census->pass->arena, TT_STR(ready), TT_JSON_DUPLICATES_REJECT,
+    assert_int_equal(tt_pass_edit(tally->pass, pod, &object, NULL), 0);
+    assert_int_equal(tt_json_parse(tally->pass->arena, TT_STR(ready), TT_JSON_DUPLICATES_REJECT,
                                    NULL, &doc, NULL),
                      0);
     assert_true(tt_json_set(object.doc, object.root, "status.conditions",
                             tt_json_copy(object.doc, yyjson_mut_doc_get_root(doc))));
     assert_true(tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Running")));
-    if (tt_view_str(pod, "spec.nodeName").len == 0) { /* a node has to end it */
+    if (tt_view_str(pod, "spec.nodeName").len == 0) { /* bound pods terminate gracefully */
         assert_true(tt_json_set_str(object.doc, object.root, "spec.nodeName", TT_STR("n")));
     }
-    return tt_pass_replace(census->pass, pod, &object, NULL);
+    return tt_pass_replace(tally->pass, pod, &object, NULL);
 }
 
-static struct census look(struct world *world)
+static struct census tally_pods(struct world *world)
 {
-    struct census census = {.pass = NULL};
+    struct census tally = {.pass = NULL};
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
     struct tt_pass *pass = world_pass(world);
-    assert_int_equal(tt_pass_each(pass, &pods, visit, &census, NULL), 0);
+    assert_int_equal(tt_pass_each(pass, &pods, visit, &tally, NULL), 0);
     tt_pass_free(pass);
-    return census;
+    return tally;
 }
 
-/* The nodes start and end pods. */
+/* Acts as the nodes: starts pending pods and removes deleted ones. */
 static void run_nodes(struct world *world)
 {
-    struct census census = {.pass = world_pass(world)};
+    struct census tally = {.pass = world_pass(world)};
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
-    assert_int_equal(tt_pass_each(census.pass, &pods, visit, &census, NULL), 0);
-    world_commit(world, census.pass);
-    calm(world);
+    assert_int_equal(tt_pass_each(tally.pass, &pods, visit, &tally, NULL), 0);
+    world_commit(world, tally.pass);
+    settle_all(world);
 }
 
 static void set_image(struct tt_object *set, const char *image)
@@ -114,12 +115,12 @@ static void set_image(struct tt_object *set, const char *image)
     assert_true(tt_json_put_str(set->doc, container, TT_STR("image"), tt_str_c(image)));
 }
 
-static void make_newer(struct tt_object *set)
+static void set_new_image(struct tt_object *set)
 {
     set_image(set, "i:2");
 }
 
-static void make_older(struct tt_object *set)
+static void set_old_image(struct tt_object *set)
 {
     set_image(set, "i:1");
 }
@@ -133,7 +134,7 @@ static size_t revisions(struct world *world)
     return count;
 }
 
-static void a_daemon_set_has_a_pod_on_each_node_that_is_meant(void **state)
+static void daemon_set_has_a_pod_on_each_eligible_node(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("apps", "daemonsets", NS, "d");
@@ -142,32 +143,32 @@ static void a_daemon_set_has_a_pod_on_each_node_that_is_meant(void **state)
     add_node(world, "n3", "\"taints\":[{\"key\":\"own\",\"effect\":\"NoSchedule\"}]");
     world_create(world, "apps/v1", "DaemonSet", NS,
                  "{\"metadata\":{\"name\":\"d\"},\"spec\":{" TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    assert_int_equal(look(world).ready, 2);
+    assert_int_equal(tally_pods(world).ready, 2);
     add_node(world, "n4", "");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    assert_int_equal(look(world).ready, 3);
-    world_edit(world, ref, make_newer);
-    for (int i = 0; i < 10 && look(world).newer < 3; i++) {
-        calm(world);
-        assert_true(look(world).ready >= 2); /* one at a time */
+    assert_int_equal(tally_pods(world).ready, 3);
+    world_edit(world, ref, set_new_image);
+    for (int i = 0; i < 10 && tally_pods(world).newer < 3; i++) {
+        settle_all(world);
+        assert_true(tally_pods(world).ready >= 2); /* one at a time */
         run_nodes(world);
     }
     run_nodes(world);
-    assert_int_equal(look(world).newer, 3);
+    assert_int_equal(tally_pods(world).newer, 3);
     assert_int_equal(revisions(world), 2);
-    world_edit(world, ref, make_older);
-    calm(world);
-    assert_int_equal(revisions(world), 2); /* the first one is the newest again */
+    world_edit(world, ref, set_old_image);
+    settle_all(world);
+    assert_int_equal(revisions(world), 2); /* the first revision is reused */
     world_delete(world, world_ref("", "nodes", "", "n4"));
     for (int i = 0; i < 6; i++) {
-        calm(world);
+        settle_all(world);
         run_nodes(world);
     }
-    assert_int_equal(look(world).count, 2);
-    assert_int_equal(look(world).newer, 0);
+    assert_int_equal(tally_pods(world).count, 2);
+    assert_int_equal(tally_pods(world).newer, 0);
 }
 
 static void sets_of_one_name_and_template_have_revisions_of_their_own(void **state)
@@ -178,9 +179,9 @@ static void sets_of_one_name_and_template_have_revisions_of_their_own(void **sta
                  "{\"metadata\":{\"name\":\"x\"},\"spec\":{" TEMPLATE "}}");
     world_create(world, "apps/v1", "StatefulSet", NS,
                  "{\"metadata\":{\"name\":\"x\"},\"spec\":{" TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     assert_int_equal(revisions(world), 2);
-    assert_int_equal(look(world).count, 2);
+    assert_int_equal(tally_pods(world).count, 2);
 }
 
 static void allow_one(struct tt_object *quota)
@@ -188,7 +189,7 @@ static void allow_one(struct tt_object *quota)
     assert_true(tt_json_set_str(quota->doc, quota->root, "status.used.pods", TT_STR("0")));
 }
 
-static void a_daemon_set_has_the_pods_that_a_quota_has_room_for(void **state)
+static void daemon_set_creates_as_many_pods_as_quota_allows(void **state)
 {
     struct world *world = *state;
     add_node(world, "n1", "");
@@ -198,12 +199,12 @@ static void a_daemon_set_has_the_pods_that_a_quota_has_room_for(void **state)
     world_edit(world, world_ref("", "resourcequotas", NS, "few"), allow_one);
     world_create(world, "apps/v1", "DaemonSet", NS,
                  "{\"metadata\":{\"name\":\"d\"},\"spec\":{" TEMPLATE "}}");
-    calm(world);
-    assert_int_equal(look(world).count, 1);
+    settle_all(world);
+    assert_int_equal(tally_pods(world).count, 1);
     world_delete(world, world_ref("", "resourcequotas", NS, "few"));
     world->now_ms += 5000;
-    calm(world);
-    assert_int_equal(look(world).count, 2);
+    settle_all(world);
+    assert_int_equal(tally_pods(world).count, 2);
 }
 
 static void shrink(struct tt_object *set)
@@ -219,34 +220,36 @@ static void a_stateful_set_starts_and_ends_in_order(void **state)
     world_create(world, "apps/v1", "StatefulSet", NS,
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\",\"replicas\":3,"
                  "\"updateStrategy\":{\"rollingUpdate\":{\"partition\":1}}," TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     for (size_t i = 0; i < 4; i++) {
-        assert_string_equal(look(world).names, steps[i]);
+        assert_string_equal(tally_pods(world).names, steps[i]);
         run_nodes(world);
     }
-    world_edit(world, ref, make_newer);
-    calm(world);
-    assert_string_equal(look(world).names, " s-0 s-1"); /* the last one goes first */
+    world_edit(world, ref, set_new_image);
+    settle_all(world);
+    /* The highest ordinal is deleted first. */
+    assert_string_equal(tally_pods(world).names, " s-0 s-1");
     for (int i = 0; i < 8; i++) {
         run_nodes(world);
-        assert_true(look(world).count >= 2);
+        assert_true(tally_pods(world).count >= 2);
     }
-    assert_int_equal(look(world).newer, 2); /* s-0 lies below the partition */
+    assert_int_equal(tally_pods(world).newer, 2); /* s-0 is below the partition */
     world_delete(world, world_ref("", "pods", NS, "s-0"));
-    calm(world);
-    assert_string_equal(look(world).names, " s-1 s-2"); /* never two of one name */
+    settle_all(world);
+    /* Not recreated until it is removed. */
+    assert_string_equal(tally_pods(world).names, " s-1 s-2");
     run_nodes(world);
     run_nodes(world);
-    assert_int_equal(look(world).newer, 2); /* the new one is of the old template */
+    assert_int_equal(tally_pods(world).newer, 2); /* s-0 is recreated from the old template */
     world_edit(world, ref, shrink);
-    calm(world);
-    assert_string_equal(look(world).names, " s-0 s-1");
+    settle_all(world);
+    assert_string_equal(tally_pods(world).names, " s-0 s-1");
     run_nodes(world);
     run_nodes(world);
-    assert_string_equal(look(world).names, " s-0");
+    assert_string_equal(tally_pods(world).names, " s-0");
 }
 
-static void a_daemon_set_may_have_new_pods_beside_old_ones(void **state)
+static void daemon_set_honors_max_surge(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("apps", "daemonsets", NS, "d");
@@ -256,22 +259,23 @@ static void a_daemon_set_may_have_new_pods_beside_old_ones(void **state)
     world_create(world, "apps/v1", "DaemonSet", NS,
                  "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"updateStrategy\":{\"rollingUpdate\":{"
                  "\"maxSurge\":1,\"maxUnavailable\":0}}," TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    world_edit(world, ref, make_newer);
-    calm(world);
-    assert_int_equal(look(world).count, 4); /* one node has two */
+    world_edit(world, ref, set_new_image);
+    settle_all(world);
+    assert_int_equal(tally_pods(world).count, 4); /* one node has two */
     for (int i = 0; i < 12; i++) {
-        assert_true(look(world).ready >= 3); /* no node is without one */
-        assert_true(look(world).count <= 4);
+        assert_true(tally_pods(world).ready >= 3); /* every node has a ready pod */
+        assert_true(tally_pods(world).count <= 4);
         run_nodes(world);
     }
-    assert_int_equal(look(world).newer, 3);
-    assert_int_equal(look(world).count, 3);
+    assert_int_equal(tally_pods(world).newer, 3);
+    assert_int_equal(tally_pods(world).count, 3);
 }
 
-/* As a node says that has no room for a second pod, or not its port twice. */
-static int refuse(void *ctx, const struct tt_view *pod, struct tt_err *err)
+/* Fails a pending pod, as a node does that lacks the resources or the host port for a second
+ * pod. */
+static int reject_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct tt_object object;
     (void)err;
@@ -283,7 +287,7 @@ static int refuse(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return tt_pass_replace(ctx, pod, &object, NULL);
 }
 
-static void a_refused_pod_beside_an_old_one_is_tried_again_after_a_rest(void **state)
+static void rejected_surge_pod_is_retried_after_backoff(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
@@ -292,91 +296,92 @@ static void a_refused_pod_beside_an_old_one_is_tried_again_after_a_rest(void **s
     world_create(world, "apps/v1", "DaemonSet", NS,
                  "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"updateStrategy\":{\"rollingUpdate\":{"
                  "\"maxSurge\":1,\"maxUnavailable\":0}}," TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    world_edit(world, world_ref("apps", "daemonsets", NS, "d"), make_newer);
-    calm(world);
+    world_edit(world, world_ref("apps", "daemonsets", NS, "d"), set_new_image);
+    settle_all(world);
     for (int i = 0; i < 4; i++) {
         struct tt_pass *pass = world_pass(world);
-        assert_int_equal(tt_pass_each(pass, &pods, refuse, pass, NULL), 0);
+        assert_int_equal(tt_pass_each(pass, &pods, reject_pod, pass, NULL), 0);
         world_commit(world, pass);
-        calm(world);
-        assert_int_equal(look(world).count, 3); /* the refused one is one of them */
-        assert_int_equal(look(world).ready, 2);
+        settle_all(world);
+        assert_int_equal(tally_pods(world).count, 3); /* including the rejected pod */
+        assert_int_equal(tally_pods(world).ready, 2);
     }
     world->now_ms += 5000;
     for (int i = 0; i < 6; i++) {
-        calm(world);
-        assert_true(look(world).ready >= 2); /* no node is without one */
+        settle_all(world);
+        assert_true(tally_pods(world).ready >= 2); /* every node has a ready pod */
         run_nodes(world);
     }
-    assert_int_equal(look(world).newer, 2);
-    assert_int_equal(look(world).count, 2);
+    assert_int_equal(tally_pods(world).newer, 2);
+    assert_int_equal(tally_pods(world).count, 2);
 }
 
-/* Five pods, of which two may be missing. */
+/* Starts a StatefulSet of five pods, of which two may be unavailable. */
 static void start_five(struct world *world)
 {
     world_create(world, "apps/v1", "StatefulSet", NS,
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\",\"replicas\":5,"
                  "\"podManagementPolicy\":\"Parallel\",\"updateStrategy\":{\"rollingUpdate\":{"
                  "\"maxUnavailable\":\"40%\"}}," TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
 }
 
-static void a_stateful_set_may_renew_some_at_a_time(void **state)
+static void stateful_set_honors_max_unavailable(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("apps", "statefulsets", NS, "s");
     start_five(world);
-    world_edit(world, ref, make_newer);
-    calm(world);
-    assert_string_equal(look(world).names, " s-0 s-1 s-2");
+    world_edit(world, ref, set_new_image);
+    settle_all(world);
+    assert_string_equal(tally_pods(world).names, " s-0 s-1 s-2");
     for (int i = 0; i < 12; i++) {
         run_nodes(world);
-        assert_true(look(world).count >= 3);
+        assert_true(tally_pods(world).count >= 3);
     }
-    assert_int_equal(look(world).newer, 5);
+    assert_int_equal(tally_pods(world).newer, 5);
 }
 
-static void pods_that_are_missing_anyway_count_when_some_are_renewed(void **state)
+static void missing_pods_count_toward_max_unavailable(void **state)
 {
     struct world *world = *state;
     start_five(world);
     world_delete(world, world_ref("", "pods", NS, "s-0"));
     world_delete(world, world_ref("", "pods", NS, "s-1"));
-    world_edit(world, world_ref("apps", "statefulsets", NS, "s"), make_newer);
-    calm(world);
-    assert_string_equal(look(world).names, " s-2 s-3 s-4"); /* two are ending */
+    world_edit(world, world_ref("apps", "statefulsets", NS, "s"), set_new_image);
+    settle_all(world);
+    assert_string_equal(tally_pods(world).names, " s-2 s-3 s-4"); /* two are terminating */
     for (int i = 0; i < 12; i++) {
         run_nodes(world);
-        assert_true(look(world).ready >= 3);
+        assert_true(tally_pods(world).ready >= 3);
     }
-    assert_int_equal(look(world).newer, 5);
+    assert_int_equal(tally_pods(world).newer, 5);
 }
 
-static void fall_ill(struct tt_object *pod)
+static void set_not_ready(struct tt_object *pod)
 {
     assert_true(tt_json_remove_path(pod->root, "status.conditions"));
 }
 
-static void of_too_many_that_are_not_well_one_is_renewed(void **state)
+static void one_unready_pod_is_updated_at_max_unavailable(void **state)
 {
     struct world *world = *state;
     start_five(world);
-    world_edit(world, world_ref("", "pods", NS, "s-0"), fall_ill);
-    world_edit(world, world_ref("", "pods", NS, "s-1"), fall_ill);
-    world_edit(world, world_ref("apps", "statefulsets", NS, "s"), make_newer);
-    calm(world);
-    assert_string_equal(look(world).names, " s-0 s-2 s-3 s-4"); /* those that are well stay */
+    world_edit(world, world_ref("", "pods", NS, "s-0"), set_not_ready);
+    world_edit(world, world_ref("", "pods", NS, "s-1"), set_not_ready);
+    world_edit(world, world_ref("apps", "statefulsets", NS, "s"), set_new_image);
+    settle_all(world);
+    /* The healthy pods are kept. */
+    assert_string_equal(tally_pods(world).names, " s-0 s-2 s-3 s-4");
     for (int i = 0; i < 12; i++) {
         run_nodes(world);
     }
-    assert_int_equal(look(world).newer, 5);
+    assert_int_equal(tally_pods(world).newer, 5);
 }
 
-/* Whose a claim is: "set", "pod" or "". */
+/* Returns the claim's owner: "set", "pod" or "". */
 static const char *owner_of(struct world *world, const char *claim)
 {
     struct tt_pass *pass = world_pass(world);
@@ -404,7 +409,7 @@ static void grow(struct tt_object *set)
     assert_true(tt_json_set(set->doc, set->root, "spec.replicas", yyjson_mut_sint(set->doc, 2)));
 }
 
-static void claims_go_with_whom_the_set_says(void **state)
+static void claim_owners_follow_the_retention_policy(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("apps", "statefulsets", NS, "s");
@@ -412,48 +417,48 @@ static void claims_go_with_whom_the_set_says(void **state)
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\",\"replicas\":2,"
                  "\"podManagementPolicy\":\"Parallel\",\"persistentVolumeClaimRetentionPolicy\":{"
                  "\"whenDeleted\":\"Delete\",\"whenScaled\":\"Delete\"}," CLAIMS TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
     assert_string_equal(owner_of(world, "data-s-0"), "set");
     assert_string_equal(owner_of(world, "data-s-1"), "set");
     world_edit(world, ref, shrink);
-    calm(world);
+    settle_all(world);
     assert_string_equal(owner_of(world, "data-s-0"), "set");
-    assert_string_equal(owner_of(world, "data-s-1"), "pod"); /* its pod is ending */
+    assert_string_equal(owner_of(world, "data-s-1"), "pod"); /* its pod is terminating */
     world_edit(world, ref, grow);
-    calm(world);
-    assert_string_equal(owner_of(world, "data-s-1"), "set"); /* the next pod finds it */
+    settle_all(world);
+    assert_string_equal(owner_of(world, "data-s-1"), "set"); /* kept for the next pod */
     world_edit(world, ref, retain_all);
-    calm(world);
+    settle_all(world);
     assert_string_equal(owner_of(world, "data-s-0"), "");
     assert_string_equal(owner_of(world, "data-s-1"), "");
 }
 
-static void claims_of_pods_that_a_set_never_had_stay(void **state)
+static void claims_of_foreign_ordinals_are_not_adopted(void **state)
 {
     static const char claim[] =
         "{\"metadata\":{\"name\":\"data-s-%d\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
         "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}";
     struct world *world = *state;
     char json[256];
-    for (int number = 0; number < 3; number++) { /* a former set of this name retained them */
+    for (int number = 0; number < 3; number++) { /* retained by an earlier set of this name */
         (void)snprintf(json, sizeof json, claim, number);
         world_create(world, "v1", "PersistentVolumeClaim", NS, json);
     }
-    world_create(world, "v1", "Pod", NS, /* somebody's own */
+    world_create(world, "v1", "Pod", NS, /* not owned by the set */
                  "{\"metadata\":{\"name\":\"s-2\"},\"spec\":{\"containers\":[{\"name\":\"c\","
                  "\"image\":\"i:1\"}]}}");
     world_create(world, "apps/v1", "StatefulSet", NS,
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\",\"replicas\":1,"
                  "\"persistentVolumeClaimRetentionPolicy\":{\"whenDeleted\":\"Delete\","
                  "\"whenScaled\":\"Delete\"}," CLAIMS TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     assert_string_equal(owner_of(world, "data-s-0"), "set");
     assert_string_equal(owner_of(world, "data-s-1"), "");
     assert_string_equal(owner_of(world, "data-s-2"), "");
 }
 
-static void a_claim_whose_pod_went_can_still_be_retained(void **state)
+static void claim_of_a_deleted_pod_can_still_be_retained(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("apps", "statefulsets", NS, "s");
@@ -461,25 +466,25 @@ static void a_claim_whose_pod_went_can_still_be_retained(void **state)
                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\",\"replicas\":2,"
                  "\"podManagementPolicy\":\"Parallel\",\"persistentVolumeClaimRetentionPolicy\":{"
                  "\"whenDeleted\":\"Delete\"}," CLAIMS TEMPLATE "}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
     world_edit(world, ref, shrink);
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    assert_string_equal(look(world).names, " s-0");
+    assert_string_equal(tally_pods(world).names, " s-0");
     assert_string_equal(owner_of(world, "data-s-1"), "set");
     world_edit(world, ref, retain_all);
-    calm(world);
+    settle_all(world);
     assert_string_equal(owner_of(world, "data-s-1"), "");
 }
 
-static void let_go(struct tt_object *object)
+static void remove_owners(struct tt_object *object)
 {
     assert_true(tt_json_remove_path(object->root, "metadata.ownerReferences"));
 }
 
-/* As after `kubectl delete --cascade=orphan` and `kubectl apply`. */
-static void a_set_takes_over_what_one_of_its_name_left(void **state)
+/* Simulates `kubectl delete --cascade=orphan` followed by `kubectl apply`. */
+static void recreated_set_adopts_orphans(void **state)
 {
     static const char set[] =
         "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"serviceName\":\"s\"," TEMPLATE "}}";
@@ -488,7 +493,7 @@ static void a_set_takes_over_what_one_of_its_name_left(void **state)
     char name[64];
     struct tt_view view;
     world_create(world, "apps/v1", "StatefulSet", NS, set);
-    calm(world);
+    settle_all(world);
     run_nodes(world);
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
@@ -496,21 +501,21 @@ static void a_set_takes_over_what_one_of_its_name_left(void **state)
                    TT_STR_ARG(tt_view_str(&view, "status.updateRevision")));
     tt_pass_free(pass);
     world_delete(world, ref);
-    world_edit(world, world_ref("", "pods", NS, "s-0"), let_go);
-    world_edit(world, world_ref("apps", "controllerrevisions", NS, name), let_go);
+    world_edit(world, world_ref("", "pods", NS, "s-0"), remove_owners);
+    world_edit(world, world_ref("apps", "controllerrevisions", NS, name), remove_owners);
     world_create(world, "apps/v1", "StatefulSet", NS, set);
-    calm(world);
+    settle_all(world);
     assert_int_equal(revisions(world), 1);
-    assert_int_equal(look(world).ready, 1); /* the same pod */
-    world_edit(world, ref, make_newer);
+    assert_int_equal(tally_pods(world).ready, 1); /* the same pod */
+    world_edit(world, ref, set_new_image);
     for (int i = 0; i < 4; i++) {
-        calm(world);
+        settle_all(world);
         run_nodes(world);
     }
-    assert_int_equal(look(world).newer, 1);
+    assert_int_equal(tally_pods(world).newer, 1);
 }
 
-/* Evicts a pod as the API does; what refuses it lies in err. */
+/* Evicts a pod as the API does. On rejection, `err` holds the reason. */
 static int evict(struct world *world, struct tt_str name, struct tt_err *err)
 {
     struct tt_pass *pass = world_pass(world);
@@ -529,7 +534,7 @@ static int evict(struct world *world, struct tt_str name, struct tt_err *err)
     assert_int_equal(tt_pass_edit(pass, &view, &pod, NULL), 0);
     int r = tt_admit_eviction(&admission, &pod, err);
     if (r == TT_OK) {
-        assert_int_equal(admission.extra_op_count, 1); /* the budget */
+        assert_int_equal(admission.extra_op_count, 1); /* the budget update */
         memcpy(pass->side_writes, admission.extra_ops, sizeof pass->side_writes);
         pass->side_write_count = admission.extra_op_count;
         assert_int_equal(tt_pass_delete(pass, &view, -1, NULL), 0);
@@ -541,7 +546,7 @@ static int evict(struct world *world, struct tt_str name, struct tt_err *err)
     return r;
 }
 
-static void a_budget_lets_only_so_many_go(void **state)
+static void budget_limits_evictions(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -551,47 +556,45 @@ static void a_budget_lets_only_so_many_go(void **state)
         world, "policy/v1", "PodDisruptionBudget", NS,
         "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"maxUnavailable\":\"34%\",\"selector\":{"
         "\"matchLabels\":{\"app\":\"x\"}}}}");
-    calm(world);
+    settle_all(world);
     run_nodes(world);
-    struct census census = look(world);
-    assert_int_equal(census.ready, 3);
-    struct tt_str names = tt_str_c(census.names + 1);
+    struct census tally = tally_pods(world);
+    assert_int_equal(tally.ready, 3);
+    struct tt_str names = tt_str_c(tally.names + 1);
     struct tt_str first;
     struct tt_str second;
     assert_true(tt_str_cut(&names, ' ', &first) && tt_str_cut(&names, ' ', &second));
-    assert_int_equal(evict(world, first, &err), 0); /* 34 % of three, rounded up: two */
+    assert_int_equal(evict(world, first, &err), 0); /* 34% of three rounds up to two */
     assert_int_equal(evict(world, second, &err), 0);
     assert_int_equal(evict(world, names, &err), TT_EBUSY);
     assert_non_null(strstr(tt_err_cause(&err), "would violate the pod's disruption budget"));
-    calm(world);
+    settle_all(world);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_daemon_set_has_a_pod_on_each_node_that_is_meant, setup,
+        cmocka_unit_test_setup_teardown(daemon_set_has_a_pod_on_each_eligible_node, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(sets_of_one_name_and_template_have_revisions_of_their_own,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(a_daemon_set_may_have_new_pods_beside_old_ones, setup,
+        cmocka_unit_test_setup_teardown(daemon_set_honors_max_surge, setup, teardown),
+        cmocka_unit_test_setup_teardown(rejected_surge_pod_is_retried_after_backoff, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_refused_pod_beside_an_old_one_is_tried_again_after_a_rest,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_stateful_set_may_renew_some_at_a_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_that_are_missing_anyway_count_when_some_are_renewed,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(of_too_many_that_are_not_well_one_is_renewed, setup,
+        cmocka_unit_test_setup_teardown(stateful_set_honors_max_unavailable, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_pods_count_toward_max_unavailable, setup, teardown),
+        cmocka_unit_test_setup_teardown(one_unready_pod_is_updated_at_max_unavailable, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(claims_go_with_whom_the_set_says, setup, teardown),
-        cmocka_unit_test_setup_teardown(claims_of_pods_that_a_set_never_had_stay, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_claim_whose_pod_went_can_still_be_retained, setup,
+        cmocka_unit_test_setup_teardown(claim_owners_follow_the_retention_policy, setup, teardown),
+        cmocka_unit_test_setup_teardown(claims_of_foreign_ordinals_are_not_adopted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_daemon_set_has_the_pods_that_a_quota_has_room_for, setup,
+        cmocka_unit_test_setup_teardown(claim_of_a_deleted_pod_can_still_be_retained, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(daemon_set_creates_as_many_pods_as_quota_allows, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_stateful_set_starts_and_ends_in_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_set_takes_over_what_one_of_its_name_left, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_budget_lets_only_so_many_go, setup, teardown),
+        cmocka_unit_test_setup_teardown(recreated_set_adopts_orphans, setup, teardown),
+        cmocka_unit_test_setup_teardown(budget_limits_evictions, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

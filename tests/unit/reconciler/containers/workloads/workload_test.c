@@ -1,4 +1,5 @@
-/* Deployments, ReplicaSets, the scheduler and lost nodes, together: what users see happen. */
+/* Tests the user-visible behaviour of Deployments, ReplicaSets, the scheduler and lost nodes
+ * together. */
 #include "tests/unit/reconciler/settle.h"
 
 #include "reconciler/containers/containers.h"
@@ -13,7 +14,7 @@ static const char node_format[] =
     "{\"metadata\":{\"name\":\"%s\"},\"status\":{\"allocatable\":{\"cpu\":\"%s\",\"memory\":"
     "\"1Gi\",\"pods\":\"110\"},\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}}";
 
-static void make_ready(struct tt_object *object)
+static void set_ready(struct tt_object *object)
 {
     yyjson_mut_doc *doc;
     const char json[] = "{\"allocatable\":{\"cpu\":\"1\",\"memory\":\"1Gi\",\"pods\":\"110\"},"
@@ -29,7 +30,7 @@ static void add_node(struct world *world, const char *name)
     char json[512];
     (void)snprintf(json, sizeof json, node_format, name, "1");
     world_create(world, "v1", "Node", "", json);
-    world_edit(world, world_ref("", "nodes", "", name), make_ready); /* create drops status */
+    world_edit(world, world_ref("", "nodes", "", name), set_ready); /* create drops status */
 }
 
 static void renew(struct tt_object *object)
@@ -69,9 +70,9 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Counts of pods by what they are. */
-struct census {
-    const char *node;  /* only of this node; NULL: all */
+/* Counts of pods by state. */
+struct pod_counts {
+    const char *node;  /* only pods on this node; NULL: all */
     const char *image; /* only with this image; NULL: all */
     size_t total;
     size_t bound;
@@ -81,27 +82,27 @@ struct census {
 
 static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    (void)err; /* nothing fails */
-    struct census *census = ctx;
+    (void)err;
+    struct pod_counts *pod_counts = ctx;
     struct tt_str node = tt_view_str(pod, "spec.nodeName");
     yyjson_val *container = yyjson_arr_get(tt_json_get(pod->root, "spec.containers"), 0);
     struct tt_str image = tt_json_str_of(yyjson_obj_get(container, "image"));
-    if ((census->node != NULL && !tt_str_eq_c(node, census->node)) ||
-        (census->image != NULL && !tt_str_eq_c(image, census->image))) {
+    if ((pod_counts->node != NULL && !tt_str_eq_c(node, pod_counts->node)) ||
+        (pod_counts->image != NULL && !tt_str_eq_c(image, pod_counts->image))) {
         return 0;
     }
-    census->deleting += tt_view_is_deleting(pod);
+    pod_counts->deleting += tt_view_is_deleting(pod);
     if (!tt_view_is_deleting(pod)) {
-        census->total++;
-        census->bound += node.len > 0;
-        census->ready += tt_str_eq(tt_view_str(pod, "status.phase"), TT_STR("Running"));
+        pod_counts->total++;
+        pod_counts->bound += node.len > 0;
+        pod_counts->ready += tt_str_eq(tt_view_str(pod, "status.phase"), TT_STR("Running"));
     }
     return 0;
 }
 
-static struct census census(struct world *world, const char *node, const char *image)
+static struct pod_counts pod_counts(struct world *world, const char *node, const char *image)
 {
-    struct census result = {.node = node, .image = image};
+    struct pod_counts result = {.node = node, .image = image};
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
     assert_int_equal(tt_pass_each(pass, &pods, count_pod, &result, NULL), 0);
@@ -109,10 +110,10 @@ static struct census census(struct world *world, const char *node, const char *i
     return result;
 }
 
-/* The agents: bound pods run and are ready, deleted ones go. */
+/* Acts as the agents: marks bound pods as running and ready, and removes deleted pods. */
 static int run_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    (void)err; /* nothing fails */
+    (void)err;
     struct tt_pass *pass = ctx;
     if (tt_view_is_deleting(pod)) {
         return tt_pass_remove(pass, pod, NULL);
@@ -159,14 +160,14 @@ static void a_deployment_gets_its_pods_placed_evenly(void **state)
     struct world *world = *state;
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).bound, 3);
-    assert_true(census(world, "n1", NULL).total >= 1);
-    assert_true(census(world, "n2", NULL).total >= 1);
+    assert_int_equal(pod_counts(world, NULL, NULL).bound, 3);
+    assert_true(pod_counts(world, "n1", NULL).total >= 1);
+    assert_true(pod_counts(world, "n2", NULL).total >= 1);
     run_agents(world);
     assert_int_equal(deployment_number(world, "status.availableReplicas"), 3);
     assert_int_equal(deployment_number(world, "status.observedGeneration"), 1);
-    assert_true(
-        world_has_event(world, "Deployment/web Normal ScalingReplicaSet Scaled up replica set web-"));
+    assert_true(world_has_event(
+        world, "Deployment/web Normal ScalingReplicaSet Scaled up replica set web-"));
     assert_true(world_has_event(world, " from 0 to 3\n"));
     assert_true(world_has_event(world, " Normal SuccessfulCreate Created pod: web-"));
     assert_true(world_has_event(world, " Normal Scheduled Successfully assigned default/web-"));
@@ -188,10 +189,10 @@ static void a_deleted_pod_is_replaced(void **state)
     world_delete(world, ref);
     tt_pass_free(pass);
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).total, 3); /* before the old one has stopped */
-    assert_int_equal(census(world, NULL, NULL).deleting, 1);
+    assert_int_equal(pod_counts(world, NULL, NULL).total, 3); /* before the old one has stopped */
+    assert_int_equal(pod_counts(world, NULL, NULL).deleting, 1);
     run_agents(world);
-    assert_int_equal(census(world, NULL, NULL).ready, 3);
+    assert_int_equal(pod_counts(world, NULL, NULL).ready, 3);
 }
 
 static void set_image(struct tt_object *object)
@@ -208,15 +209,15 @@ static void a_new_template_rolls_out_without_losing_availability(void **state)
     world_settle(world);
     run_agents(world);
     world_edit(world, world_ref("apps", "deployments", "default", "web"), set_image);
-    for (int i = 0; i < 20 && census(world, NULL, "i:2").ready < 3; i++) {
+    for (int i = 0; i < 20 && pod_counts(world, NULL, "i:2").ready < 3; i++) {
         world_settle(world);
-        assert_true(census(world, NULL, NULL).ready >= 3); /* 25 % of 3 rounds down to 0 */
-        assert_true(census(world, NULL, NULL).total <= 4);
+        assert_true(pod_counts(world, NULL, NULL).ready >= 3); /* 25 % of 3 rounds down to 0 */
+        assert_true(pod_counts(world, NULL, NULL).total <= 4);
         run_agents(world);
     }
     run_agents(world);
-    assert_int_equal(census(world, NULL, "i:2").ready, 3);
-    assert_int_equal(census(world, NULL, "i:1").total, 0);
+    assert_int_equal(pod_counts(world, NULL, "i:2").ready, 3);
+    assert_int_equal(pod_counts(world, NULL, "i:1").total, 0);
     assert_true(world_has_event(world, " Normal SuccessfulDelete Deleted pod: web-"));
     assert_true(world_has_event(world, "Normal ScalingReplicaSet Scaled down replica set web-"));
     assert_int_equal(deployment_number(world, "status.updatedReplicas"), 3);
@@ -224,7 +225,7 @@ static void a_new_template_rolls_out_without_losing_availability(void **state)
 
 enum { KEY_SIZE = 256 };
 
-/* The only object of a collection, or the first one; its parts lie in key. */
+/* Returns the first object of a collection. The reference points into `key`. */
 static struct tt_object_ref first_of(struct world *world, const char *resource, char key[KEY_SIZE])
 {
     struct tt_pass *pass = world_pass(world);
@@ -234,7 +235,8 @@ static struct tt_object_ref first_of(struct world *world, const char *resource, 
     assert_int_equal(tt_scan_new(pass->version, from, to, 0, &scan, NULL), 0);
     const struct tt_item *item = tt_scan_next(scan);
     assert_non_null(item);
-    (void)snprintf(key, KEY_SIZE, "%.*s", TT_STR_ARG(item->key)); /* short in these tests */
+    /* Keys are short in these tests. */
+    (void)snprintf(key, KEY_SIZE, "%.*s", TT_STR_ARG(item->key));
     struct tt_object_ref ref;
     assert_true(tt_key_parse(tt_str_c(key), &ref));
     tt_pass_free(pass);
@@ -256,12 +258,12 @@ static size_t count_of(struct world *world, const char *resource)
     return count;
 }
 
-static void forget_owners(struct tt_object *object)
+static void remove_owners(struct tt_object *object)
 {
     assert_true(tt_json_remove_path(object->root, "metadata.ownerReferences"));
 }
 
-static void a_set_left_behind_is_adopted(void **state)
+static void orphaned_replica_set_is_adopted(void **state)
 {
     struct world *world = *state;
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
@@ -269,13 +271,13 @@ static void a_set_left_behind_is_adopted(void **state)
     run_agents(world);
     char key[KEY_SIZE];
     struct tt_object_ref set = first_of(world, "apps/replicasets", key);
-    world_edit(world, set, forget_owners); /* as the collector does when dependents are orphaned */
+    world_edit(world, set, remove_owners); /* as the garbage collector does for orphans */
     world_delete(world, world_ref("apps", "deployments", "default", "web"));
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).ready, 3);
+    assert_int_equal(pod_counts(world, NULL, NULL).ready, 3);
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).total, 3);
+    assert_int_equal(pod_counts(world, NULL, NULL).total, 3);
     assert_int_equal(count_of(world, "apps/replicasets"), 1);
     assert_int_equal(deployment_number(world, "status.readyReplicas"), 3);
     assert_int_equal(deployment_number(world, "status.collisionCount"), 0);
@@ -286,7 +288,7 @@ static void relabel(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "metadata.labels.app", TT_STR("odd")));
 }
 
-static void a_relabelled_pod_is_let_go(void **state)
+static void relabelled_pod_is_released(void **state)
 {
     struct world *world = *state;
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
@@ -296,7 +298,8 @@ static void a_relabelled_pod_is_let_go(void **state)
     struct tt_object_ref odd = first_of(world, "core/pods", key);
     world_edit(world, odd, relabel);
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).total, 4); /* the odd one and its replacement */
+    /* Includes the released pod and its replacement. */
+    assert_int_equal(pod_counts(world, NULL, NULL).total, 4);
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &odd, &view, NULL), 0);
@@ -305,7 +308,7 @@ static void a_relabelled_pod_is_let_go(void **state)
     assert_int_equal(deployment_number(world, "status.replicas"), 3);
 }
 
-static void say_why(struct tt_object *object)
+static void edit_non_template_fields(struct tt_object *object)
 {
     assert_true(
         tt_json_set_str(object->doc, object->root, "metadata.annotations.why", TT_STR("because")));
@@ -320,13 +323,13 @@ static void assert_text(const struct tt_view *view, const char *annotation, cons
     assert_true(tt_str_eq_c(found, expected));
 }
 
-static void what_is_not_the_template_follows_too(void **state)
+static void non_template_changes_reach_the_replica_set(void **state)
 {
     struct world *world = *state;
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
     world_settle(world);
     run_agents(world);
-    world_edit(world, world_ref("apps", "deployments", "default", "web"), say_why);
+    world_edit(world, world_ref("apps", "deployments", "default", "web"), edit_non_template_fields);
     world_settle(world);
     char key[KEY_SIZE];
     struct tt_object_ref refs[] = {first_of(world, "apps/replicasets", key),
@@ -340,10 +343,11 @@ static void what_is_not_the_template_follows_too(void **state)
         assert_int_equal(tt_view_i64(&view, "spec.minReadySeconds", 0), 7);
     }
     tt_pass_free(pass);
-    assert_int_equal(count_of(world, "apps/replicasets"), 1); /* it is the same roll-out */
+    assert_int_equal(count_of(world, "apps/replicasets"), 1); /* no new rollout */
 }
 
-/* Steps of 3 s in which n1 is not heard of; it is lost after the fourth. */
+/* Advances time in steps of 3 s without a heartbeat from n1. The node is lost after the fourth
+ * step. */
 static void lose_n1(struct world *world, int steps)
 {
     for (int i = 0; i < steps; i++) {
@@ -360,16 +364,16 @@ static void pods_of_a_lost_node_run_elsewhere(void **state)
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
     world_settle(world);
     run_agents(world);
-    size_t on_n1 = census(world, "n1", NULL).total;
+    size_t on_n1 = pod_counts(world, "n1", NULL).total;
     assert_true(on_n1 > 0);
     lose_n1(world, 4);
     assert_true(world_has_event(world, "Node/n1 Warning NodeNotReady "));
     lose_n1(world, 99);
-    assert_int_equal(census(world, "n1", NULL).total, on_n1); /* for five minutes */
+    assert_int_equal(pod_counts(world, "n1", NULL).total, on_n1); /* tolerated for five minutes */
     lose_n1(world, 2);
-    assert_int_equal(census(world, "n1", NULL).total, 0);
-    assert_int_equal(census(world, "n2", NULL).total, 3);
-    assert_int_equal(census(world, "n1", NULL).deleting, on_n1);
+    assert_int_equal(pod_counts(world, "n1", NULL).total, 0);
+    assert_int_equal(pod_counts(world, "n2", NULL).total, 3);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, on_n1);
     assert_true(
         world_has_event(world, " Normal TaintManagerEviction Marking for deletion Pod default/"));
     world_edit(world, world_ref("coordination.k8s.io", "leases", "kube-node-lease", "n1"), renew);
@@ -388,29 +392,29 @@ static void add_tolerating_pod(struct world *world, const char *name, const char
     world_create(world, "v1", "Pod", "default", json);
 }
 
-static void a_negative_toleration_ends_at_once(void **state)
+static void negative_toleration_expires_immediately(void **state)
 {
     struct world *world = *state;
     add_tolerating_pod(world, "none", "-5");
     world_settle(world);
     lose_n1(world, 4);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
 }
 
-static void a_vast_toleration_does_not_end(void **state)
+static void huge_toleration_does_not_overflow(void **state)
 {
     struct world *world = *state;
-    add_tolerating_pod(world, "vast", "18446744073709552"); /* times 1000 it is 384 in 64 bits */
+    add_tolerating_pod(world, "vast", "18446744073709552"); /* times 1000 wraps to 384 in 64 bits */
     add_tolerating_pod(world, "short", "20");
     world_settle(world);
     lose_n1(world, 5);
-    assert_int_equal(census(world, "n1", NULL).deleting, 0);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 0);
     lose_n1(world, 8);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
-    assert_int_equal(census(world, "n1", NULL).total, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).total, 1);
 }
 
-static void pods_of_a_deleted_node_are_looked_for_once(void **state)
+static void pods_of_a_deleted_node_are_removed_without_polling(void **state)
 {
     struct world *world = *state;
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
@@ -419,23 +423,25 @@ static void pods_of_a_deleted_node_are_looked_for_once(void **state)
     world_delete(world, world_ref("coordination.k8s.io", "leases", "kube-node-lease", "n1"));
     world_delete(world, world_ref("", "nodes", "", "n1"));
     lose_n1(world, 13);
-    assert_true(census(world, "n1", NULL).total > 0); /* its agent would make it anew by now */
+    /* Grace period for its agent to re-register. */
+    assert_true(pod_counts(world, "n1", NULL).total > 0);
     lose_n1(world, 2);
-    assert_int_equal(census(world, "n1", NULL).total, 0);
-    assert_int_equal(census(world, "n1", NULL).deleting, 0); /* nobody is left to stop them */
+    assert_int_equal(pod_counts(world, "n1", NULL).total, 0);
+    /* Removed, since no agent can stop them. */
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 0);
     for (int i = 0; i < 5; i++) {
         world->now_ms += 5000;
         world_edit(world, world_ref("coordination.k8s.io", "leases", "kube-node-lease", "n2"),
                    renew);
         world_settle(world);
-        assert_true(world->passes <= 1); /* the lease that was renewed, and no more */
+        assert_true(world->passes <= 1); /* only the renewed lease is reconciled */
     }
-    /* What is bound to it later is removed all the same. */
+    /* A pod that is bound to the deleted node later is also removed. */
     world_create(world, "v1", "Pod", "default",
                  "{\"metadata\":{\"name\":\"late\"},\"spec\":{\"nodeName\":\"n1\",\"containers\":[{"
                  "\"name\":\"c\",\"image\":\"i\"}]}}");
     lose_n1(world, 15);
-    assert_int_equal(census(world, "n1", NULL).total, 0);
+    assert_int_equal(pod_counts(world, "n1", NULL).total, 0);
 }
 
 static void bind_to_n1(struct tt_object *object)
@@ -443,7 +449,7 @@ static void bind_to_n1(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "spec.nodeName", TT_STR("n1")));
 }
 
-static void a_pod_bound_to_a_lost_node_leaves_it(void **state)
+static void pod_bound_to_a_lost_node_is_evicted(void **state)
 {
     struct world *world = *state;
     lose_n1(world, 6);
@@ -452,14 +458,14 @@ static void a_pod_bound_to_a_lost_node_leaves_it(void **state)
                  "\"tolerations\":[{\"operator\":\"Exists\",\"effect\":\"NoExecute\","
                  "\"tolerationSeconds\":0}],\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
     world_settle(world);
-    assert_int_equal(census(world, NULL, NULL).total, 1);
+    assert_int_equal(pod_counts(world, NULL, NULL).total, 1);
     world_edit(world, world_ref("", "pods", "default", "late"), bind_to_n1);
     world_settle(world);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
 }
 
-/* Steps of 3 s in which these nodes are heard of and the others are not. */
-static void only_hear(struct world *world, const char *const names[], size_t count, int steps)
+/* Advances time in steps of 3 s, with heartbeats only from the named nodes. */
+static void heartbeat_from(struct world *world, const char *const names[], size_t count, int steps)
 {
     for (int i = 0; i < steps; i++) {
         world->now_ms += 3000;
@@ -472,7 +478,7 @@ static void only_hear(struct world *world, const char *const names[], size_t cou
     }
 }
 
-static void nothing_leaves_when_most_nodes_fall_silent_together(void **state)
+static void eviction_stops_when_most_nodes_are_unreachable(void **state)
 {
     struct world *world = *state;
     const char *const all[] = {"n1", "n2", "n3"};
@@ -481,40 +487,41 @@ static void nothing_leaves_when_most_nodes_fall_silent_together(void **state)
     world_create(world, "apps/v1", "Deployment", "default", deployment_json);
     world_settle(world);
     run_agents(world);
-    only_hear(world, all, 3, 2);
-    only_hear(world, &all[2], 1, 130); /* two of three, for longer than pods tolerate it */
-    assert_true(world_has_event(world, "Node/n1 Warning EvictionStopped 2 nodes fell silent together"));
-    assert_int_equal(census(world, NULL, NULL).deleting, 0);
-    only_hear(world, NULL, 0, 130); /* all */
-    assert_int_equal(census(world, NULL, NULL).deleting, 0);
-    /* They come back one after the other: the last one has its five minutes, too. */
-    only_hear(world, all, 1, 1);
-    only_hear(world, all, 2, 90);
-    only_hear(world, all, 3, 130);
-    assert_int_equal(census(world, NULL, NULL).deleting, 0);
+    heartbeat_from(world, all, 3, 2);
+    heartbeat_from(world, &all[2], 1, 130); /* two of three miss heartbeats beyond the toleration */
+    assert_true(
+        world_has_event(world, "Node/n1 Warning EvictionStopped 2 nodes fell silent together"));
+    assert_int_equal(pod_counts(world, NULL, NULL).deleting, 0);
+    heartbeat_from(world, NULL, 0, 130); /* all miss heartbeats */
+    assert_int_equal(pod_counts(world, NULL, NULL).deleting, 0);
+    /* The nodes return one after another, and the last one also gets its full five minutes. */
+    heartbeat_from(world, all, 1, 1);
+    heartbeat_from(world, all, 2, 90);
+    heartbeat_from(world, all, 3, 130);
+    assert_int_equal(pod_counts(world, NULL, NULL).deleting, 0);
     assert_true(world_has_event(world, "Node/n3 Normal NodeReady "));
     assert_false(world_has_event(world, "TaintManagerEviction"));
 }
 
-/* Time in which no server ran, or another led, is not held against a node. */
-static void a_new_leader_gives_lost_nodes_their_time_again(void **state)
+/* Time during which no server ran, or another server led, does not count against a node. */
+static void new_leader_restarts_eviction_timers(void **state)
 {
     struct world *world = *state;
     add_tolerating_pod(world, "patient", "60");
     world_settle(world);
     lose_n1(world, 15);
-    assert_int_equal(census(world, "n1", NULL).deleting, 0);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 0);
     for (int i = 0; i < 2; i++) {
-        world->now_ms += 3600000; /* all servers were off; or, the second time, this one slept */
+        world->now_ms += 3600000; /* first a full outage, then a suspended leader */
         if (i == 0) {
             tt_controller_reset(world->controllers[3]);
             world->cursor.next_revision = 1;
         }
         lose_n1(world, 15);
-        assert_int_equal(census(world, "n1", NULL).deleting, 0);
+        assert_int_equal(pod_counts(world, "n1", NULL).deleting, 0);
     }
     lose_n1(world, 10);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
 }
 
 static void taint(struct tt_object *object)
@@ -527,7 +534,7 @@ static void taint(struct tt_object *object)
                             tt_json_copy(object->doc, yyjson_mut_doc_get_root(doc))));
 }
 
-static void a_taint_of_the_operator_makes_pods_leave(void **state)
+static void manual_no_execute_taint_evicts_pods(void **state)
 {
     struct world *world = *state;
     const char *const all[] = {"n1", "n2"};
@@ -535,17 +542,17 @@ static void a_taint_of_the_operator_makes_pods_leave(void **state)
     world_create(world, "v1", "Pod", "default",
                  "{\"metadata\":{\"name\":\"goes\"},\"spec\":{\"nodeName\":\"n1\",\"containers\":[{"
                  "\"name\":\"c\",\"image\":\"i\"}]}}");
-    only_hear(world, all, 2, 2);
+    heartbeat_from(world, all, 2, 2);
     world_edit(world, world_ref("", "nodes", "", "n1"), taint);
     world_settle(world);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
-    only_hear(world, all, 2, 19);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
-    only_hear(world, all, 2, 1);
-    assert_int_equal(census(world, "n1", NULL).deleting, 2);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
+    heartbeat_from(world, all, 2, 19);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
+    heartbeat_from(world, all, 2, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 2);
 }
 
-static void refuse_to_be_ready(struct tt_object *object)
+static void set_not_ready(struct tt_object *object)
 {
     yyjson_mut_val *ready =
         yyjson_mut_arr_get_first(tt_json_mut_get(object->root, "status.conditions"));
@@ -559,8 +566,8 @@ static void a_node_without_its_runtime_is_tainted(void **state)
     const struct tt_object_ref node = world_ref("", "nodes", "", "n1");
     struct tt_view view;
     add_tolerating_pod(world, "p", "30");
-    only_hear(world, all, 2, 2);
-    world_edit(world, node, refuse_to_be_ready);
+    heartbeat_from(world, all, 2, 2);
+    world_edit(world, node, set_not_ready);
     world_settle(world);
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &node, &view, NULL), 0);
@@ -568,11 +575,11 @@ static void a_node_without_its_runtime_is_tainted(void **state)
     assert_string_equal(yyjson_get_str(yyjson_obj_get(first, "key")),
                         "node.kubernetes.io/not-ready");
     tt_pass_free(pass);
-    only_hear(world, all, 2, 9);
-    assert_int_equal(census(world, "n1", NULL).deleting, 0);
-    only_hear(world, all, 2, 1);
-    assert_int_equal(census(world, "n1", NULL).deleting, 1);
-    world_edit(world, node, make_ready);
+    heartbeat_from(world, all, 2, 9);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 0);
+    heartbeat_from(world, all, 2, 1);
+    assert_int_equal(pod_counts(world, "n1", NULL).deleting, 1);
+    world_edit(world, node, set_ready);
     world_settle(world);
     pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &node, &view, NULL), 0);
@@ -580,7 +587,7 @@ static void a_node_without_its_runtime_is_tainted(void **state)
     tt_pass_free(pass);
 }
 
-static void a_pod_that_fits_nowhere_says_why(void **state)
+static void unschedulable_pod_reports_the_reason(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "Pod", "default",
@@ -600,9 +607,10 @@ static void a_pod_that_fits_nowhere_says_why(void **state)
         "Pod/big Warning FailedScheduling 0/2 nodes are available: 2 had too little";
     assert_true(world_has_event(world, line));
     tt_buf_reset(&world->events);
-    add_node(world, "n0"); /* the count of nodes changes, so it is told once more, and only once */
+    add_node(world, "n0"); /* a new node count causes exactly one more Event */
     world_settle(world);
-    world_edit(world, world_ref("", "nodes", "", "n2"), make_ready); /* a reason to look again */
+    /* Triggers another scheduling attempt. */
+    world_edit(world, world_ref("", "nodes", "", "n2"), set_ready);
     world_settle(world);
     assert_true(world_has_event(world, "FailedScheduling 0/3 nodes"));
     ptrdiff_t first = tt_str_find_str(tt_buf_view(&world->events), TT_STR("FailedScheduling 0/3"));
@@ -610,7 +618,8 @@ static void a_pod_that_fits_nowhere_says_why(void **state)
     assert_true(tt_str_find_str(rest, TT_STR("FailedScheduling 0/3")) < 0);
 }
 
-/* A pod of two containers that ask for this each, on a node (NULL: to be placed). */
+/* Creates a pod with two containers that each have `requests`. A NULL `node` leaves placement to
+ * the scheduler. */
 static void add_greedy_pod(struct world *world, const char *name, const char *requests,
                            const char *node)
 {
@@ -638,7 +647,7 @@ static void absurd_requests_fit_nowhere(void **state)
     assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free memory"));
     add_greedy_pod(world, "cpu", "\"cpu\":\"9e15\"", NULL);
     assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free cpu"));
-    assert_int_equal(census(world, NULL, NULL).bound, 0);
+    assert_int_equal(pod_counts(world, NULL, NULL).bound, 0);
 }
 
 static void a_node_of_absurd_pods_is_full(void **state)
@@ -646,25 +655,25 @@ static void a_node_of_absurd_pods_is_full(void **state)
     struct world *world = *state;
     add_greedy_pod(world, "a", "\"memory\":\"3500Pi\"", "n1");
     add_greedy_pod(world, "b", "\"memory\":\"3500Pi\"", "n1");
-    add_greedy_pod(world, "c", "\"memory\":\"512Mi\"", "n2"); /* full too */
+    add_greedy_pod(world, "c", "\"memory\":\"512Mi\"", "n2"); /* also full */
     add_greedy_pod(world, "small", "\"memory\":\"1Mi\"", NULL);
     assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free memory"));
 }
 
-static void make_vast(struct tt_object *object)
+static void set_huge_cpu(struct tt_object *object)
 {
-    make_ready(object);
+    set_ready(object);
     assert_true(
         tt_json_set_str(object->doc, object->root, "status.allocatable.cpu", TT_STR("9e15")));
 }
 
-static void a_vast_node_has_the_most_room(void **state)
+static void huge_node_ranks_highest(void **state)
 {
     struct world *world = *state;
     add_node(world, "n3");
-    world_edit(world, world_ref("", "nodes", "", "n3"), make_vast);
+    world_edit(world, world_ref("", "nodes", "", "n3"), set_huge_cpu);
     add_greedy_pod(world, "p", "\"cpu\":\"100m\"", NULL);
-    assert_int_equal(census(world, "n3", NULL).total, 1);
+    assert_int_equal(pod_counts(world, "n3", NULL).total, 1);
 }
 
 static const char bad_set_json[] = "{\"metadata\":{\"name\":\"bad\"},\"spec\":{\"replicas\":1,"
@@ -678,7 +687,7 @@ static void break_template(struct tt_object *object)
     assert_true(tt_json_remove_path(object->root, "spec.template.spec.containers"));
 }
 
-static void a_pod_that_cannot_be_made_is_told(void **state)
+static void pod_creation_failure_is_reported(void **state)
 {
     struct world *world = *state;
     world_create(world, "apps/v1", "ReplicaSet", "default", bad_set_json);
@@ -694,7 +703,7 @@ static void a_pod_that_cannot_be_made_is_told(void **state)
     tt_pass_free(pass);
 }
 
-/* As a pod that a client creates has it. */
+/* Pods that a controller creates pass the same admission as pods that a client creates. */
 static void pods_of_a_set_pass_the_admission_of_clients(void **state)
 {
     struct world *world = *state;
@@ -716,7 +725,7 @@ static void pods_of_a_set_pass_the_admission_of_clients(void **state)
     tt_pass_free(pass);
 }
 
-static void nothing_is_created_in_a_namespace_that_ends(void **state)
+static void nothing_is_created_in_a_terminating_namespace(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
@@ -730,7 +739,7 @@ static void nothing_is_created_in_a_namespace_that_ends(void **state)
                      0);
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("ConfigMap"));
     assert_int_equal(tt_pass_create(pass, kind, TT_STR("shop"), doc, &err), TT_EFORBIDDEN);
-    assert_true(pass->ns_is_terminating); /* the engine lets the key rest */
+    assert_true(pass->ns_is_terminating); /* the engine does not retry the key */
     assert_int_equal(pass->write_count, 0);
     tt_pass_free(pass);
 }
@@ -745,13 +754,14 @@ static void a_replication_controller_keeps_its_pods(void **state)
                  "\"name\":\"c\",\"image\":\"i\"}]}}}}");
     world_settle(world);
     run_agents(world);
-    assert_int_equal(census(world, NULL, NULL).ready, 2);
+    assert_int_equal(pod_counts(world, NULL, NULL).ready, 2);
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = world_ref("", "replicationcontrollers", "default", "old");
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_view_i64(&view, "status.readyReplicas", 0), 2);
-    assert_true(tt_str_eq_c(tt_view_str(&view, "spec.selector.app"), "old")); /* the template's */
+    /* Defaulted from the template. */
+    assert_true(tt_str_eq_c(tt_view_str(&view, "spec.selector.app"), "old"));
     tt_pass_free(pass);
 }
 
@@ -761,32 +771,32 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deployment_gets_its_pods_placed_evenly, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_of_a_set_pass_the_admission_of_clients, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(nothing_is_created_in_a_namespace_that_ends, setup,
+        cmocka_unit_test_setup_teardown(nothing_is_created_in_a_terminating_namespace, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_deleted_pod_is_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replication_controller_keeps_its_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_template_rolls_out_without_losing_availability, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_set_left_behind_is_adopted, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_relabelled_pod_is_let_go, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_not_the_template_follows_too, setup, teardown),
+        cmocka_unit_test_setup_teardown(orphaned_replica_set_is_adopted, setup, teardown),
+        cmocka_unit_test_setup_teardown(relabelled_pod_is_released, setup, teardown),
+        cmocka_unit_test_setup_teardown(non_template_changes_reach_the_replica_set, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(pods_of_a_lost_node_run_elsewhere, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_negative_toleration_ends_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_vast_toleration_does_not_end, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_of_a_deleted_node_are_looked_for_once, setup,
+        cmocka_unit_test_setup_teardown(negative_toleration_expires_immediately, setup, teardown),
+        cmocka_unit_test_setup_teardown(huge_toleration_does_not_overflow, setup, teardown),
+        cmocka_unit_test_setup_teardown(pods_of_a_deleted_node_are_removed_without_polling, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_pod_bound_to_a_lost_node_leaves_it, setup, teardown),
-        cmocka_unit_test_setup_teardown(nothing_leaves_when_most_nodes_fall_silent_together, setup,
+        cmocka_unit_test_setup_teardown(pod_bound_to_a_lost_node_is_evicted, setup, teardown),
+        cmocka_unit_test_setup_teardown(eviction_stops_when_most_nodes_are_unreachable, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_new_leader_gives_lost_nodes_their_time_again, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_taint_of_the_operator_makes_pods_leave, setup, teardown),
+        cmocka_unit_test_setup_teardown(new_leader_restarts_eviction_timers, setup, teardown),
+        cmocka_unit_test_setup_teardown(manual_no_execute_taint_evicts_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_without_its_runtime_is_tainted, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_that_fits_nowhere_says_why, setup, teardown),
+        cmocka_unit_test_setup_teardown(unschedulable_pod_reports_the_reason, setup, teardown),
         cmocka_unit_test_setup_teardown(absurd_requests_fit_nowhere, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_of_absurd_pods_is_full, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_vast_node_has_the_most_room, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_that_cannot_be_made_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(huge_node_ranks_highest, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_creation_failure_is_reported, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* Effects over the direct proposer, done by an effector that the test holds in its hands: once, by
- * who answers for them, with every end told. */
+/* Tests effects with the direct proposer and a fake effector that the test controls: each effect is
+ * executed once, by the leader, and every outcome is recorded. */
 #include "reconciler/engine/effects/effects.h"
 
 #include <setjmp.h>
@@ -19,14 +19,14 @@
 
 enum { WAIT_MS_MAX = 60000, CALLS_MAX = 64, RUNNING_MAX = 3, SHARE_MAX = 2 };
 
-/* Notes every call and leaves it open until the test ends it. */
+/* A fake effector that records every call and leaves it open until the test completes it. */
 struct fake {
     struct tt_effector base;
-    pthread_mutex_t lock; /* guards what follows */
+    pthread_mutex_t lock; /* guards the following members */
     struct tt_effect_call *open[CALLS_MAX];
     size_t started, cancelled, repeated;
-    char token[64]; /* of the last call */
-    bool ends_at_once;
+    char token[64]; /* token of the last call */
+    bool completes_inline;
 };
 
 struct fixture {
@@ -35,13 +35,13 @@ struct fixture {
     struct fake *fake;  /* class "fake" */
     struct fake *other; /* class "other" */
     struct tt_effects *effects;
-    struct tt_loop *loop; /* of the test's own proposals; never run */
+    struct tt_loop *loop; /* for the test's proposals; never run */
     struct tt_propose_op ops[64];
     size_t op_count;
-    int timeout_ms; /* of what is wanted */
+    int timeout_ms; /* timeout of requested effects */
 };
 
-static void say(struct tt_effect_call *call, int code)
+static void complete_call(struct tt_effect_call *call, int code)
 {
     const struct tt_effect_end end = {
         .code = code, .result = TT_STR("{\"it\":\"is\"}"), .message = TT_STR("so")};
@@ -55,10 +55,10 @@ static void fake_start(struct tt_effector *self, struct tt_effect_call *call)
     fake->repeated += call->is_repeated;
     (void)snprintf(fake->token, sizeof fake->token, "%.*s", TT_STR_ARG(call->token));
     fake->open[fake->started++ % CALLS_MAX] = call;
-    bool ends = fake->ends_at_once;
+    bool completes = fake->completes_inline;
     (void)pthread_mutex_unlock(&fake->lock);
-    if (ends) {
-        say(call, TT_OK);
+    if (completes) {
+        complete_call(call, TT_OK);
     }
 }
 
@@ -68,17 +68,17 @@ static void fake_cancel(struct tt_effector *self, struct tt_effect_call *call)
     (void)pthread_mutex_lock(&fake->lock);
     fake->cancelled++;
     (void)pthread_mutex_unlock(&fake->lock);
-    say(call, TT_ETIMEOUT);
+    complete_call(call, TT_ETIMEOUT);
 }
 
-static int fake_foresee(struct tt_effector *self, const struct tt_preview_subject *about,
-                        struct tt_effect_preview_request *question, struct tt_err *err)
+static int fake_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
+                        struct tt_effect_preview_request *query, struct tt_err *err)
 {
     (void)self;
     (void)err;
-    question->key = TT_STR("t/effects/asked");
-    question->request =
-        TT_JSON_BUILD(tt_json_new(question->arena), "{name: %}", TT_IN(about->ref->name));
+    query->key = TT_STR("t/effects/asked");
+    query->request =
+        TT_JSON_BUILD(tt_json_new(query->arena), "{name: %}", TT_IN(subject->ref->name));
     return TT_OK;
 }
 
@@ -93,7 +93,7 @@ static struct fake *fake_new(const char *class)
                                       .start = fake_start,
                                       .cancel = fake_cancel,
                                       .preview_group = class,
-                                      .prepare_preview = fake_foresee};
+                                      .prepare_preview = fake_preview};
     return fake;
 }
 
@@ -147,16 +147,16 @@ static void commit(struct fixture *f, const struct tt_txn_op *ops, size_t count)
     assert_int_equal(proposer->propose(proposer, propose), 0);
 }
 
-/* Commits a change of a row, and offers it. */
+/* Commits a change to a row and offers the row to the dispatcher. */
 static void change(struct fixture *f, const struct tt_txn_op *op)
 {
     commit(f, op, 1);
     tt_effects_offer(f->effects, op->key);
 }
 
-/* An intent, as a plan of this term would commit it. */
-static void want_of(struct fixture *f, const char *id, uint64_t term, const char *class,
-                    const char *ns)
+/* Commits an effect request, as a pass in `term` would. */
+static void request_effect_in(struct fixture *f, const char *id, uint64_t term, const char *class,
+                              const char *ns)
 {
     char key[64], json[512];
     (void)snprintf(key, sizeof key, "t/effects/%s", id);
@@ -171,13 +171,13 @@ static void want_of(struct fixture *f, const char *id, uint64_t term, const char
     change(f, &op);
 }
 
-static void want(struct fixture *f, const char *id, uint64_t term, const char *class)
+static void request_effect(struct fixture *f, const char *id, uint64_t term, const char *class)
 {
-    want_of(f, id, term, class, "default");
+    request_effect_in(f, id, term, class, "default");
 }
 
-/* Is the row's text in the store, with this in it? */
-static bool says(struct fixture *f, const char *id, const char *text)
+/* Reports whether the effect's row exists and contains `text`. */
+static bool row_contains(struct fixture *f, const char *id, const char *text)
 {
     char key[64];
     (void)snprintf(key, sizeof key, "t/effects/%s", id);
@@ -194,7 +194,7 @@ static size_t count(struct fake *fake, const size_t *counter)
     return value;
 }
 
-#define COMES(condition)                                                                           \
+#define WAIT_UNTIL(condition)                                                                      \
     do {                                                                                           \
         uint64_t until_ = tt_clock_ms(tt_clock_real()) + WAIT_MS_MAX;                              \
         while (!(condition)) {                                                                     \
@@ -203,202 +203,205 @@ static size_t count(struct fake *fake, const size_t *counter)
         }                                                                                          \
     } while (0)
 
-static void what_is_wanted_is_done_and_its_end_is_in_the_row(void **state)
+static void effect_is_executed_and_its_outcome_recorded(void **state)
 {
     struct fixture *f = *state;
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    COMES(count(f->fake, &f->fake->started) == 1);
-    assert_true(says(f, "a", "\"state\":\"open\""));
-    say(f->fake->open[0], TT_OK);
-    COMES(says(f, "a", "\"state\":\"done\""));
-    assert_true(says(f, "a", "\"code\":0,\"message\":\"so\""));
-    assert_true(says(f, "a", "\"result\":{\"it\":\"is\"}"));
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
+    assert_true(row_contains(f, "a", "\"state\":\"open\""));
+    complete_call(f->fake->open[0], TT_OK);
+    WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
+    assert_true(row_contains(f, "a", "\"code\":0,\"message\":\"so\""));
+    assert_true(row_contains(f, "a", "\"result\":{\"it\":\"is\"}"));
     assert_int_equal(count(f->fake, &f->fake->repeated), 0);
 }
 
-static void what_nobody_waits_for_any_more_is_told_to_end(void **state)
+static void effect_is_cancelled_when_its_row_is_deleted(void **state)
 {
     struct fixture *f = *state;
     const struct tt_txn_op remove = {.kind = TT_OP_DELETE, .key = TT_STR("t/effects/a")};
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    COMES(count(f->fake, &f->fake->started) == 1);
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
     change(f, &remove);
-    COMES(count(f->fake, &f->fake->cancelled) == 1);
-    COMES(tt_effects_running(f->effects) == 0);
-    assert_false(says(f, "a", ""));
+    WAIT_UNTIL(count(f->fake, &f->fake->cancelled) == 1);
+    WAIT_UNTIL(tt_effects_running(f->effects) == 0);
+    assert_false(row_contains(f, "a", ""));
 }
 
-static void what_takes_too_long_is_told_to_end(void **state)
+static void effect_is_cancelled_on_timeout(void **state)
 {
     struct fixture *f = *state;
     char code[32];
     (void)snprintf(code, sizeof code, "\"code\":%d,", TT_ETIMEOUT);
     f->timeout_ms = 30;
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    COMES(count(f->fake, &f->fake->cancelled) == 1);
-    COMES(says(f, "a", "\"state\":\"done\""));
-    assert_true(says(f, "a", code));
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->cancelled) == 1);
+    WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
+    assert_true(row_contains(f, "a", code));
 }
 
-static void nothing_is_done_without_the_leadership(void **state)
+static void effects_run_only_on_the_leader(void **state)
 {
     struct fixture *f = *state;
-    want(f, "a", 1, "fake");
-    tt_effects_set_term(f->effects, 1); /* it finds what nobody offered it */
-    COMES(count(f->fake, &f->fake->started) == 1);
-    say(f->fake->open[0], TT_OK);
-    COMES(says(f, "a", "\"state\":\"done\""));
+    request_effect(f, "a", 1, "fake");
+    tt_effects_set_term(f->effects, 1); /* finds the row without a new offer */
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
+    complete_call(f->fake->open[0], TT_OK);
+    WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
 }
 
-static void is_foreseen(struct tt_preview *forecast)
+static void on_preview_done(struct tt_preview *preview)
 {
-    *(bool *)forecast->ctx = true;
+    *(bool *)preview->ctx = true;
 }
 
-/* More than are asked at a time, about objects that one of the two effectors knows. */
-static void forecasts_need_no_leader_and_leave_no_row(void **state)
+/* The preview has more parts than are requested concurrently. Only one of the two effectors handles
+ * their objects. */
+static void previews_need_no_leader_and_leave_no_row(void **state)
 {
     enum { PARTS = 20 };
     struct fixture *f = *state;
-    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
-    struct tt_preview *forecast = tt_preview_new(1 << 20);
+    struct tt_previewer *previewer = tt_effects_previewer(f->effects);
+    struct tt_preview *preview = tt_preview_new(1 << 20);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     bool is_done = false;
-    forecast->reply = reply;
-    forecast->done = is_foreseen;
-    forecast->ctx = &is_done;
+    preview->reply = reply;
+    preview->done = on_preview_done;
+    preview->ctx = &is_done;
     for (size_t i = 0; i <= PARTS; i++) {
         const struct tt_object_ref ref = {.group = i < PARTS ? TT_STR("fake") : TT_STR("apps"),
                                           .name = TT_STR("x")};
-        const struct tt_preview_subject about = {.ref = &ref};
-        assert_int_equal(forecaster->add(forecaster, forecast, &about, NULL), 0);
+        const struct tt_preview_subject subject = {.ref = &ref};
+        assert_int_equal(previewer->add(previewer, preview, &subject, NULL), 0);
     }
-    assert_int_equal(forecaster->submit(forecaster, forecast), 0);
+    assert_int_equal(previewer->submit(previewer, preview), 0);
     for (size_t i = 0; i < PARTS; i++) {
-        COMES(count(f->fake, &f->fake->started) > i);
-        say(f->fake->open[i], i == 0 ? TT_EINVALID : TT_OK);
+        WAIT_UNTIL(count(f->fake, &f->fake->started) > i);
+        complete_call(f->fake->open[i], i == 0 ? TT_EINVALID : TT_OK);
     }
-    COMES((tt_mailbox_drain(reply), is_done));
-    size_t answered = 0;
-    for (const struct tt_preview_item *part = forecast->first; part != NULL; part = part->next) {
+    WAIT_UNTIL((tt_mailbox_drain(reply), is_done));
+    size_t completed = 0;
+    for (const struct tt_preview_item *part = preview->first; part != NULL; part = part->next) {
         assert_true(part->has_response);
-        assert_int_equal(part->code, answered == 0 ? TT_EINVALID : TT_OK);
-        assert_true(tt_str_eq_c(part->text, answered == 0 ? "so" : "{\"it\":\"is\"}"));
-        answered++;
+        assert_int_equal(part->code, completed == 0 ? TT_EINVALID : TT_OK);
+        assert_true(tt_str_eq_c(part->text, completed == 0 ? "so" : "{\"it\":\"is\"}"));
+        completed++;
     }
-    assert_int_equal(answered, PARTS);
+    assert_int_equal(completed, PARTS);
     assert_int_equal(count(f->other, &f->other->started), 0);
-    assert_false(says(f, "asked", ""));
-    tt_preview_free(forecast);
+    assert_false(row_contains(f, "asked", ""));
+    tt_preview_free(preview);
 }
 
-/* Each holds memory for as long as a provider takes. */
-static void there_are_so_many_forecasts_at_a_time(void **state)
+/* Each preview holds memory for as long as its provider takes. */
+static void concurrent_previews_are_limited(void **state)
 {
     enum { MAX = PREVIEWS_MAX };
     struct fixture *f = *state;
-    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
+    struct tt_previewer *previewer = tt_effects_previewer(f->effects);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     const struct tt_object_ref ref = {.group = TT_STR("fake"), .name = TT_STR("x")};
-    const struct tt_preview_subject about = {.ref = &ref};
+    const struct tt_preview_subject subject = {.ref = &ref};
     struct tt_preview *all[MAX + 1];
     bool is_done[MAX + 1] = {false};
     for (size_t i = 0; i <= MAX; i++) {
         all[i] = tt_preview_new(1 << 20);
         all[i]->user = i % 2 == 0 ? TT_STR("a") : TT_STR("b");
         all[i]->reply = reply;
-        all[i]->done = is_foreseen;
+        all[i]->done = on_preview_done;
         all[i]->ctx = &is_done[i];
-        assert_int_equal(forecaster->add(forecaster, all[i], &about, NULL), 0);
-        assert_int_equal(forecaster->submit(forecaster, all[i]), i < MAX ? TT_OK : TT_EBUSY);
+        assert_int_equal(previewer->add(previewer, all[i], &subject, NULL), 0);
+        assert_int_equal(previewer->submit(previewer, all[i]), i < MAX ? TT_OK : TT_EBUSY);
     }
     for (size_t i = 0; i <= MAX; i++) {
-        COMES(count(f->fake, &f->fake->started) > i);
-        say(f->fake->open[i], TT_OK);
-        COMES((tt_mailbox_drain(reply), is_done[i]));
-        assert_int_equal(i == 0 ? forecaster->submit(forecaster, all[MAX]) : TT_OK, TT_OK);
+        WAIT_UNTIL(count(f->fake, &f->fake->started) > i);
+        complete_call(f->fake->open[i], TT_OK);
+        WAIT_UNTIL((tt_mailbox_drain(reply), is_done[i]));
+        assert_int_equal(i == 0 ? previewer->submit(previewer, all[MAX]) : TT_OK, TT_OK);
     }
     for (size_t i = 0; i <= MAX; i++) {
         tt_preview_free(all[i]);
     }
 }
 
-/* Providers may be slow: whoever waits for them does not keep everybody else waiting. */
-static void a_user_has_half_of_the_forecasts(void **state)
+/* Providers may be slow, so one user's previews must not block all other users. */
+static void one_user_gets_at_most_half_of_the_previews(void **state)
 {
     enum { HALF = PREVIEWS_MAX / 2 };
     struct fixture *f = *state;
-    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
+    struct tt_previewer *previewer = tt_effects_previewer(f->effects);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     const struct tt_object_ref ref = {.group = TT_STR("fake"), .name = TT_STR("x")};
-    const struct tt_preview_subject about = {.ref = &ref};
+    const struct tt_preview_subject subject = {.ref = &ref};
     struct tt_preview *all[HALF + 2];
     bool is_done[HALF + 2] = {false};
     for (size_t i = 0; i < HALF + 2; i++) {
         all[i] = tt_preview_new(1 << 20);
         all[i]->user = i <= HALF ? TT_STR("a") : TT_STR("b");
         all[i]->reply = reply;
-        all[i]->done = is_foreseen;
+        all[i]->done = on_preview_done;
         all[i]->ctx = &is_done[i];
-        assert_int_equal(forecaster->add(forecaster, all[i], &about, NULL), 0);
-        assert_int_equal(forecaster->submit(forecaster, all[i]), 0);
+        assert_int_equal(previewer->add(previewer, all[i], &subject, NULL), 0);
+        assert_int_equal(previewer->submit(previewer, all[i]), 0);
     }
-    COMES((tt_mailbox_drain(reply), is_done[HALF]));
-    COMES(count(f->fake, &f->fake->started) == HALF + 1);
+    WAIT_UNTIL((tt_mailbox_drain(reply), is_done[HALF]));
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == HALF + 1);
     for (size_t i = 0; i < HALF + 2; i++) {
-        assert_true(is_done[i] == (i == HALF)); /* at once, and nobody was asked */
+        assert_true(is_done[i] == (i == HALF)); /* rejected immediately, without a call */
     }
     for (size_t i = 0; i <= HALF; i++) {
-        say(f->fake->open[i], TT_OK);
+        complete_call(f->fake->open[i], TT_OK);
     }
     for (size_t i = 0; i < HALF + 2; i++) {
-        COMES((tt_mailbox_drain(reply), is_done[i]));
+        WAIT_UNTIL((tt_mailbox_drain(reply), is_done[i]));
         assert_true(all[i]->is_rejected == (i == HALF));
         tt_preview_free(all[i]);
     }
 }
 
-static void the_next_leader_goes_on_and_is_told_to_ask_first(void **state)
+static void next_leader_resumes_an_effect_as_repeated(void **state)
 {
     struct fixture *f = *state;
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    COMES(count(f->fake, &f->fake->started) == 1);
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
     tt_direct_lead(f->direct, false);
     tt_effects_set_term(f->effects, 0);
-    COMES(count(f->fake, &f->fake->cancelled) == 1);
-    COMES(tt_effects_running(f->effects) == 0);
-    assert_true(says(f, "a", "\"state\":\"open\"")); /* the end of a lost leadership is not told */
+    WAIT_UNTIL(count(f->fake, &f->fake->cancelled) == 1);
+    WAIT_UNTIL(tt_effects_running(f->effects) == 0);
+    /* No outcome is recorded after losing leadership. */
+    assert_true(row_contains(f, "a", "\"state\":\"open\""));
     tt_direct_lead(f->direct, true);
     tt_effects_set_term(f->effects, 2);
-    COMES(count(f->fake, &f->fake->started) == 2);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 2);
     assert_int_equal(count(f->fake, &f->fake->repeated), 1);
     assert_string_equal(f->fake->token, "token-of-a");
-    assert_true(says(f, "a", "\"term\":2")); /* claimed before it was done */
-    say(f->fake->open[1], TT_OK);
-    COMES(says(f, "a", "\"state\":\"done\""));
-    assert_true(says(f, "a", "\"repeated\":true"));
+    assert_true(row_contains(f, "a", "\"term\":2")); /* claimed before execution */
+    complete_call(f->fake->open[1], TT_OK);
+    WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
+    assert_true(row_contains(f, "a", "\"repeated\":true"));
 }
 
-/* A leader that was paused finds a row that another has claimed. */
-static void who_leads_no_more_does_nothing(void **state)
+/* A leader that was paused finds a row that another leader has claimed. */
+static void deposed_leader_executes_nothing(void **state)
 {
     struct fixture *f = *state;
     tt_direct_lead(f->direct, false);
-    tt_direct_lead(f->direct, true); /* term 2, of which the dispatcher has not heard */
+    tt_direct_lead(f->direct, true); /* term 2, not yet known to the dispatcher */
     tt_effects_set_term(f->effects, 1);
-    want(f, "old", 1, "fake");
-    want(f, "new", 2, "fake");
+    request_effect(f, "old", 1, "fake");
+    request_effect(f, "new", 2, "fake");
     tt_effects_set_term(f->effects, 2);
-    COMES(count(f->fake, &f->fake->started) == 2);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 2);
     assert_int_equal(count(f->fake, &f->fake->repeated), 1);
     assert_int_equal(count(f->fake, &f->fake->cancelled), 0);
-    say(f->fake->open[0], TT_OK);
-    say(f->fake->open[1], TT_OK);
-    COMES(says(f, "old", "\"state\":\"done\"") && says(f, "new", "\"state\":\"done\""));
+    complete_call(f->fake->open[0], TT_OK);
+    complete_call(f->fake->open[1], TT_OK);
+    WAIT_UNTIL(row_contains(f, "old", "\"state\":\"done\"") &&
+               row_contains(f, "new", "\"state\":\"done\""));
 }
 
 static void a_class_has_its_own_bound(void **state)
@@ -408,33 +411,34 @@ static void a_class_has_its_own_bound(void **state)
     tt_effects_set_term(f->effects, 1);
     for (int i = 0; i < 10; i++) {
         (void)snprintf(id, sizeof id, "e%d", i);
-        want(f, id, 1, "fake");
+        request_effect(f, id, 1, "fake");
     }
-    want(f, "other", 1, "nobody");
-    COMES(says(f, "other", "this server does no effects of class nobody"));
-    COMES(tt_effects_running(f->effects) == SHARE_MAX);
+    request_effect(f, "other", 1, "nobody");
+    WAIT_UNTIL(row_contains(f, "other", "this server does no effects of class nobody"));
+    WAIT_UNTIL(tt_effects_running(f->effects) == SHARE_MAX);
     for (size_t i = 0; i < 10; i++) {
-        COMES(count(f->fake, &f->fake->started) > i);
+        WAIT_UNTIL(count(f->fake, &f->fake->started) > i);
         assert_true(tt_effects_running(f->effects) <= SHARE_MAX);
-        say(f->fake->open[i], TT_OK);
+        complete_call(f->fake->open[i], TT_OK);
     }
-    COMES(says(f, "e9", "\"state\":\"done\""));
+    WAIT_UNTIL(row_contains(f, "e9", "\"state\":\"done\""));
 }
 
-static void a_class_begins_so_many_calls_a_second(void **state)
+static void class_start_rate_is_limited(void **state)
 {
     struct fixture *f = *state;
     char id[16];
-    f->fake->ends_at_once = true;
+    f->fake->completes_inline = true;
     f->fake->base.starts_per_s = 50;
     tt_effects_set_term(f->effects, 1);
     uint64_t begin_ms = tt_clock_ms(tt_clock_real());
     for (int i = 0; i < 11; i++) {
         (void)snprintf(id, sizeof id, "e%d", i);
-        want(f, id, 1, "fake");
+        request_effect(f, id, 1, "fake");
     }
-    COMES(count(f->fake, &f->fake->started) == 11);
-    assert_true(tt_clock_ms(tt_clock_real()) - begin_ms >= 150); /* 200, and what is made up for */
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 11);
+    /* 200 ms, less the catch-up allowance. */
+    assert_true(tt_clock_ms(tt_clock_real()) - begin_ms >= 150);
 }
 
 static void assert_last_token(struct fake *fake, const char *expected)
@@ -444,57 +448,58 @@ static void assert_last_token(struct fake *fake, const char *expected)
     (void)pthread_mutex_unlock(&fake->lock);
 }
 
-static void who_has_used_up_its_share_holds_nobody_up(void **state)
+static void namespace_at_its_limit_does_not_block_others(void **state)
 {
     struct fixture *f = *state;
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    want(f, "b", 1, "fake");
-    want(f, "c", 1, "fake"); /* waits for a or b */
-    want_of(f, "d", 1, "fake", "other");
-    COMES(tt_effects_running(f->effects) == RUNNING_MAX);
+    request_effect(f, "a", 1, "fake");
+    request_effect(f, "b", 1, "fake");
+    request_effect(f, "c", 1, "fake"); /* waits for a or b */
+    request_effect_in(f, "d", 1, "fake", "other");
+    WAIT_UNTIL(tt_effects_running(f->effects) == RUNNING_MAX);
     assert_last_token(f->fake, "token-of-d");
-    say(f->fake->open[0], TT_OK);
-    COMES(count(f->fake, &f->fake->started) == 4);
+    complete_call(f->fake->open[0], TT_OK);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 4);
     assert_last_token(f->fake, "token-of-c");
     for (size_t i = 1; i < 4; i++) {
-        say(f->fake->open[i], TT_OK);
+        complete_call(f->fake->open[i], TT_OK);
     }
-    COMES(says(f, "c", "\"state\":\"done\""));
+    WAIT_UNTIL(row_contains(f, "c", "\"state\":\"done\""));
 }
 
 static void a_result_that_cannot_be_written_is_written_later(void **state)
 {
     struct fixture *f = *state;
     tt_effects_set_term(f->effects, 1);
-    want(f, "a", 1, "fake");
-    COMES(count(f->fake, &f->fake->started) == 1);
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
     tt_direct_fail_next(f->direct, 3, TT_ENOSPACE);
-    say(f->fake->open[0], TT_OK);
-    COMES(says(f, "a", "\"state\":\"done\""));
+    complete_call(f->fake->open[0], TT_OK);
+    WAIT_UNTIL(row_contains(f, "a", "\"state\":\"done\""));
     assert_int_equal(count(f->fake, &f->fake->started), 1);
 }
 
-static void many_are_all_done_once(void **state)
+static void many_effects_each_run_once(void **state)
 {
     struct fixture *f = *state;
     char id[16];
-    f->fake->ends_at_once = true;
+    f->fake->completes_inline = true;
     tt_effects_set_term(f->effects, 1);
     for (int i = 0; i < 50; i++) {
         (void)snprintf(id, sizeof id, "m%d", i);
-        want(f, id, 1, "fake");
+        request_effect(f, id, 1, "fake");
     }
     for (int i = 0; i < 50; i++) {
         (void)snprintf(id, sizeof id, "m%d", i);
-        COMES(says(f, id, "\"state\":\"done\""));
+        WAIT_UNTIL(row_contains(f, id, "\"state\":\"done\""));
     }
     assert_int_equal(count(f->fake, &f->fake->started), 50);
 }
 
 enum { BATCHES = 50, BATCH = 100 };
 
-/* More than are known at a time, of ten namespaces, and nobody is told of them. */
+/* Commits more effects than the dispatcher tracks at a time, in ten namespaces, without offering
+ * them. */
 static void commit_very_many(struct fixture *f)
 {
     enum { KEY_SIZE = 48, JSON_SIZE = 256 };
@@ -517,45 +522,45 @@ static void commit_very_many(struct fixture *f)
     }
 }
 
-/* Nothing else happens that would have the others looked for. */
-static void none_of_very_many_is_forgotten(void **state)
+/* No other activity triggers a scan for the remaining effects. */
+static void effects_beyond_the_tracking_limit_all_run(void **state)
 {
     struct fixture *f = *state;
     commit_very_many(f);
-    f->fake->ends_at_once = true;
+    f->fake->completes_inline = true;
     tt_effects_set_term(f->effects, 1);
-    COMES(count(f->fake, &f->fake->started) == BATCHES * BATCH);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == BATCHES * BATCH);
 }
 
-static void what_is_slow_leaves_room_for_other_classes(void **state)
+static void slow_class_does_not_block_other_classes(void **state)
 {
     struct fixture *f = *state;
     commit_very_many(f);
-    want(f, "z", 1, "other"); /* the last one in the store */
+    request_effect(f, "z", 1, "other"); /* sorts last in the store */
     tt_effects_set_term(f->effects, 1);
-    COMES(count(f->other, &f->other->started) == 1);
+    WAIT_UNTIL(count(f->other, &f->other->started) == 1);
 }
 
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(what_is_wanted_is_done_and_its_end_is_in_the_row),
-        TEST(what_nobody_waits_for_any_more_is_told_to_end),
-        TEST(what_takes_too_long_is_told_to_end),
-        TEST(nothing_is_done_without_the_leadership),
-        TEST(forecasts_need_no_leader_and_leave_no_row),
-        TEST(there_are_so_many_forecasts_at_a_time),
-        TEST(a_user_has_half_of_the_forecasts),
-        TEST(the_next_leader_goes_on_and_is_told_to_ask_first),
-        TEST(who_leads_no_more_does_nothing),
+        TEST(effect_is_executed_and_its_outcome_recorded),
+        TEST(effect_is_cancelled_when_its_row_is_deleted),
+        TEST(effect_is_cancelled_on_timeout),
+        TEST(effects_run_only_on_the_leader),
+        TEST(previews_need_no_leader_and_leave_no_row),
+        TEST(concurrent_previews_are_limited),
+        TEST(one_user_gets_at_most_half_of_the_previews),
+        TEST(next_leader_resumes_an_effect_as_repeated),
+        TEST(deposed_leader_executes_nothing),
         TEST(a_class_has_its_own_bound),
-        TEST(a_class_begins_so_many_calls_a_second),
-        TEST(who_has_used_up_its_share_holds_nobody_up),
+        TEST(class_start_rate_is_limited),
+        TEST(namespace_at_its_limit_does_not_block_others),
         TEST(a_result_that_cannot_be_written_is_written_later),
-        TEST(many_are_all_done_once),
-        TEST(none_of_very_many_is_forgotten),
-        TEST(what_is_slow_leaves_room_for_other_classes),
+        TEST(many_effects_each_run_once),
+        TEST(effects_beyond_the_tracking_limit_all_run),
+        TEST(slow_class_does_not_block_other_classes),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);

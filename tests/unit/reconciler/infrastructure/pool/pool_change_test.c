@@ -1,4 +1,4 @@
-/* What becomes of the servers of a pool when it is changed or deleted, and what it says then. */
+/* Tests what happens to a pool's servers and status when the pool is changed or deleted. */
 #include "model/object/deletion.h"
 #include "tests/unit/reconciler/infrastructure/pool/pool_world.h"
 
@@ -10,7 +10,7 @@ static void change(struct world *world, void (*edit)(struct tt_object *pool))
     world_settle(world);
 }
 
-static void delete_alone(struct tt_object *pool)
+static void delete_orphaning(struct tt_object *pool)
 {
     const struct tt_deletion_options options = {.grace_seconds = -1,
                                                 .propagation = TT_PROPAGATE_ORPHAN};
@@ -29,12 +29,12 @@ static void end_orphaning(struct tt_object *pool)
     tt_object_remove_finalizer(pool, TT_STR(TT_FINALIZER_ORPHAN), &is_removed);
 }
 
-/* The test is a slow garbage collector. */
-static void a_pool_that_is_deleted_alone_leaves_all_it_made(void **state)
+/* The test acts as a slow garbage collector. */
+static void orphan_deletion_keeps_the_pools_objects(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    change(world, delete_alone);
+    change(world, delete_orphaning);
     assert_int_equal(count(world, "servers"), 2);
     const struct found servers = find(world, INFRA, "servers");
     for (size_t i = 0; i < servers.count; i++) {
@@ -65,7 +65,7 @@ static void name_software(struct tt_object *pool)
     assert_true(tt_json_set_str(pool->doc, pool->root, "spec.software.playbook", TT_STR("shop")));
 }
 
-/* As a client's change: with defaults, and a new generation. */
+/* Updates the pool as a client would, with defaulting and a new generation. */
 static void update(struct world *world, void (*edit)(struct tt_object *pool))
 {
     struct tt_pass *pass = world_pass(world);
@@ -80,19 +80,19 @@ static void update(struct world *world, void (*edit)(struct tt_object *pool))
     world_settle(world);
 }
 
-/* A successor is being made: it comes to serve, and one of the old ones goes. */
+/* Completes one replacement: the new server starts serving and an old one is removed. */
 static void replace_one(struct world *world)
 {
     assert_string_equal(steps(world), "Creating Serving Serving");
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
-    answers(world, "loadbalancerbackends", "True", "");
-    answers(world, "dnsrecordsets", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
+    report_status(world, "dnsrecordsets", "True", "");
     world->now_ms += 30000;
     world_settle(world);
 }
 
-/* Without a load balancer, for then the software says whether a server works. */
+/* The pool has no load balancer, so the software's status decides whether a server is healthy. */
 static void software_that_is_added_comes_with_new_servers(void **state)
 {
     struct world *world = *state;
@@ -108,7 +108,7 @@ static void software_that_is_added_comes_with_new_servers(void **state)
     assert_int_equal(count(world, "software"), 2);
 }
 
-static void software_that_is_removed_goes_with_the_old_servers(void **state)
+static void removed_software_is_deleted_with_the_old_servers(void **state)
 {
     struct world *world = *state;
     update(world, drop_balancer);
@@ -126,7 +126,7 @@ static void set_number(struct tt_object *pool, const char *path, int64_t value)
     assert_true(tt_json_set(pool->doc, pool->root, path, yyjson_mut_sint(pool->doc, value)));
 }
 
-/* Objects of a resource that have this number there. */
+/* Returns how many objects of `resource` have `value` at `path`. */
 static size_t count_with(struct world *world, const char *resource, const char *path, int64_t value)
 {
     const struct found found = find(world, INFRA, resource);
@@ -164,25 +164,25 @@ static void old_servers_get_requests_at_the_port_they_served_with(void **state)
     assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 1);
 }
 
-static void add_balancer_without_patience(struct tt_object *pool)
+static void add_balancer_without_grace(struct tt_object *pool)
 {
     assert_true(tt_json_set_str(pool->doc, pool->root, "spec.loadBalancer.name", TT_STR("lb")));
     set_number(pool, "spec.loadBalancer.port", 80);
     set_number(pool, "spec.failureSeconds", 0);
 }
 
-static const char *backend_reason; /* what `give_reason` says */
+static const char *backend_reason; /* the reason that give_reason() sets */
 
 static void give_reason(struct tt_object *backend)
 {
     const struct tt_condition ready = {"Ready", "False", backend_reason, TT_STR("so")};
     ready_status = "False";
-    answer(backend);
+    set_status(backend);
     assert_true(tt_object_set_condition(backend, &ready, 0, false));
 }
 
-/* No backend is ready, for this reason, and a minute passes. */
-static void backends_say(struct world *world, const char *reason)
+/* Marks all backends as not ready for `reason`, and advances time by a minute. */
+static void fail_backends(struct world *world, const char *reason)
 {
     const struct found found = find(world, INFRA, "loadbalancerbackends");
     backend_reason = reason;
@@ -194,18 +194,18 @@ static void backends_say(struct world *world, const char *reason)
     world_settle(world);
 }
 
-static void a_load_balancer_that_is_added_replaces_nobody(void **state)
+static void adding_a_load_balancer_replaces_no_server(void **state)
 {
     struct world *world = *state;
     update(world, drop_balancer);
     bring_up(world);
-    update(world, add_balancer_without_patience);
+    update(world, add_balancer_without_grace);
     assert_string_equal(steps(world), "Failing Failing");
-    backends_say(world, "Joining");
+    fail_backends(world, "Joining");
     assert_string_equal(steps(world), "Failing Failing");
-    backends_say(world, "Starting");
+    fail_backends(world, "Starting");
     assert_string_equal(steps(world), "Failing Failing");
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
 }
 
@@ -214,10 +214,10 @@ static void servers_that_a_new_load_balancer_finds_down_have_failed(void **state
     struct world *world = *state;
     update(world, drop_balancer);
     bring_up(world);
-    update(world, add_balancer_without_patience);
-    backends_say(world, "Down");
+    update(world, add_balancer_without_grace);
+    fail_backends(world, "Down");
     assert_string_equal(steps(world), "Creating Failed Failed");
-    backends_say(world, "Starting");
+    fail_backends(world, "Starting");
     assert_string_equal(steps(world), "Creating Failed Failed");
 }
 
@@ -239,34 +239,35 @@ static void move_check_with_software(struct tt_object *pool)
     name_software(pool);
 }
 
-/* Servers that are asked there, once the check of before has ended. */
-static size_t count_asked(struct world *world, int64_t port, const char *path)
+/* Completes the current health check and returns how many servers the next one probes at `port` and
+ * `path`. */
+static size_t count_probed(struct world *world, int64_t port, const char *path)
 {
     world_end_effect(world, WEB, "check", 0, "");
     struct tt_pass *pass = world_pass(world);
     yyjson_val *request = world_effect(pass, WEB, "check").request, *server;
-    size_t i, n, asked = 0;
+    size_t i, n, probed = 0;
     yyjson_arr_foreach(yyjson_obj_get(request, "servers"), i, n, server)
     {
         yyjson_val *where = yyjson_obj_get(server, "port") != NULL ? server : request;
-        asked += tt_json_get_i64(where, "port", 0) == port &&
-                 tt_str_eq_c(tt_json_get_str(where, "path"), path);
+        probed += tt_json_get_i64(where, "port", 0) == port &&
+                  tt_str_eq_c(tt_json_get_str(where, "path"), path);
     }
     tt_pass_free(pass);
-    return asked;
+    return probed;
 }
 
-static void old_servers_are_checked_where_they_were(void **state)
+static void old_servers_keep_their_health_check(void **state)
 {
     struct world *world = *state;
     bring_up(world);
     update(world, check_port);
     update(world, move_check_with_software);
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
     assert_string_equal(steps(world), "Joining Serving Serving");
-    assert_int_equal(count_asked(world, 80, "/old"), 2);
-    assert_int_equal(count_asked(world, 81, "/new"), 1);
+    assert_int_equal(count_probed(world, 80, "/old"), 2);
+    assert_int_equal(count_probed(world, 81, "/new"), 1);
 }
 
 static void add_checks_with_software(struct tt_object *pool)
@@ -281,10 +282,10 @@ static void old_servers_are_spared_checks_that_come_with_new_software(void **sta
     struct world *world = *state;
     bring_up(world);
     update(world, add_checks_with_software);
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
     assert_string_equal(steps(world), "Joining Serving Serving");
-    assert_int_equal(count_asked(world, 81, "/new"), 1);
+    assert_int_equal(count_probed(world, 81, "/new"), 1);
 }
 
 static void ports_that_change_alone_change_in_place(void **state)
@@ -296,10 +297,10 @@ static void ports_that_change_alone_change_in_place(void **state)
     update(world, move_port);
     assert_int_equal(count(world, "servers"), 2);
     assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 2);
-    assert_int_equal(count_asked(world, 81, "/new"), 2);
+    assert_int_equal(count_probed(world, 81, "/new"), 2);
 }
 
-/* "Status Reason: message" of the pool's condition Ready. */
+/* Returns the pool's Ready condition as "Status Reason: message". */
 static const char *readiness(struct world *world)
 {
     static char text[TEXT_SIZE];
@@ -324,16 +325,16 @@ static void drop_records(struct tt_object *pool)
 static void a_pool_is_ready_only_when_its_records_are(void **state)
 {
     struct world *world = *state;
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(readiness(world),
                         "False Updating: 2 of 2 serve; its records: they have yet to be written");
-    answers(world, "dnsrecordsets", "False", "");
+    report_status(world, "dnsrecordsets", "False", "");
     assert_string_equal(readiness(world), "False RecordsNotReady: 2 of 2 serve; its records: so");
-    answers(world, "dnsrecordsets", "True", "");
+    report_status(world, "dnsrecordsets", "True", "");
     assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
-    answers(world, "dnsrecordsets", "False", "");
+    report_status(world, "dnsrecordsets", "False", "");
     update(world, drop_records);
     assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
 }
@@ -343,7 +344,7 @@ static void change_ttl(struct tt_object *pool)
     set_number(pool, "spec.records.ttl", 7);
 }
 
-/* A Stack would go on at once. */
+/* Otherwise a Stack would proceed immediately. */
 static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **state)
 {
     struct world *world = *state;
@@ -354,52 +355,52 @@ static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **stat
                         "False Updating: 2 of 2 serve; its records: they have yet to be written");
 }
 
-static void allow_time(struct tt_object *pool)
+static void set_software_timeout(struct tt_object *pool)
 {
     set_number(pool, "spec.software.timeoutSeconds", 7);
 }
 
-/* Changed software is looked at again. That fails nobody, even where no load balancer knows better.
- */
-static void software_hears_how_long_it_may_take(void **state)
+/* Changed software is checked again. That does not fail any server, even without a load balancer to
+ * confirm its health. */
+static void software_timeout_is_propagated(void **state)
 {
     struct world *world = *state;
     update(world, drop_balancer);
     bring_up(world);
-    update(world, allow_time);
+    update(world, set_software_timeout);
     assert_int_equal(count_with(world, "software", "spec.timeoutSeconds", 7), 2);
     assert_string_equal(steps(world), "Serving Serving");
-    answers(world, "software", "False", "");
+    report_status(world, "software", "False", "");
     assert_string_equal(steps(world), "Failing Failing");
 }
 
-static void allow_server_time(struct tt_object *pool)
+static void set_server_timeout(struct tt_object *pool)
 {
     set_number(pool, "spec.server.timeoutSeconds", 7);
 }
 
-static void a_server_that_is_changed_in_place_goes_on_serving(void **state)
+static void server_changed_in_place_keeps_serving(void **state)
 {
     struct world *world = *state;
     update(world, drop_balancer);
     bring_up(world);
-    update(world, allow_server_time);
+    update(world, set_server_timeout);
     assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 2);
     assert_string_equal(steps(world), "Serving Serving");
 }
 
-static void a_machine_can_fail_while_its_software_is_looked_at(void **state)
+static void machine_can_fail_during_a_software_check(void **state)
 {
     struct world *world = *state;
     update(world, drop_balancer);
     bring_up(world);
-    update(world, allow_time);
-    answers(world, "servers", "False", "");
+    update(world, set_software_timeout);
+    report_status(world, "servers", "False", "");
     assert_string_equal(steps(world), "Failing Failing");
 }
 
-/* It is the value of a label on all that the pool makes. */
-static void a_name_that_is_too_long_for_a_label_is_refused(void **state)
+/* The pool's name is a label value on every object that the pool creates. */
+static void name_too_long_for_a_label_is_rejected(void **state)
 {
     for (int size = 63; size <= 64; size++) {
         struct tt_pass *pass = world_pass(*state);
@@ -426,21 +427,21 @@ static void a_name_that_is_too_long_for_a_label_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_pool_that_is_deleted_alone_leaves_all_it_made),
+        TEST(orphan_deletion_keeps_the_pools_objects),
         TEST(software_that_is_added_comes_with_new_servers),
-        TEST(software_that_is_removed_goes_with_the_old_servers),
+        TEST(removed_software_is_deleted_with_the_old_servers),
         TEST(old_servers_get_requests_at_the_port_they_served_with),
-        TEST(a_load_balancer_that_is_added_replaces_nobody),
+        TEST(adding_a_load_balancer_replaces_no_server),
         TEST(servers_that_a_new_load_balancer_finds_down_have_failed),
-        TEST(old_servers_are_checked_where_they_were),
+        TEST(old_servers_keep_their_health_check),
         TEST(old_servers_are_spared_checks_that_come_with_new_software),
         TEST(ports_that_change_alone_change_in_place),
         TEST(a_pool_is_ready_only_when_its_records_are),
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
-        TEST(software_hears_how_long_it_may_take),
-        TEST(a_server_that_is_changed_in_place_goes_on_serving),
-        TEST(a_machine_can_fail_while_its_software_is_looked_at),
-        TEST(a_name_that_is_too_long_for_a_label_is_refused),
+        TEST(software_timeout_is_propagated),
+        TEST(server_changed_in_place_keeps_serving),
+        TEST(machine_can_fail_during_a_software_check),
+        TEST(name_too_long_for_a_label_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,12 @@
-/* What a pool of servers does next, case by case. Members are letters:
+/* Tests the next action of a server pool in each state. Each member is written as a letter:
  *
- *   c i j   being made: creating, installing, joining      s  serving
- *   f  failing      X  failed      l  leaving
- *   ?  its machine cannot be made, and may be elsewhere
- *   an upper-case letter but X: likewise, of another template      !  before it: it has failed once
- */
+ *   c i j   being prepared: creating, installing, joining
+ *   s       serving
+ *   f X l   failing, failed, leaving
+ *   ?       its machine cannot be created, and another location may be used
+ *   !       prefix: the member has failed before
+ *
+ * An upper-case letter other than X is the same step with an outdated template. */
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
 #include <setjmp.h>
@@ -85,9 +87,9 @@ static void each_pool_has_its_next_step(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct pool_member members[MEMBERS_MAX + 1];
-        const struct pool_desired wish = {cases[i].replicas, 1, true};
+        const struct pool_desired desired = {cases[i].replicas, 1, true};
         size_t count = read_members(cases[i].members, members);
-        struct pool_decision choice = pool_decide(&wish, members, count);
+        struct pool_decision choice = pool_decide(&desired, members, count);
         if (choice.needs_new != cases[i].wants_new || choice.leaving != cases[i].leaving) {
             fail_msg("%s (%s): new %d, leaving %d", cases[i].what, cases[i].members,
                      choice.needs_new, (int)choice.leaving);
@@ -95,9 +97,9 @@ static void each_pool_has_its_next_step(void **state)
     }
 }
 
-/* Whatever fails and comes back: never fewer that serve for a decision of ours, never ever more
- * members. */
-static void no_decision_takes_one_that_is_needed(void **state)
+/* For any combination of members, a decision never removes a serving member that is needed, and
+ * never grows the pool without bound. */
+static void no_decision_removes_a_needed_member(void **state)
 {
     static const char letters[] = "cijsfXSF";
     (void)state;
@@ -107,29 +109,30 @@ static void no_decision_takes_one_that_is_needed(void **state)
             text[i] = letters[rest % 8];
         }
         struct pool_member members[MEMBERS_MAX + 1];
-        const struct pool_desired wish = {.replicas = 2, .max_replacements = 1};
+        const struct pool_desired desired = {.replicas = 2, .max_replacements = 1};
         size_t count = read_members(text, members), serving = 0;
-        struct pool_decision choice = pool_decide(&wish, members, count);
+        struct pool_decision choice = pool_decide(&desired, members, count);
         for (size_t i = 0; i < count; i++) {
             serving += members[i].step == POOL_SERVING && (int64_t)i != choice.leaving;
         }
         bool takes_one =
             choice.leaving != POOL_NO_MEMBER && members[choice.leaving].step == POOL_SERVING;
-        if (takes_one && serving < wish.replicas) {
+        if (takes_one && serving < desired.replicas) {
             fail_msg("%s: %d leaves, %zu serve", text, (int)choice.leaving, serving);
         }
-        if (choice.needs_new && choice.leaving == POOL_NO_MEMBER && count >= 2 * wish.replicas + 1) {
+        if (choice.needs_new && choice.leaving == POOL_NO_MEMBER &&
+            count >= 2 * desired.replicas + 1) {
             fail_msg("%s: it grows", text);
         }
     }
 }
 
-static void where_nothing_can_be_made_nobody_tries_without_end(void **state)
+static void creation_attempts_are_bounded(void **state)
 {
     struct pool_member members[MEMBERS_MAX + 1];
-    const struct pool_desired wish = {.replicas = 2, .max_replacements = 1};
+    const struct pool_desired desired = {.replicas = 2, .max_replacements = 1};
     size_t count = read_members("s??", members);
-    struct pool_decision choice = pool_decide(&wish, members, count);
+    struct pool_decision choice = pool_decide(&desired, members, count);
     (void)state;
     assert_false(choice.needs_new);
     assert_int_equal(choice.leaving, POOL_NO_MEMBER);
@@ -138,7 +141,7 @@ static void where_nothing_can_be_made_nobody_tries_without_end(void **state)
 static void a_member_takes_its_steps_in_order(void **state)
 {
     static const struct {
-        struct pool_observation is;
+        struct pool_observation input;
         enum pool_step step;
     } steps[] = {
         {{.is_known = true}, POOL_CREATING},
@@ -149,7 +152,7 @@ static void a_member_takes_its_steps_in_order(void **state)
         {{.is_known = true, .has_served = true, .is_joined = true}, POOL_SERVING},
         {{.is_known = true, .has_served = true, .is_server_ready = true}, POOL_FAILING},
         {{.is_known = true, .has_served = true, .is_grace_over = true}, POOL_FAILED},
-        {{.has_served = true, .is_grace_over = true}, POOL_SERVING}, /* nobody knows */
+        {{.has_served = true, .is_grace_over = true}, POOL_SERVING}, /* health is unknown */
         {{.has_served = true, .was_failing = true, .is_grace_over = true}, POOL_FAILING},
         {{.has_served = true, .had_failed = true}, POOL_FAILED},
         {{.is_known = true, .has_served = true, .is_joined = true, .is_leaving = true},
@@ -157,16 +160,15 @@ static void a_member_takes_its_steps_in_order(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        assert_int_equal(pool_step(&steps[i].is), steps[i].step);
+        assert_int_equal(pool_step(&steps[i].input), steps[i].step);
     }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_pool_has_its_next_step),
-        cmocka_unit_test(no_decision_takes_one_that_is_needed),
-        cmocka_unit_test(where_nothing_can_be_made_nobody_tries_without_end),
-        cmocka_unit_test(a_member_takes_its_steps_in_order)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_pool_has_its_next_step),
+                                       cmocka_unit_test(no_decision_removes_a_needed_member),
+                                       cmocka_unit_test(creation_attempts_are_bounded),
+                                       cmocka_unit_test(a_member_takes_its_steps_in_order)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
-/* Any sequence of failures, recoveries, edits and deletions: no decision of the pool takes a server
- * that is needed, and when the world is well again, it is as it should be.
+/* Runs random sequences of failures, recoveries, edits and deletions. The pool must never remove a
+ * server that is needed, and it must converge once the failures stop.
  *
- * The test plays machines, Ansible, load balancer and name server; finalizers hold what they still
- * have. A seed repeats a run: pool_random_test SEED. */
+ * The test acts as the machines, Ansible, the load balancer and the name server, and holds their
+ * objects with finalizers. To repeat a run: pool_random_test SEED. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/settle.h"
@@ -24,40 +24,41 @@ enum {
     LIST_SIZE = 2048
 };
 
-struct play {
+struct scenario {
     struct world *world;
     struct tt_rng rng;
-    int64_t replicas; /* as the pool has it */
-    int64_t version;  /* of its software, likewise */
-    unsigned health;  /* percent of answers that are good */
-    /* set while objects are looked at */
+    int64_t replicas; /* the pool's spec.replicas */
+    int64_t version;  /* the software version in the pool's spec */
+    unsigned health;  /* percentage of statuses that are healthy */
+    /* Results of the last find(). */
     struct tt_object_ref found[OBJECTS_MAX];
     char names[OBJECTS_MAX][NAME_SIZE];
     size_t count;
 };
-static struct play *now; /* for callbacks that have no context */
+static struct scenario *current; /* for callbacks without a context */
 
 static unsigned draw(unsigned below)
 {
-    return (unsigned)tt_rng_below(&now->rng, below);
+    return (unsigned)tt_rng_below(&current->rng, below);
 }
 
-static int note(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int record_object(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct play *play = ctx;
+    struct scenario *scenario = ctx;
     (void)err;
-    assert_true(play->count < OBJECTS_MAX);
-    char *name = play->names[play->count];
+    assert_true(scenario->count < OBJECTS_MAX);
+    char *name = scenario->names[scenario->count];
     (void)snprintf(name, NAME_SIZE, "%.*s", TT_STR_ARG(view->ref.name));
-    play->found[play->count] = view->ref;
-    play->found[play->count++].name = tt_str_c(name);
+    scenario->found[scenario->count] = view->ref;
+    scenario->found[scenario->count++].name = tt_str_c(name);
     return 0;
 }
 
-/* "/name/name/" of the members at a step, as the status tells them, and how many there are. */
+/* Returns the number of members at `step` according to the status, and writes their names to `text`
+ * as "/name/name/". */
 static size_t members_at(const char *step, char text[LIST_SIZE])
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     const struct tt_object_ref ref = world_ref(INFRA, "serverpools", "default", "web");
     struct tt_view view;
     yyjson_val *item;
@@ -76,19 +77,20 @@ static size_t members_at(const char *step, char text[LIST_SIZE])
     return count;
 }
 
-/* The pool goes on. Where it lets one leave that served, enough others do. */
-static void go_on(void)
+/* Runs the pool controller, and asserts that a serving member leaves only if enough others
+ * serve. */
+static void run_pool(void)
 {
     char before[LIST_SIZE], after[LIST_SIZE], leaving[LIST_SIZE];
     struct tt_str name;
     (void)members_at("Serving", before);
     struct tt_str rest = tt_str_skip(tt_str_c(before), 1);
-    world_run(now->world);
+    world_run(current->world);
     size_t serving = members_at("Serving", after);
     (void)members_at("Leaving", leaving);
     while (rest.len > 0 && tt_str_cut(&rest, '/', &name)) {
         bool has_left = tt_str_find_str(tt_str_c(leaving), name) >= 0;
-        if (has_left && serving < (size_t)now->replicas) {
+        if (has_left && serving < (size_t)current->replicas) {
             fail_msg("%.*s leaves, and only %s serve", TT_STR_ARG(name), after);
         }
     }
@@ -96,22 +98,22 @@ static void go_on(void)
 
 static size_t find(const char *group, const char *resource)
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     const struct tt_object_ref all = world_ref(group, resource, "default", "");
-    now->count = 0;
-    assert_int_equal(tt_pass_each(pass, &all, note, now, NULL), 0);
-    for (size_t i = 0; i < now->count; i++) { /* the pass goes: static texts stay */
-        now->found[i] = world_ref(group, resource, "default", now->names[i]);
+    current->count = 0;
+    assert_int_equal(tt_pass_each(pass, &all, record_object, current, NULL), 0);
+    for (size_t i = 0; i < current->count; i++) { /* the references must outlive the pass */
+        current->found[i] = world_ref(group, resource, "default", current->names[i]);
     }
     tt_pass_free(pass);
-    return now->count;
+    return current->count;
 }
 
-/* What the controllers of the other kinds would do, some time or other. */
+/* Updates an object as the controller of its kind eventually would. */
 static void answer(struct tt_object *object)
 {
     static const char *const bad[] = {"False", "Unknown"};
-    bool is_good = draw(100) < now->health;
+    bool is_good = draw(100) < current->health;
     const struct tt_condition ready = {"Ready", is_good ? "True" : bad[draw(2)], "Said",
                                        TT_STR("so")};
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
@@ -145,71 +147,71 @@ static const struct {
              {INFRA, "servers"},
              {"dns.tutti.dev", "dnsrecordsets"}};
 
-/* An object that has lost its last finalizer goes: the API does it with the update. */
+/* Removes a deleted object that has no finalizers left, as the API does on update. */
 static void drop(struct tt_object_ref ref)
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     if (view.item != NULL && tt_view_is_deleting(&view) &&
         yyjson_arr_size(tt_json_get(view.root, "metadata.finalizers")) == 0) {
         assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
     }
-    world_commit(now->world, pass);
+    world_commit(current->world, pass);
 }
 
 static bool exists(struct tt_object_ref ref)
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     tt_pass_free(pass);
     return view.item != NULL;
 }
 
-/* What belongs to a Server that is gone goes as well: the garbage collector's work. */
+/* Acts as the garbage collector: deletes the objects of deleted Servers. */
 static void collect_garbage(void)
 {
     for (size_t part = 0; part < 2; part++) {
         size_t count = find(parts[part].group, parts[part].resource);
         for (size_t i = 0; i < count; i++) {
-            if (!exists(world_ref(INFRA, "servers", "default", now->names[i]))) {
-                world_delete(now->world, now->found[i]);
+            if (!exists(world_ref(INFRA, "servers", "default", current->names[i]))) {
+                world_delete(current->world, current->found[i]);
             }
         }
     }
-    go_on();
+    run_pool();
 }
 
-static void answer_some(unsigned percent)
+static void report_some(unsigned percent)
 {
     collect_garbage();
     for (size_t part = 0; part < sizeof parts / sizeof parts[0]; part++) {
         size_t count = find(parts[part].group, parts[part].resource);
         for (size_t i = 0; i < count; i++) {
             if (draw(100) < percent) {
-                world_edit(now->world, now->found[i], answer);
-                drop(now->found[i]);
+                world_edit(current->world, current->found[i], answer);
+                drop(current->found[i]);
             }
         }
-        go_on();
+        run_pool();
     }
 }
 
 static void edit_pool(struct tt_object *pool)
 {
     char version[NAME_SIZE];
-    (void)snprintf(version, sizeof version, "%lld", (long long)now->version);
+    (void)snprintf(version, sizeof version, "%lld", (long long)current->version);
     assert_true(tt_json_set(pool->doc, pool->root, "spec.replicas",
-                            yyjson_mut_sint(pool->doc, now->replicas)));
+                            yyjson_mut_sint(pool->doc, current->replicas)));
     assert_true(tt_json_set_str(pool->doc, pool->root, "spec.software.variables.version",
                                 tt_str_c(version)));
 }
 
-/* Members that serve, as the pool sees it. */
+/* Returns the number of serving members according to the pool's status. */
 static size_t serving(size_t *ret_members, int64_t *ret_outdated)
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     const struct tt_object_ref ref = world_ref(INFRA, "serverpools", "default", "web");
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
@@ -220,75 +222,75 @@ static size_t serving(size_t *ret_members, int64_t *ret_outdated)
     return count;
 }
 
-static void live(void)
+static void random_step(void)
 {
     struct tt_object_ref pool = world_ref(INFRA, "serverpools", "default", "web");
     switch (draw(12)) {
     case 0:
-        now->replicas = (int64_t)draw(REPLICAS_MAX + 1);
-        world_edit(now->world, pool, edit_pool);
+        current->replicas = (int64_t)draw(REPLICAS_MAX + 1);
+        world_edit(current->world, pool, edit_pool);
         break;
     case 1:
-        now->version++;
-        world_edit(now->world, pool, edit_pool);
+        current->version++;
+        world_edit(current->world, pool, edit_pool);
         break;
     case 2:
         if (find(INFRA, "servers") > 0) {
-            world_delete(now->world, now->found[draw((unsigned)now->count)]);
-            world_run(now->world); /* that was nobody's decision */
+            world_delete(current->world, current->found[draw((unsigned)current->count)]);
+            world_run(current->world); /* not a decision of the pool, so unchecked */
         }
         break;
     case 3:
-        now->health = 20 + 20 * draw(5);
+        current->health = 20 + 20 * draw(5);
         break;
     case 4:
     case 5:
-        now->world->now_ms += 1000 * draw(10);
+        current->world->now_ms += 1000 * draw(10);
         break;
     default:
-        answer_some(50);
+        report_some(50);
         break;
     }
-    go_on();
+    run_pool();
 }
 
-static void come_to_rest(uint64_t seed)
+static void converge(uint64_t seed)
 {
     size_t members = 0;
     int64_t is_changing = 1;
-    now->health = 100;
+    current->health = 100;
     for (unsigned round = 0; round < ROUNDS_MAX; round++) {
-        now->world->now_ms += 1000;
-        answer_some(100);
+        current->world->now_ms += 1000;
+        report_some(100);
         size_t count = serving(&members, &is_changing);
-        if (!is_changing && count == (size_t)now->replicas && members == count &&
+        if (!is_changing && count == (size_t)current->replicas && members == count &&
             find(INFRA, "servers") == count && find(INFRA, "software") == count &&
             find(INFRA, "loadbalancerbackends") == count) {
             return;
         }
     }
     fail_msg("seed %llu: %zu members, %lld wanted, %zu servers", (unsigned long long)seed, members,
-             (long long)now->replicas, find(INFRA, "servers"));
+             (long long)current->replicas, find(INFRA, "servers"));
 }
 
-static void whatever_happens_it_ends_as_it_should(void **state)
+static void pool_converges_after_random_events(void **state)
 {
     uint64_t first = *state != NULL ? *(uint64_t *)*state : tt_random_u64() % 1000000;
     print_message("seeds from %llu\n", (unsigned long long)first);
     for (uint64_t seed = first; seed < first + RUNS; seed++) {
-        struct play play = {.world = world_new(), .replicas = 2, .health = 80};
-        now = &play;
-        tt_rng_seed(&play.rng, seed);
-        play.world->seed = seed << 20;
-        world_add(play.world, tt_pool_controller_new());
-        world_create(play.world, INFRA "/v1", "ServerPool", "default", POOL);
+        struct scenario scenario = {.world = world_new(), .replicas = 2, .health = 80};
+        current = &scenario;
+        tt_rng_seed(&scenario.rng, seed);
+        scenario.world->seed = seed << 20;
+        world_add(scenario.world, tt_pool_controller_new());
+        world_create(scenario.world, INFRA "/v1", "ServerPool", "default", POOL);
         for (unsigned i = 0; i < STEPS; i++) {
-            play.world->passes = 0;
-            live();
+            scenario.world->passes = 0;
+            random_step();
         }
-        play.world->passes = 0;
-        come_to_rest(seed);
-        world_free(play.world);
+        scenario.world->passes = 0;
+        converge(seed);
+        world_free(scenario.world);
     }
 }
 
@@ -297,6 +299,6 @@ int main(int argc, char **argv)
     uint64_t seed = 0;
     bool is_given = argc > 1 && tt_str_to_u64(tt_str_c(argv[1]), &seed);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_prestate(whatever_happens_it_ends_as_it_should, is_given ? &seed : NULL)};
+        cmocka_unit_test_prestate(pool_converges_after_random_events, is_given ? &seed : NULL)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

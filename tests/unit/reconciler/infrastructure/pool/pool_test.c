@@ -1,12 +1,13 @@
-/* What a pool does, and in which order. */
+/* Tests the actions of a server pool and their order. */
 #include "tests/unit/reconciler/infrastructure/pool/pool_world.h"
 
-/* One of them stops answering, for longer than that may last. Its name, until the next call. */
+/* Makes one server unhealthy for longer than failureSeconds. Returns its name, which is valid until
+ * the next call. */
 static const char *fail_one(struct world *world)
 {
     static struct found found;
     found = find(world, INFRA, "loadbalancerbackends");
-    answers(world, "loadbalancerbackends", "False", found.names[1]);
+    report_status(world, "loadbalancerbackends", "False", found.names[1]);
     assert_string_equal(steps(world), "Serving Failing");
     assert_int_equal(count(world, "servers"), 2);
     world->now_ms += 6000;
@@ -19,13 +20,13 @@ static void each_step_waits_for_the_one_before(void **state)
     struct world *world = *state;
     assert_string_equal(steps(world), "Creating Creating");
     assert_int_equal(count(world, "software"), 0);
-    answers(world, "servers", "True", "");
+    report_status(world, "servers", "True", "");
     assert_string_equal(steps(world), "Installing Installing");
     assert_int_equal(count(world, "loadbalancerbackends"), 0);
-    answers(world, "software", "True", "");
+    report_status(world, "software", "True", "");
     assert_string_equal(steps(world), "Joining Joining");
     assert_int_equal(find(world, "dns.tutti.dev", "dnsrecordsets").count, 0);
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
     assert_int_equal(find(world, "dns.tutti.dev", "dnsrecordsets").count, 1);
 }
@@ -36,56 +37,57 @@ static void a_failed_server_leaves_last(void **state)
     bring_up(world);
     const char *old = fail_one(world);
     assert_string_equal(steps(world), "Creating Serving Failed");
-    answers(world, "dnsrecordsets", "True", ""); /* it does not lead to the old one any more */
-    answers(world, "servers", "True", "");
+    /* The records no longer include the old server. */
+    report_status(world, "dnsrecordsets", "True", "");
+    report_status(world, "servers", "True", "");
     assert_string_equal(steps(world), "Installing Serving Failed");
-    answers(world, "software", "True", "");
+    report_status(world, "software", "True", "");
     assert_string_equal(steps(world), "Joining Serving Failed");
-    answers(world, "loadbalancerbackends", "True", old);
-    assert_string_equal(steps(world), "Serving Serving Failed"); /* the name server comes first */
-    answers(world, "dnsrecordsets", "True", "");
+    report_status(world, "loadbalancerbackends", "True", old);
+    assert_string_equal(steps(world), "Serving Serving Failed"); /* the records are updated first */
+    report_status(world, "dnsrecordsets", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
     assert_int_equal(count(world, "servers"), 2);
     assert_int_equal(find(world, INFRA, "loadbalancerbackends").count, 2);
 }
 
-static int64_t wanted; /* what `want` asks for */
+static int64_t desired_replicas; /* the value that set_replicas() writes */
 
-static void want(struct tt_object *pool)
+static void set_replicas(struct tt_object *pool)
 {
-    assert_true(
-        tt_json_set(pool->doc, pool->root, "spec.replicas", yyjson_mut_sint(pool->doc, wanted)));
+    assert_true(tt_json_set(pool->doc, pool->root, "spec.replicas",
+                            yyjson_mut_sint(pool->doc, desired_replicas)));
 }
 
-/* The name server follows. */
+/* Scales the pool and lets the name server confirm the records. */
 static void scale(struct world *world, int64_t replicas)
 {
-    wanted = replicas;
-    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), want);
+    desired_replicas = replicas;
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), set_replicas);
     world_settle(world);
-    answers(world, "dnsrecordsets", "True", "");
+    report_status(world, "dnsrecordsets", "True", "");
 }
 
-static void allow_time(struct tt_object *pool)
+static void set_timeout(struct tt_object *pool)
 {
     assert_true(tt_json_set(pool->doc, pool->root, "spec.server.timeoutSeconds",
                             yyjson_mut_sint(pool->doc, 7)));
 }
 
-static void allow_no_time(struct tt_object *pool)
+static void clear_timeout(struct tt_object *pool)
 {
     assert_true(tt_json_remove_path(pool->root, "spec.server.timeoutSeconds"));
 }
 
-/* The very same ones. */
-static void servers_hear_how_long_they_may_take_and_when_that_is_over(void **state)
+/* The servers are updated in place. */
+static void server_timeout_is_propagated_and_cleared(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref pool = world_ref(INFRA, "serverpools", "default", "web");
     bring_up(world);
     const struct found found = find(world, INFRA, "servers");
     for (int i = 0; i < 2; i++) {
-        world_edit(world, pool, i == 0 ? allow_time : allow_no_time);
+        world_edit(world, pool, i == 0 ? set_timeout : clear_timeout);
         world_settle(world);
         struct tt_pass *pass = world_pass(world);
         const struct tt_object_ref ref = world_ref(INFRA, "servers", "default", found.names[0]);
@@ -98,9 +100,9 @@ static void servers_hear_how_long_they_may_take_and_when_that_is_over(void **sta
     assert_string_equal(steps(world), "Serving Serving");
 }
 
-/* Clients remember its address for as long as the records say, counted from when it was named last.
- */
-static void one_that_works_leaves_once_its_address_is_forgotten(void **state)
+/* Clients cache a server's address for the records' TTL, counted from when the records last
+ * included it. */
+static void healthy_server_leaves_after_the_dns_ttl(void **state)
 {
     struct world *world = *state;
     bring_up(world);
@@ -119,13 +121,13 @@ static void one_that_works_leaves_once_its_address_is_forgotten(void **state)
     assert_int_equal(count(world, "servers"), 1);
 }
 
-static void a_failure_may_last_to_the_end_of_its_time(void **state)
+static void failure_is_tolerated_for_all_of_failure_seconds(void **state)
 {
     struct world *world = *state;
     bring_up(world);
     const struct found found = find(world, INFRA, "loadbalancerbackends");
-    world->now_ms += 900; /* within a second */
-    answers(world, "loadbalancerbackends", "False", found.names[1]);
+    world->now_ms += 900; /* not on a whole second */
+    report_status(world, "loadbalancerbackends", "False", found.names[1]);
     world->now_ms += 4900;
     world_settle(world);
     assert_string_equal(steps(world), "Serving Failing");
@@ -134,25 +136,25 @@ static void a_failure_may_last_to_the_end_of_its_time(void **state)
     assert_string_equal(steps(world), "Creating Serving Failed");
 }
 
-static void a_silent_balancer_calls_no_failed_server_well(void **state)
+static void unreachable_balancer_does_not_clear_a_failure(void **state)
 {
     struct world *world = *state;
     bring_up(world);
     (void)fail_one(world);
     assert_string_equal(steps(world), "Creating Serving Failed");
-    answers(world, "loadbalancerbackends", "Unknown", "");
+    report_status(world, "loadbalancerbackends", "Unknown", "");
     world->now_ms += 3600000;
     world_settle(world);
     assert_string_equal(steps(world), "Creating Serving Failed");
     assert_int_equal(count(world, "servers"), 3);
 }
 
-static void one_that_comes_back_is_kept(void **state)
+static void recovered_server_is_kept(void **state)
 {
     struct world *world = *state;
     bring_up(world);
     (void)fail_one(world);
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
     assert_int_equal(count(world, "servers"), 2);
 }
@@ -162,12 +164,13 @@ static void drop_balancer(struct tt_object *pool)
     assert_true(tt_json_remove_path(pool->root, "spec.loadBalancer"));
 }
 
-/* Neither when the load balancer is silent, nor, where there is none, the provider. */
-static void while_nobody_knows_nobody_is_replaced(void **state)
+/* No server is replaced while the load balancer is unreachable or, without a load balancer, while
+ * the provider is. */
+static void unknown_health_causes_no_replacement(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    answers(world, "loadbalancerbackends", "Unknown", "");
+    report_status(world, "loadbalancerbackends", "Unknown", "");
     world->now_ms += 3600000;
     world_settle(world);
     assert_string_equal(steps(world), "Serving Serving");
@@ -175,18 +178,18 @@ static void while_nobody_knows_nobody_is_replaced(void **state)
     assert_int_equal(setup(state), 0);
     world = *state;
     world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), drop_balancer);
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
-    answers(world, "servers", "Unknown", "");
+    report_status(world, "servers", "Unknown", "");
     world->now_ms += 3600000;
     world_settle(world);
     assert_string_equal(steps(world), "Serving Serving");
-    answers(world, "servers", "False", "");
+    report_status(world, "servers", "False", "");
     assert_string_equal(steps(world), "Failing Failing");
 }
 
-static void a_pool_can_be_empty_and_goes_with_all_it_made(void **state)
+static void pool_scales_to_zero_and_is_deleted(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref pool = world_ref(INFRA, "serverpools", "default", "web");
@@ -199,7 +202,7 @@ static void a_pool_can_be_empty_and_goes_with_all_it_made(void **state)
     assert_int_equal(count(world, "serverpools"), 0);
 }
 
-static void name_others(struct tt_object *pool)
+static void move_records_and_balancer(struct tt_object *pool)
 {
     assert_true(
         tt_json_set_str(pool->doc, pool->root, "spec.records.name", TT_STR("shop")) &&
@@ -218,7 +221,7 @@ static void assert_records(struct world *world, const char *name, const char *ke
     tt_pass_free(pass);
 }
 
-static void sign(struct tt_object *pool)
+static void change_tsig_key(struct tt_object *pool)
 {
     assert_true(
         tt_json_set_str(pool->doc, pool->root, "spec.records.tsigSecretRef.name", TT_STR("new")));
@@ -226,7 +229,7 @@ static void sign(struct tt_object *pool)
 
 #define ACCOUNT "aws.credentialsSecretRef.name"
 
-static void rent_a_zone(struct tt_object *pool)
+static void use_hosted_zone(struct tt_object *pool)
 {
     assert_true(
         tt_json_remove_path(pool->root, "spec.records.server") &&
@@ -250,20 +253,21 @@ static void assert_account(struct world *world, const char *name)
     tt_pass_free(pass);
 }
 
-/* Where records lie and to whom a backend belongs cannot be changed: others take their place. */
+/* The location of records and the load balancer of a backend are immutable, so those objects are
+ * replaced. */
 static void a_pool_moves_to_other_records_and_another_balancer(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref pool = world_ref(INFRA, "serverpools", "default", "web");
     bring_up(world);
-    world_edit(world, pool, name_others);
+    world_edit(world, pool, move_records_and_balancer);
     world_settle(world);
     assert_records(world, "shop", "key");
     assert_string_equal(steps(world), "Creating Serving Serving");
-    world_edit(world, pool, sign);
+    world_edit(world, pool, change_tsig_key);
     world_settle(world);
     assert_records(world, "shop", "new");
-    world_edit(world, pool, rent_a_zone);
+    world_edit(world, pool, use_hosted_zone);
     world_settle(world);
     assert_account(world, "old");
     world_edit(world, pool, change_account);
@@ -282,8 +286,8 @@ static void allow_two(struct tt_object *quota)
     }
 }
 
-/* What the pool may not make keeps it from nothing else: it tells what it sees, and goes away. */
-static void a_pool_that_may_not_make_more_does_the_rest(void **state)
+/* A rejected creation blocks nothing else: the pool still updates its status and can be deleted. */
+static void pool_keeps_working_when_creation_is_rejected(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref pool = world_ref(INFRA, "serverpools", "default", "web");
@@ -294,14 +298,14 @@ static void a_pool_that_may_not_make_more_does_the_rest(void **state)
     assert_string_equal(steps(world), "Serving Failed");
     assert_true(world_has_event(world, "Warning Refused"));
     assert_int_equal(count(world, "servers"), 2);
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
     world_delete(world, pool);
     world_settle(world);
     assert_int_equal(count(world, "serverpools"), 0);
 }
 
-static void name_a_cloud(struct tt_object *pool)
+static void add_cloud_location(struct tt_object *pool)
 {
     yyjson_mut_val *list = yyjson_mut_arr(pool->doc), *cloud = yyjson_mut_obj(pool->doc);
     assert_true(tt_json_put_str(pool->doc, cloud, TT_STR("provider"), TT_STR("cloud")) &&
@@ -324,37 +328,39 @@ static size_t in_cloud(struct world *world)
     return in_cloud;
 }
 
-/* The hall can make nothing any more: the cloud does, one after the other, and the hall's go. */
-static void what_cannot_be_made_here_is_made_elsewhere(void **state)
+/* The primary location cannot create servers, so the cloud creates them one at a time and the stuck
+ * ones are removed. */
+static void creation_falls_back_to_an_additional_location(void **state)
 {
     struct world *world = *state;
-    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), name_a_cloud);
-    answers(world, "servers", "False", ""); /* for as long as the clock runs */
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), add_cloud_location);
+    report_status(world, "servers", "False", ""); /* for an indefinite time */
     assert_int_equal(count(world, "servers"), 3);
     assert_int_equal(in_cloud(world), 1);
-    answers(world, "servers", "False", ""); /* neither can the cloud: nobody tries without end */
+    report_status(world, "servers", "False", ""); /* the cloud fails too: attempts are bounded */
     assert_int_equal(count(world, "servers"), 3);
-    answers(world, "servers", "True", "");
+    report_status(world, "servers", "True", "");
     bring_up(world);
     assert_int_equal(count(world, "servers"), 2);
 }
 
-static void ask_for_health(struct tt_object *pool)
+static void enable_health_check(struct tt_object *pool)
 {
     static const struct {
         const char *field;
         int64_t value;
-    } wish[] = {{"port", 80}, {"periodSeconds", 1}, {"failureThreshold", 3}};
+    } settings[] = {{"port", 80}, {"periodSeconds", 1}, {"failureThreshold", 3}};
     yyjson_mut_val *check = yyjson_mut_obj(pool->doc);
-    for (size_t i = 0; i < sizeof wish / sizeof wish[0]; i++) {
-        assert_true(tt_json_put_i64(pool->doc, check, tt_str_c(wish[i].field), wish[i].value));
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        assert_true(
+            tt_json_put_i64(pool->doc, check, tt_str_c(settings[i].field), settings[i].value));
     }
     assert_true(tt_json_put_i64(pool->doc, check, TT_STR("successThreshold"), 1));
     assert_true(tt_json_set(pool->doc, pool->root, "spec.healthCheck", check));
 }
 
-/* What the checks have found: the health of the first server, and of the second. */
-static void find_health(struct world *world, const char *first, const char *second)
+/* Completes the health check with the given results for the first and the second server. */
+static void report_health(struct world *world, const char *first, const char *second)
 {
     char text[TEXT_SIZE];
     const struct found servers = find(world, INFRA, "servers");
@@ -365,44 +371,44 @@ static void find_health(struct world *world, const char *first, const char *seco
     world_end_effect(world, world_ref(INFRA, "serverpools", "default", "web"), "check", 0, text);
 }
 
-static void who_fails_its_checks_is_replaced_and_doubt_fails_nobody(void **state)
+static void only_failed_checks_cause_a_replacement(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), ask_for_health);
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), enable_health_check);
     world_settle(world);
-    world->now_ms += 3600000; /* nobody has been asked yet */
+    world->now_ms += 3600000; /* no check has completed yet */
     world_settle(world);
     assert_string_equal(steps(world), "Serving Serving");
-    find_health(world, "Healthy", "Healthy");
+    report_health(world, "Healthy", "Healthy");
     assert_string_equal(steps(world), "Serving Serving");
-    find_health(world, "Healthy", "Unhealthy");
+    report_health(world, "Healthy", "Unhealthy");
     assert_string_equal(steps(world), "Serving Failing");
     world->now_ms += 6000;
     world_settle(world);
     assert_string_equal(steps(world), "Creating Serving Failed");
 }
 
-static void ask_seldom(struct tt_object *pool)
+static void enable_hourly_check(struct tt_object *pool)
 {
-    ask_for_health(pool);
+    enable_health_check(pool);
     assert_true(tt_json_set(pool->doc, pool->root, "spec.healthCheck.periodSeconds",
                             yyjson_mut_sint(pool->doc, 3600)));
 }
 
-static void checks_last_until_they_can_know(void **state)
+static void check_timeout_covers_the_failure_threshold(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref(INFRA, "serverpools", "default", "web");
     bring_up(world);
-    world_edit(world, ref, ask_seldom);
+    world_edit(world, ref, enable_hourly_check);
     world_settle(world);
     struct tt_pass *pass = world_pass(world);
     assert_true(world_effect(pass, ref, "check").timeout_ms > 3u * 3600 * 1000);
     tt_pass_free(pass);
 }
 
-static void ask_agents(struct tt_object *pool)
+static void enable_agent_check(struct tt_object *pool)
 {
     yyjson_mut_val *check = yyjson_mut_obj(pool->doc);
     assert_true(
@@ -411,23 +417,23 @@ static void ask_agents(struct tt_object *pool)
         tt_json_set(pool->doc, pool->root, "spec.healthCheck.agent", yyjson_mut_true(pool->doc)));
 }
 
-/* The pool looks at nodes once a period. */
-static void node_is(struct world *world, const char *name, const char *status)
+/* Sets a node's Ready status and advances time by one period, because the pool polls nodes. */
+static void set_node_status(struct world *world, const char *name, const char *status)
 {
     ready_status = status;
-    world_edit(world, world_ref("", "nodes", "", name), answer);
+    world_edit(world, world_ref("", "nodes", "", name), set_status);
     world->now_ms += 5000;
     world_settle(world);
 }
 
-/* Its node has its name. */
-static void an_agent_tells_whether_its_server_works(void **state)
+/* A server's node has the same name as the server. */
+static void agent_status_determines_server_health(void **state)
 {
     struct world *world = *state;
-    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), ask_agents);
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
-    answers(world, "loadbalancerbackends", "True", "");
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), enable_agent_check);
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Joining Joining");
     const struct found servers = find(world, INFRA, "servers");
     for (size_t i = 0; i < servers.count; i++) {
@@ -435,48 +441,47 @@ static void an_agent_tells_whether_its_server_works(void **state)
         (void)snprintf(node, sizeof node, "{\"metadata\":{\"name\":\"%s\"}}", servers.names[i]);
         world_create(world, "v1", "Node", "", node);
     }
-    node_is(world, servers.names[0], "True");
+    set_node_status(world, servers.names[0], "True");
     assert_string_equal(steps(world), "Joining Serving");
-    node_is(world, servers.names[1], "True");
+    set_node_status(world, servers.names[1], "True");
     assert_string_equal(steps(world), "Serving Serving");
-    node_is(world, servers.names[0], "Unknown"); /* the agent is silent */
+    set_node_status(world, servers.names[0], "Unknown"); /* the agent is unreachable */
     assert_string_equal(steps(world), "Serving Failing");
     world->now_ms += 5000;
     world_settle(world);
     assert_string_equal(steps(world), "Creating Serving Failed");
 }
 
-static void a_new_server_serves_once_it_answers_its_checks(void **state)
+static void new_server_serves_once_it_passes_its_checks(void **state)
 {
     struct world *world = *state;
-    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), ask_for_health);
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), enable_health_check);
     world_settle(world);
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
-    answers(world, "loadbalancerbackends", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Joining Joining");
-    find_health(world, "Healthy", "Unhealthy");
+    report_health(world, "Healthy", "Unhealthy");
     assert_string_equal(steps(world), "Joining Serving");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(what_cannot_be_made_here_is_made_elsewhere),
-        TEST(each_step_waits_for_the_one_before),
-        TEST(a_failed_server_leaves_last),
-        TEST(servers_hear_how_long_they_may_take_and_when_that_is_over),
-        TEST(one_that_works_leaves_once_its_address_is_forgotten),
-        TEST(a_failure_may_last_to_the_end_of_its_time),
-        TEST(a_silent_balancer_calls_no_failed_server_well),
-        TEST(one_that_comes_back_is_kept),
-        TEST(while_nobody_knows_nobody_is_replaced),
-        TEST(who_fails_its_checks_is_replaced_and_doubt_fails_nobody),
-        TEST(a_new_server_serves_once_it_answers_its_checks),
-        TEST(an_agent_tells_whether_its_server_works),
-        TEST(checks_last_until_they_can_know),
-        TEST(a_pool_moves_to_other_records_and_another_balancer),
-        TEST(a_pool_that_may_not_make_more_does_the_rest),
-        TEST(a_pool_can_be_empty_and_goes_with_all_it_made)};
+    const struct CMUnitTest tests[] = {TEST(creation_falls_back_to_an_additional_location),
+                                       TEST(each_step_waits_for_the_one_before),
+                                       TEST(a_failed_server_leaves_last),
+                                       TEST(server_timeout_is_propagated_and_cleared),
+                                       TEST(healthy_server_leaves_after_the_dns_ttl),
+                                       TEST(failure_is_tolerated_for_all_of_failure_seconds),
+                                       TEST(unreachable_balancer_does_not_clear_a_failure),
+                                       TEST(recovered_server_is_kept),
+                                       TEST(unknown_health_causes_no_replacement),
+                                       TEST(only_failed_checks_cause_a_replacement),
+                                       TEST(new_server_serves_once_it_passes_its_checks),
+                                       TEST(agent_status_determines_server_health),
+                                       TEST(check_timeout_covers_the_failure_threshold),
+                                       TEST(a_pool_moves_to_other_records_and_another_balancer),
+                                       TEST(pool_keeps_working_when_creation_is_rejected),
+                                       TEST(pool_scales_to_zero_and_is_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,9 @@
-/* A pool in a world of its own, where the test plays the machines, Ansible, the load balancer and
- * the name server.
+/* Provides a test world with one server pool. The test acts as the machines, Ansible, the load
+ * balancer and the name server.
  *
- * Ownership: the world is the test's state. Thread: the test's. Errors: assertions of cmocka. */
+ * Ownership: the world is the test's state.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_INFRASTRUCTURE_POOL_POOL_WORLD_H
 #define TESTS_UNIT_RECONCILER_INFRASTRUCTURE_POOL_POOL_WORLD_H
 
@@ -33,7 +35,7 @@ static inline int teardown(void **state)
     return 0;
 }
 
-/* "Step Step …" of the members as the status tells them, the earlier steps first. */
+/* Returns the members' steps from the pool's status as "Step Step ...", earlier steps first. */
 static inline const char *steps(struct world *world)
 {
     static char text[TEXT_SIZE];
@@ -59,14 +61,14 @@ static inline const char *steps(struct world *world)
     return text;
 }
 
-/* The objects of a resource. */
+/* The names of a resource's objects. */
 struct found {
     char names[SERVERS_MAX][NAME_SIZE];
     size_t count;
 };
-static const char *ready_status; /* what `answer` says */
+static const char *ready_status; /* the Ready status that set_status() writes */
 
-static inline int note_name(void *ctx, const struct tt_view *view, struct tt_err *err)
+static inline int record_name(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct found *found = ctx;
     (void)err;
@@ -80,12 +82,12 @@ static inline struct found find(struct world *world, const char *group, const ch
     struct found found = {.count = 0};
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref all = world_ref(group, resource, "default", "");
-    assert_int_equal(tt_pass_each(pass, &all, note_name, &found, NULL), 0);
+    assert_int_equal(tt_pass_each(pass, &all, record_name, &found, NULL), 0);
     tt_pass_free(pass);
     return found;
 }
 
-static inline void answer(struct tt_object *object)
+static inline void set_status(struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", ready_status, "Said", TT_STR("so")};
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
@@ -105,17 +107,18 @@ static inline void answer(struct tt_object *object)
                                               tt_json_copy(object->doc, values)));
 }
 
-/* All objects of a resource, but one, answer with this status; then the pool goes on. */
-static inline void answers(struct world *world, const char *resource, const char *status,
-                           const char *but)
+/* Sets the Ready status of all objects of `resource` except the one named `except`, then settles
+ * the world. */
+static inline void report_status(struct world *world, const char *resource, const char *status,
+                                 const char *except)
 {
     bool is_record = strcmp(resource, "dnsrecordsets") == 0;
     const char *group = is_record ? "dns.tutti.dev" : INFRA;
     const struct found found = find(world, group, resource);
     ready_status = status;
     for (size_t i = 0; i < found.count; i++) {
-        if (strcmp(found.names[i], but) != 0) {
-            world_edit(world, world_ref(group, resource, "default", found.names[i]), answer);
+        if (strcmp(found.names[i], except) != 0) {
+            world_edit(world, world_ref(group, resource, "default", found.names[i]), set_status);
         }
     }
     world_settle(world);
@@ -128,10 +131,10 @@ static inline size_t count(struct world *world, const char *resource)
 
 static inline void bring_up(struct world *world)
 {
-    answers(world, "servers", "True", "");
-    answers(world, "software", "True", "");
-    answers(world, "loadbalancerbackends", "True", "");
-    answers(world, "dnsrecordsets", "True", "");
+    report_status(world, "servers", "True", "");
+    report_status(world, "software", "True", "");
+    report_status(world, "loadbalancerbackends", "True", "");
+    report_status(world, "dnsrecordsets", "True", "");
     assert_string_equal(steps(world), "Serving Serving");
 }
 

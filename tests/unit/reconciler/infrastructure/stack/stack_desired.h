@@ -1,130 +1,138 @@
-/* What a play's user declares: the stack "shop" as plain values, drawn by chance, and its JSON
- * text.
+/* Models the desired state in a randomized scenario: the Stack "shop" as randomly generated plain
+ * values, and its JSON text.
  *
- * Each object carries the text "t", its own or that of a resource before it, where it cannot be
- * changed: another text is another object. Objects m0, m1 … are the stack's, n00, n01 … those of
- * the inner stack m0. What is protected stays listed until it has been protected no more, as
- * admission would have it.
+ * Each object carries a text "t" in an immutable field, either its own or that of an earlier
+ * resource, so changing the text replaces the object. Objects m0, m1, ... belong to the Stack; n00,
+ * n01, ... belong to the nested Stack m0. A protected resource stays listed until its protection is
+ * removed, as admission requires.
  *
- * Ownership: plain values. Thread: the test's. Errors: assertions of cmocka. */
+ * Ownership: plain values.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_INFRASTRUCTURE_STACK_STACK_DESIRED_H
 #define TESTS_UNIT_RECONCILER_INFRASTRUCTURE_STACK_STACK_DESIRED_H
 
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
 enum { PARTS = 5, INNERS = 2, TEXTS = 4, BAD = 3, SPEC_SIZE_MAX = 16 << 10, NAME_SIZE = 32 };
-/* A map; a workload that becomes ready some time or, with the text BAD, never; work that ends, with
- * BAD as a failure; a stack of maps. */
-enum part_kind { PART_MAP, PART_WEB, PART_JOB, PART_STACK, PART_KINDS };
-static const char *const plurals[PART_KINDS] = {"configmaps", "deployments", "jobs", "stacks"};
+/* The kinds of resources: a ConfigMap; a Deployment that eventually becomes ready, or never if its
+ * text is BAD; a Job that finishes, and fails if its text is BAD; a nested Stack of ConfigMaps. */
+enum resource_kind { KIND_MAP, KIND_WEB, KIND_JOB, KIND_STACK, KIND_COUNT };
+static const char *const plurals[KIND_COUNT] = {"configmaps", "deployments", "jobs", "stacks"};
 
-struct manner {
+struct lifecycle {
     bool is_listed;     /* in the spec */
-    bool is_made_first; /* its successors are */
+    bool creates_first; /* replacementPolicy: CreateFirst */
     bool is_protected;
     bool is_retained;
     bool may_adopt;
 };
 struct part {
-    struct manner is;
-    enum part_kind kind;
-    char alias;    /* how its resource's name begins: the object may be listed under another */
-    int source;    /* the resource whose text it has; -1: its own */
-    int need;      /* the resource that it names in dependsOn; -1: none */
-    unsigned text; /* its own */
-    struct manner inner[INNERS];
+    struct lifecycle lifecycle;
+    enum resource_kind kind;
+    /* First letter of the resource name. The same object may be listed under another name. */
+    char alias;
+    int source;     /* resource whose text it uses; -1: its own */
+    int dependency; /* resource in dependsOn; -1: none */
+    unsigned text;  /* its own text */
+    struct lifecycle inner[INNERS];
 };
 struct wish {
-    struct part parts[PARTS];
-    bool goes_back; /* when it cannot be brought up */
+    struct part resources[PARTS];
+    bool rolls_back; /* failurePolicy is rollback */
 };
 
-/* How much a wish asks for, in percent. */
-struct mood {
+/* Probabilities, in percent, for generating a desired state, and the number of texts to choose
+ * from. */
+struct profile {
     unsigned listed, guarded, adopting, texts;
 };
-static const struct mood any_mood = {80, 15, 50, TEXTS};
-static const struct mood good_mood = {80, 0, 100, BAD}; /* nothing stands in its way */
+static const struct profile any_profile = {80, 15, 50, TEXTS};
+static const struct profile good_profile = {80, 0, 100, BAD}; /* always able to become ready */
 
-static inline struct manner draw_manner(struct tt_rng *rng, const struct mood *mood,
-                                        const struct manner *before)
+static inline struct lifecycle draw_lifecycle(struct tt_rng *rng, const struct profile *profile,
+                                              const struct lifecycle *before)
 {
-    bool must_stay = before->is_listed && before->is_protected;
-    return (struct manner){.is_listed = must_stay || tt_rng_below(rng, 100) < mood->listed,
-                           .is_made_first = tt_rng_below(rng, 2) == 0,
-                           .is_protected = tt_rng_below(rng, 100) < mood->guarded,
-                           .is_retained = tt_rng_below(rng, 100) < mood->guarded,
-                           .may_adopt = tt_rng_below(rng, 100) < mood->adopting};
+    bool must_keep = before->is_listed && before->is_protected;
+    return (struct lifecycle){.is_listed = must_keep || tt_rng_below(rng, 100) < profile->listed,
+                              .creates_first = tt_rng_below(rng, 2) == 0,
+                              .is_protected = tt_rng_below(rng, 100) < profile->guarded,
+                              .is_retained = tt_rng_below(rng, 100) < profile->guarded,
+                              .may_adopt = tt_rng_below(rng, 100) < profile->adopting};
 }
 
-static inline bool holds_protected(const struct part *part)
+static inline bool holds_protected(const struct part *resource)
 {
-    bool is_any = part->is.is_listed && part->is.is_protected;
-    for (int j = 0; part->is.is_listed && part->kind == PART_STACK && j < INNERS; j++) {
-        is_any |= part->inner[j].is_listed && part->inner[j].is_protected;
+    bool is_any = resource->lifecycle.is_listed && resource->lifecycle.is_protected;
+    for (int j = 0; resource->lifecycle.is_listed && resource->kind == KIND_STACK && j < INNERS;
+         j++) {
+        is_any |= resource->inner[j].is_listed && resource->inner[j].is_protected;
     }
     return is_any;
 }
 
-static inline int draw_other(struct tt_rng *rng, const struct wish *wish, int below)
+static inline int draw_other(struct tt_rng *rng, const struct wish *desired, int below)
 {
     int other =
         below > 0 && tt_rng_below(rng, 2) == 0 ? (int)tt_rng_below(rng, (uint64_t)below) : -1;
-    return other >= 0 && wish->parts[other].is.is_listed ? other : -1;
+    return other >= 0 && desired->resources[other].lifecycle.is_listed ? other : -1;
 }
 
-static inline void draw_wish(struct tt_rng *rng, const struct mood *mood, struct wish *wish)
+static inline void draw_desired(struct tt_rng *rng, const struct profile *profile,
+                                struct wish *desired)
 {
-    const struct wish before = *wish;
-    wish->goes_back = tt_rng_below(rng, 3) > 0;
+    const struct wish before = *desired;
+    desired->rolls_back = tt_rng_below(rng, 3) > 0;
     for (int i = 0; i < PARTS; i++) {
-        const struct part *old = &before.parts[i];
-        struct part *part = &wish->parts[i];
-        bool must_stay = holds_protected(old);
-        part->is = draw_manner(rng, mood, &old->is);
-        part->is.is_listed |= must_stay;
-        part->kind = must_stay ? old->kind : (enum part_kind)tt_rng_below(rng, PART_KINDS);
-        part->alias = must_stay ? old->alias : "ab"[tt_rng_below(rng, 8) == 0];
-        part->source = draw_other(rng, wish, i);
-        part->need = draw_other(rng, wish, i);
-        part->text = (unsigned)tt_rng_below(rng, mood->texts);
+        const struct part *old = &before.resources[i];
+        struct part *resource = &desired->resources[i];
+        bool must_keep = holds_protected(old);
+        resource->lifecycle = draw_lifecycle(rng, profile, &old->lifecycle);
+        resource->lifecycle.is_listed |= must_keep;
+        resource->kind = must_keep ? old->kind : (enum resource_kind)tt_rng_below(rng, KIND_COUNT);
+        resource->alias = must_keep ? old->alias : "ab"[tt_rng_below(rng, 8) == 0];
+        resource->source = draw_other(rng, desired, i);
+        resource->dependency = draw_other(rng, desired, i);
+        resource->text = (unsigned)tt_rng_below(rng, profile->texts);
         for (int j = 0; j < INNERS; j++) {
-            static const struct manner none;
-            bool was_there = old->is.is_listed && old->kind == PART_STACK;
-            part->inner[j] = draw_manner(rng, mood, was_there ? &old->inner[j] : &none);
+            static const struct lifecycle none;
+            bool existed = old->lifecycle.is_listed && old->kind == KIND_STACK;
+            resource->inner[j] = draw_lifecycle(rng, profile, existed ? &old->inner[j] : &none);
         }
     }
 }
 
-static inline unsigned text_of(const struct wish *wish, int part)
+static inline unsigned text_of(const struct wish *desired, int resource)
 {
-    while (wish->parts[part].source >= 0) {
-        part = wish->parts[part].source;
+    while (desired->resources[resource].source >= 0) {
+        resource = desired->resources[resource].source;
     }
-    return wish->parts[part].text;
+    return desired->resources[resource].text;
 }
 
-/* What the wish says of an object, by kind and name ("m1", or its successor "m1-2"); NULL: nothing.
- */
-static inline const struct manner *manner_of(const struct wish *wish, struct tt_str plural,
-                                             struct tt_str name)
+/* Returns the lifecycle settings of an object, given its resource and name ("m1", or its
+ * replacement "m1-2"). Returns NULL if the desired state does not list it. */
+static inline const struct lifecycle *lifecycle_of(const struct wish *desired, struct tt_str plural,
+                                                   struct tt_str name)
 {
-    const struct part *part = &wish->parts[name.ptr[1] - '0'];
-    const struct manner *is = name.ptr[0] == 'm' ? &part->is : &part->inner[name.ptr[2] - '0'];
+    const struct part *resource = &desired->resources[name.ptr[1] - '0'];
+    const struct lifecycle *lifecycle =
+        name.ptr[0] == 'm' ? &resource->lifecycle : &resource->inner[name.ptr[2] - '0'];
     bool is_kind = name.ptr[0] == 'm'
-                       ? tt_str_eq_c(plural, plurals[part->kind])
-                       : part->kind == PART_STACK && tt_str_eq_c(plural, plurals[PART_MAP]);
-    return part->is.is_listed && is_kind && is->is_listed ? is : NULL;
+                       ? tt_str_eq_c(plural, plurals[resource->kind])
+                       : resource->kind == KIND_STACK && tt_str_eq_c(plural, plurals[KIND_MAP]);
+    return resource->lifecycle.is_listed && is_kind && lifecycle->is_listed ? lifecycle : NULL;
 }
 
-/* ---- as JSON ---- */
+/* ---- JSON ---- */
 
-static inline void write_manner(struct tt_buf *to, const struct manner *is)
+static inline void write_lifecycle(struct tt_buf *to, const struct lifecycle *lifecycle)
 {
-    tt_buf_printf(to, "%s%s%s%s", is->is_made_first ? "\"replacementPolicy\":\"CreateFirst\"," : "",
-                  is->is_protected ? "\"protect\":true," : "",
-                  is->is_retained ? "\"deletionPolicy\":\"Retain\"," : "",
-                  is->may_adopt ? "\"adopt\":true," : "");
+    tt_buf_printf(to, "%s%s%s%s",
+                  lifecycle->creates_first ? "\"replacementPolicy\":\"CreateFirst\"," : "",
+                  lifecycle->is_protected ? "\"protect\":true," : "",
+                  lifecycle->is_retained ? "\"deletionPolicy\":\"Retain\"," : "",
+                  lifecycle->may_adopt ? "\"adopt\":true," : "");
 }
 
 static inline void write_map(struct tt_buf *to, const char *name, const char *text)
@@ -138,22 +146,23 @@ static inline void write_map(struct tt_buf *to, const char *name, const char *te
 
 #define POD "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]"
 
-static inline void write_inner(struct tt_buf *to, const struct wish *wish, int i, const char *text)
+static inline void write_inner(struct tt_buf *to, const struct wish *desired, int i,
+                               const char *text)
 {
-    const struct part *part = &wish->parts[i];
+    const struct part *resource = &desired->resources[i];
     bool is_first = true;
     tt_buf_printf(to,
                   "\"object\":{\"apiVersion\":\"" STACK "\",\"kind\":\"Stack\",\"metadata\":{"
                   "\"name\":\"m%d\",\"annotations\":{\"t\":\"%s\"}},\"spec\":{\"parameters\":{"
                   "\"t\":\"%s\"},\"failurePolicy\":\"%s\",\"progressDeadlineSeconds\":20,"
                   "\"resources\":[",
-                  i, text, text, wish->goes_back ? "Rollback" : "Keep");
+                  i, text, text, desired->rolls_back ? "Rollback" : "Keep");
     for (int j = 0; j < INNERS; j++) {
         char name[NAME_SIZE];
         (void)snprintf(name, sizeof name, "n%d%d", i, j);
-        if (part->inner[j].is_listed) {
+        if (resource->inner[j].is_listed) {
             tt_buf_printf(to, "%s{\"name\":\"%s\",", is_first ? "" : ",", name);
-            write_manner(to, &part->inner[j]);
+            write_lifecycle(to, &resource->inner[j]);
             write_map(to, name, "${parameters.t}");
             is_first = false;
         }
@@ -161,26 +170,27 @@ static inline void write_inner(struct tt_buf *to, const struct wish *wish, int i
     tt_buf_c(to, "]}}}");
 }
 
-static inline void write_part(struct tt_buf *to, const struct wish *wish, int i)
+static inline void write_part(struct tt_buf *to, const struct wish *desired, int i)
 {
-    const struct part *part = &wish->parts[i];
+    const struct part *resource = &desired->resources[i];
     char name[NAME_SIZE], text[64];
     (void)snprintf(name, sizeof name, "m%d", i);
-    (void)snprintf(text, sizeof text, "%u", part->text);
-    if (part->source >= 0) {
+    (void)snprintf(text, sizeof text, "%u", resource->text);
+    if (resource->source >= 0) {
         (void)snprintf(text, sizeof text, "${%c%d.metadata.annotations.t}",
-                       wish->parts[part->source].alias, part->source);
+                       desired->resources[resource->source].alias, resource->source);
     }
-    tt_buf_printf(to, "{\"name\":\"%c%d\",", part->alias, i);
-    if (part->need >= 0) {
-        tt_buf_printf(to, "\"dependsOn\":[\"%c%d\"],", wish->parts[part->need].alias, part->need);
+    tt_buf_printf(to, "{\"name\":\"%c%d\",", resource->alias, i);
+    if (resource->dependency >= 0) {
+        tt_buf_printf(to, "\"dependsOn\":[\"%c%d\"],",
+                      desired->resources[resource->dependency].alias, resource->dependency);
     }
-    write_manner(to, &part->is);
-    if (part->kind == PART_MAP) {
+    write_lifecycle(to, &resource->lifecycle);
+    if (resource->kind == KIND_MAP) {
         write_map(to, name, text);
-    } else if (part->kind == PART_STACK) {
-        write_inner(to, wish, i, text);
-    } else if (part->kind == PART_WEB) {
+    } else if (resource->kind == KIND_STACK) {
+        write_inner(to, desired, i, text);
+    } else if (resource->kind == KIND_WEB) {
         tt_buf_printf(
             to,
             "\"object\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{"
@@ -198,17 +208,17 @@ static inline void write_part(struct tt_buf *to, const struct wish *wish, int i)
     }
 }
 
-static inline void write_wish(struct tt_buf *to, const struct wish *wish)
+static inline void write_desired(struct tt_buf *to, const struct wish *desired)
 {
     bool is_first = true;
     tt_buf_printf(to,
                   "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"%s\","
                   "\"progressDeadlineSeconds\":30,\"driftLimit\":2,\"resources\":[",
-                  wish->goes_back ? "Rollback" : "Keep");
+                  desired->rolls_back ? "Rollback" : "Keep");
     for (int i = 0; i < PARTS; i++) {
-        if (wish->parts[i].is.is_listed) {
+        if (desired->resources[i].lifecycle.is_listed) {
             tt_buf_c(to, is_first ? "" : ",");
-            write_part(to, wish, i);
+            write_part(to, desired, i);
             is_first = false;
         }
     }
@@ -216,17 +226,18 @@ static inline void write_wish(struct tt_buf *to, const struct wish *wish)
     assert_true(tt_buf_ok(to));
 }
 
-/* ---- small things that are about all of it ---- */
+/* ---- helpers ---- */
 
-/* Whether the wish is about the object that a row of that name is about, also while another object
- * has its place: "m1-2" is what a1 calls it, b1 means "m1". row: "" if there is none. */
-static inline bool is_meant(const struct wish *wish, const char *name, struct tt_str row,
-                            bool is_replaced)
+/* Reports whether the desired state refers to the object of the inventory row named `row` ("" if
+ * there is none), even while the object is being replaced. For example, resource a1 may refer to
+ * "m1-2" while b1 refers to "m1". */
+static inline bool refers_to(const struct wish *desired, const char *name, struct tt_str row,
+                             bool is_replaced)
 {
     if (row.len == 0 || name[0] != 'm') {
         return !is_replaced;
     }
-    bool is_alias = row.ptr[0] == wish->parts[name[1] - '0'].alias;
+    bool is_alias = row.ptr[0] == desired->resources[name[1] - '0'].alias;
     return is_replaced ? is_alias && tt_str_find(row, '@') < 0
                        : is_alias || strchr(name, '-') == NULL;
 }

@@ -1,41 +1,49 @@
-/* What a Stack's reconciler remembers never changes what it does: on any sequence of edits,
- * deletions, other specs and lost commits, one that remembers plans byte for byte what one plans
- * that looks at everything. A seed repeats a run: stack_memory_test SEED. */
+/* Tests that the Stack controller's cache never changes its behaviour. For any sequence of edits,
+ * deletions, spec changes and lost commits, a controller with a warm cache writes the same bytes as
+ * a new one that reads everything. To repeat a run: stack_memory_test SEED. */
 #include "reconciler/infrastructure/infrastructure.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define KEY "default/s"
-enum { RUNS = 3, ROUNDS = 16, PARTS = 70, TEXTS = 3, SPEC_SIZE_MAX = 64 << 10, NAME_SIZE = 16 };
+enum {
+    RUNS = 3,
+    ROUNDS = 16,
+    RESOURCE_COUNT = 70,
+    TEXTS = 3,
+    SPEC_SIZE_MAX = 64 << 10,
+    NAME_SIZE = 16
+};
 
-struct play {
+struct scenario {
     struct world *world;
     struct tt_rng rng;
 };
-static struct play *now; /* for callbacks that have no context */
+static struct scenario *current; /* for callbacks without a context */
 
 static unsigned draw(unsigned below)
 {
-    return (unsigned)tt_rng_below(&now->rng, below);
+    return (unsigned)tt_rng_below(&current->rng, below);
 }
 
-static bool is_served(unsigned part) /* a Deployment: ready when its status says so */
+static bool is_deployment(unsigned number) /* ready only when its status reports it */
 {
-    return part % 9 == 4;
+    return number % 9 == 4;
 }
 
-static struct tt_object_ref ref_of(unsigned part, char name[NAME_SIZE])
+static struct tt_object_ref ref_of(unsigned number, char name[NAME_SIZE])
 {
-    (void)snprintf(name, NAME_SIZE, "m%u", part);
-    return is_served(part) ? world_ref("apps", "deployments", "default", name)
-                           : world_ref("", "configmaps", "default", name);
+    (void)snprintf(name, NAME_SIZE, "m%u", number);
+    return is_deployment(number) ? world_ref("apps", "deployments", "default", name)
+                                 : world_ref("", "configmaps", "default", name);
 }
 
-/* Each resource has a text: a new one, that of an earlier resource, or that of an object beside. */
+/* Writes a random spec. Each resource has a text: its own, an earlier resource's, or that of an
+ * object outside the Stack. */
 static void write_spec(struct tt_buf *text)
 {
     tt_buf_c(text, "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"Keep\","
                    "\"resources\":[");
-    for (unsigned i = 0; i < PARTS; i++) {
+    for (unsigned i = 0; i < RESOURCE_COUNT; i++) {
         tt_buf_printf(
             text, "%s{\"name\":\"m%u\",%s\"object\":{\"metadata\":{\"annotations\":{\"t\":",
             i > 0 ? "," : "", i, draw(2) > 0 ? "\"replacementPolicy\":\"CreateFirst\"," : "");
@@ -47,7 +55,7 @@ static void write_spec(struct tt_buf *text)
         } else {
             tt_buf_printf(text, "\"%u\"", draw(TEXTS));
         }
-        tt_buf_c(text, is_served(i)
+        tt_buf_c(text, is_deployment(i)
                            ? "}},\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"spec\":{"
                              "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{"
                              "\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{"
@@ -83,7 +91,7 @@ static void change_text(struct tt_object *object)
         tt_json_set_str(object->doc, object->root, "metadata.annotations.t", tt_str_c(text)));
 }
 
-/* All pods are there, or none is. */
+/* Sets a status in which either all pods are available or none is. */
 static void change_status(struct tt_object *object)
 {
     static const char *const counts[] = {"status.replicas", "status.updatedReplicas",
@@ -100,7 +108,7 @@ static void change_status(struct tt_object *object)
 
 static bool exists(struct tt_object_ref ref)
 {
-    struct tt_pass *pass = world_pass(now->world);
+    struct tt_pass *pass = world_pass(current->world);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     tt_pass_free(pass);
@@ -110,26 +118,27 @@ static bool exists(struct tt_object_ref ref)
 static void disturb(void)
 {
     char name[NAME_SIZE];
-    unsigned part = draw(PARTS), what = draw(12);
-    struct tt_object_ref ref = ref_of(part, name);
+    unsigned number = draw(RESOURCE_COUNT), what = draw(12);
+    struct tt_object_ref ref = ref_of(number, name);
     if (what == 0) {
-        world_edit(now->world, world_ref("infra.tutti.dev", "stacks", "default", "s"), change_spec);
+        world_edit(current->world, world_ref("infra.tutti.dev", "stacks", "default", "s"),
+                   change_spec);
     } else if (what == 1) {
-        world_edit(now->world, world_ref("", "configmaps", "default", "beside"), change_text);
+        world_edit(current->world, world_ref("", "configmaps", "default", "beside"), change_text);
     } else if (what == 2) {
-        now->world->now_ms += 40000;
+        current->world->now_ms += 40000;
     } else if (!exists(ref)) {
         return;
-    } else if (is_served(part)) {
-        world_edit(now->world, ref, change_status);
+    } else if (is_deployment(number)) {
+        world_edit(current->world, ref, change_status);
     } else if (what < 5) {
-        world_delete(now->world, ref);
+        world_delete(current->world, ref);
     } else {
-        world_edit(now->world, ref, change_text);
+        world_edit(current->world, ref, change_text);
     }
 }
 
-/* But for the uids of new objects, which are random. */
+/* Reports whether two texts are equal, ignoring the random uids of new objects. */
 static bool is_same_text(struct tt_str a, struct tt_str b)
 {
     static const char uid[] = "\"uid\":\"";
@@ -156,21 +165,21 @@ static void assert_same(const struct tt_pass *a, const struct tt_pass *b)
     }
 }
 
-/* The one that remembers and a new one plan from the same version, clock and seed. False: there was
- * nothing to do. */
-static bool plan_twice(bool is_lost)
+/* Reconciles with the cached controller and a new one from the same version, clock and seed, and
+ * compares the results. Returns false if there was nothing to write. */
+static bool reconcile_twice(bool is_lost)
 {
-    struct world *world = now->world;
-    struct tt_controller *anew = tt_stack_controller_new();
+    struct world *world = current->world;
+    struct tt_controller *fresh = tt_stack_controller_new();
     struct tt_pass *pass = world_pass_for(world, 0, TT_STR(KEY));
     world->seed--;
     struct tt_pass *other = world_pass_for(world, 0, TT_STR(KEY));
     int r = tt_controller_reconcile(world->controllers[0], pass, TT_STR(KEY), NULL);
-    assert_int_equal(tt_controller_reconcile(anew, other, TT_STR(KEY), NULL), r);
+    assert_int_equal(tt_controller_reconcile(fresh, other, TT_STR(KEY), NULL), r);
     assert_same(pass, other);
     bool is_busy = pass->write_count > 0;
     tt_pass_free(other);
-    tt_controller_free(anew);
+    tt_controller_free(fresh);
     if (is_lost) {
         tt_pass_free(pass);
     } else {
@@ -181,30 +190,30 @@ static bool plan_twice(bool is_lost)
 
 static void run(uint64_t seed)
 {
-    struct play play = {.world = world_new()};
+    struct scenario scenario = {.world = world_new()};
     TT_AUTO_BUF struct tt_buf text;
-    now = &play;
-    tt_rng_seed(&play.rng, seed);
+    current = &scenario;
+    tt_rng_seed(&scenario.rng, seed);
     tt_buf_init(&text, SPEC_SIZE_MAX);
-    world_add(play.world, tt_stack_controller_new());
-    world_create(play.world, "v1", "ConfigMap", "default",
+    world_add(scenario.world, tt_stack_controller_new());
+    world_create(scenario.world, "v1", "ConfigMap", "default",
                  "{\"metadata\":{\"name\":\"beside\",\"annotations\":{\"t\":\"b\"}}}");
     write_spec(&text);
-    world_create(play.world, "infra.tutti.dev/v1", "Stack", "default", text.ptr);
+    world_create(scenario.world, "infra.tutti.dev/v1", "Stack", "default", text.ptr);
     for (unsigned round = 0; round < ROUNDS; round++) {
-        unsigned passes = draw(6); /* may be fewer than it needs to come to rest */
-        while (passes-- > 0 && plan_twice(draw(5) == 0)) {
+        unsigned passes = draw(6); /* may be too few to converge */
+        while (passes-- > 0 && reconcile_twice(draw(5) == 0)) {
         }
         for (unsigned i = draw(3); i < 3; i++) {
             disturb();
         }
     }
-    world_free(play.world);
+    world_free(scenario.world);
 }
 
 static uint64_t first_seed = 1;
 
-static void remembering_changes_no_plan(void **state)
+static void cache_does_not_change_the_writes(void **state)
 {
     (void)state;
     for (uint64_t seed = first_seed; seed < first_seed + RUNS; seed++) {
@@ -215,7 +224,7 @@ static void remembering_changes_no_plan(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(remembering_changes_no_plan)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(cache_does_not_change_the_writes)};
     if (argc > 1 && !tt_str_to_u64(tt_str_c(argv[1]), &first_seed)) {
         return 2;
     }

@@ -1,7 +1,7 @@
-/* Stacks in worlds of their own: what is made when, what waits for what, and what goes last. */
+/* Tests the order in which a Stack creates, waits for and deletes its resources. */
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
-static void what_is_needed_comes_first_and_must_be_ready(void **state)
+static void dependencies_are_created_first_and_awaited(void **state)
 {
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default", SPEC(LAST "," WEB "," CONFIG));
@@ -9,7 +9,7 @@ static void what_is_needed_comes_first_and_must_be_ready(void **state)
     assert_string_equal(steps(world), "config:Ready web:Progressing last:Waiting");
     assert_string_equal(text_at(world, web_ref(), "metadata.annotations.size"), "1");
     assert_false(exists(world, map_ref("last")));
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_string_equal(text_at(world, map_ref("last"), "data.replicas"), "1");
@@ -20,17 +20,17 @@ static void what_is_needed_comes_first_and_must_be_ready(void **state)
     "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" LINK(                            \
         "c", "${b.data.text}!") "," LINK("b", "${a.data.text}!") "," LINK("a", first) "]}}"
 
-/* Data that nobody else works on is ready when it is written: one plan for all of it. */
-static void a_chain_of_data_comes_and_changes_and_goes_at_once(void **state)
+/* Plain data objects are ready as soon as they are written, so one pass handles the whole chain. */
+static void data_chain_is_applied_in_one_pass(void **state)
 {
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default", CHAIN("1"));
     world_settle(world);
     assert_string_equal(steps(world), "a:Ready b:Ready c:Ready");
     assert_string_equal(text_at(world, map_ref("c"), "data.text"), "1!!");
-    /* a, its row, b, its row, c */
+    /* The writes are: a, its row, b, its row, c. */
     assert_int_equal(revision_of(world, map_ref("a")) + 4, revision_of(world, map_ref("c")));
-    respec(world, CHAIN("2"));
+    update_spec(world, CHAIN("2"));
     assert_string_equal(text_at(world, map_ref("c"), "data.text"), "2!!");
     assert_int_equal(revision_of(world, map_ref("a")) + 2, revision_of(world, map_ref("c")));
     world_delete(world, stack_ref());
@@ -39,7 +39,7 @@ static void a_chain_of_data_comes_and_changes_and_goes_at_once(void **state)
     assert_false(exists(world, stack_ref()));
 }
 
-static void it_goes_in_reverse(void **state)
+static void deletion_runs_in_reverse_order(void **state)
 {
     struct world *world = *state;
     bring_up(world);
@@ -53,7 +53,7 @@ static void it_goes_in_reverse(void **state)
     assert_false(exists(world, stack_ref()));
 }
 
-static void an_object_of_others_is_taken_over_only_when_that_is_asked_for(void **state)
+static void existing_object_is_adopted_only_on_request(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "default",
@@ -62,8 +62,9 @@ static void an_object_of_others_is_taken_over_only_when_that_is_asked_for(void *
     world_settle(world);
     assert_string_equal(steps(world), "config:Failed web:Waiting");
     assert_string_equal(text_at(world, map_ref("config"), "data.size"), "9");
-    respec(world, SPEC(WEB ",{\"adopt\":true,\"name\":\"config\",\"object\":{\"apiVersion\":\"v1\","
-                           "\"kind\":\"ConfigMap\",\"data\":{\"size\":\"1\"}}}"));
+    update_spec(world,
+                SPEC(WEB ",{\"adopt\":true,\"name\":\"config\",\"object\":{\"apiVersion\":\"v1\","
+                         "\"kind\":\"ConfigMap\",\"data\":{\"size\":\"1\"}}}"));
     assert_string_equal(steps(world), "config:Ready web:Progressing");
     assert_string_equal(text_at(world, map_ref("config"), "data.size"), "1");
     assert_string_equal(text_at(world, map_ref("config"), "data.more"), "x");
@@ -74,7 +75,7 @@ static void change_size(struct tt_object *config)
     assert_true(tt_json_set_str(config->doc, config->root, "data.size", TT_STR("7")));
 }
 
-static void what_somebody_changed_is_put_back(void **state)
+static void drift_is_repaired(void **state)
 {
     struct world *world = *state;
     bring_up(world);
@@ -97,7 +98,7 @@ static void change_image(struct tt_object *service)
     assert_true(tt_json_set_str(service->doc, container, "image", TT_STR("other")));
 }
 
-static void only_so_much_is_put_back_at_once(void **state)
+static void drift_limit_bounds_concurrent_repairs(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref one = world_ref("apps", "deployments", "default", "one");
@@ -107,24 +108,24 @@ static void only_so_much_is_put_back_at_once(void **state)
         "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftLimit\":1,\"resources\":[" SERVICE(
             "one") "," SERVICE("two") "]}}");
     world_settle(world);
-    world_edit(world, one, make_ready);
-    world_edit(world, two, make_ready);
+    world_edit(world, one, set_ready);
+    world_edit(world, two, set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "one:Ready two:Ready");
     world_edit(world, two, change_image);
     world_edit(world, one, change_image);
     world_settle(world);
     assert_string_equal(steps(world), "one:Progressing two:Waiting");
-    world_edit(world, one, make_ready);
+    world_edit(world, one, set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "one:Ready two:Progressing");
-    world_edit(world, two, make_ready);
+    world_edit(world, two, set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "one:Ready two:Ready");
 }
 
-/* Whatever is missing is made with the next change of the spec. */
-static void what_somebody_deleted_stays_gone_by_the_same_policy(void **state)
+/* The next change of the spec recreates missing objects. */
+static void drift_policy_applies_to_deleted_objects(void **state)
 {
     static const char *const policies[] = {"Report", "Ignore"};
     struct world *world = *state;
@@ -136,7 +137,7 @@ static void what_somebody_deleted_stays_gone_by_the_same_policy(void **state)
                        "{\"spec\":{\"driftPolicy\":\"%s\",\"resources\":[" LINK("a", "1") "," LINK(
                            "b", "1") "]}}",
                        policies[i]);
-        respec(world, spec);
+        update_spec(world, spec);
         assert_string_equal(steps(world), "a:Ready b:Ready");
         world_delete(world, map_ref("a"));
         world_settle(world);
@@ -145,7 +146,7 @@ static void what_somebody_deleted_stays_gone_by_the_same_policy(void **state)
     }
 }
 
-static void only_so_much_that_was_deleted_is_made_at_once(void **state)
+static void drift_limit_bounds_concurrent_recreations(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref one = world_ref("apps", "deployments", "default", "one");
@@ -155,14 +156,14 @@ static void only_so_much_that_was_deleted_is_made_at_once(void **state)
         "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"driftLimit\":1,\"resources\":[" SERVICE(
             "one") "," SERVICE("two") "]}}");
     world_settle(world);
-    world_edit(world, one, make_ready);
-    world_edit(world, two, make_ready);
+    world_edit(world, one, set_ready);
+    world_edit(world, two, set_ready);
     world_settle(world);
     world_delete(world, one);
     world_delete(world, two);
     world_settle(world);
     assert_string_equal(steps(world), "one:Progressing two:Waiting");
-    world_edit(world, one, make_ready);
+    world_edit(world, one, set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "one:Ready two:Progressing");
 }
@@ -180,7 +181,7 @@ static void drift_is_left_alone_when_it_is_to_be_ignored(void **state)
     assert_string_equal(steps(world), "config:Ready");
 }
 
-static void a_suspended_stack_leaves_all_as_it_is(void **state)
+static void suspended_stack_changes_nothing(void **state)
 {
     struct world *world = *state;
     world_create(
@@ -189,9 +190,9 @@ static void a_suspended_stack_leaves_all_as_it_is(void **state)
         "]}}");
     world_settle(world);
     assert_false(exists(world, map_ref("config")));
-    respec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
+    update_spec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
     assert_true(exists(world, map_ref("config")));
-    respec(world, "{\"spec\":{\"suspend\":true,\"resources\":[]}}");
+    update_spec(world, "{\"spec\":{\"suspend\":true,\"resources\":[]}}");
     assert_true(exists(world, map_ref("config")));
     world_delete(world, stack_ref());
     world_settle(world);
@@ -212,15 +213,15 @@ static void a_stack_that_retains_leaves_its_objects(void **state)
     assert_string_equal(text_at(world, map_ref("config"), "metadata.deletionTimestamp"), "");
 }
 
-static void what_is_not_listed_any_more_goes_or_stays_as_it_says(void **state)
+static void removed_resource_follows_its_deletion_policy(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    respec(world, SPEC(LAST_WITH(",\"deletionPolicy\":\"Retain\"") "," WEB "," CONFIG));
-    respec(world, SPEC(WEB "," CONFIG));
+    update_spec(world, SPEC(LAST_WITH(",\"deletionPolicy\":\"Retain\"") "," WEB "," CONFIG));
+    update_spec(world, SPEC(WEB "," CONFIG));
     assert_true(exists(world, map_ref("last")));
     assert_string_equal(steps(world), "config:Ready web:Ready");
-    respec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
+    update_spec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
     assert_string_equal(steps(world), "config:Ready web:Deleting");
     finish_deletion(world, web_ref());
     assert_string_equal(steps(world), "config:Ready");
@@ -231,7 +232,7 @@ static void what_is_not_listed_any_more_goes_or_stays_as_it_says(void **state)
     "{\"name\":\"version\",\"object\":{\"apiVersion\":\"" FLOW "/v1\",\"kind\":"                   \
     "\"StateMachineVersion\",\"metadata\":{\"name\":\"m.1\"},\"spec\":{\"stateMachine\":\"m\"}}}"
 
-static void a_version_stays_while_an_alias_needs_it(void **state)
+static void version_is_kept_while_an_alias_needs_it(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref version = world_ref(FLOW, "statemachineversions", "default", "m.1");
@@ -246,7 +247,7 @@ static void a_version_stays_while_an_alias_needs_it(void **state)
     world_create(world, FLOW "/v1", "StateMachineAlias", "default",
                  "{\"metadata\":{\"name\":\"m.a\"},\"spec\":{\"stateMachine\":\"m\",\"routes\":[{"
                  "\"version\":1,\"weight\":100}]}}");
-    respec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
+    update_spec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
     assert_string_equal(steps(world), "config:Ready version:Deleting");
     assert_string_equal(text_at(world, version, "metadata.deletionTimestamp"), "");
     world_delete(world, world_ref(FLOW, "statemachinealiases", "default", "m.a"));
@@ -256,26 +257,26 @@ static void a_version_stays_while_an_alias_needs_it(void **state)
                  text_at(world, version, "metadata.deletionTimestamp")[0] == '\0');
 }
 
-/* That it is to stay counts although the change beside it cannot be made. */
-static void what_failed_last_stays_as_it_says(void **state)
+/* The Retain policy takes effect even though the accompanying change fails. */
+static void retain_applies_although_the_change_failed(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    respec(world,
-           SPEC(WEB_WITH(",\"protect\":true,\"deletionPolicy\":\"Retain\"", "c") "," CONFIG));
+    update_spec(world,
+                SPEC(WEB_WITH(",\"protect\":true,\"deletionPolicy\":\"Retain\"", "c") "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Failed");
-    respec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
+    update_spec(world, "{\"spec\":{\"resources\":[" CONFIG "]}}");
     assert_string_equal(steps(world), "config:Ready");
     assert_string_equal(text_at(world, web_ref(), "metadata.deletionTimestamp"), "");
 }
 
-static void what_cannot_change_is_replaced_unless_it_is_protected(void **state)
+static void immutable_change_replaces_unless_protected(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    respec(world, SPEC(WEB_WITH(",\"protect\":true", "c") "," CONFIG));
+    update_spec(world, SPEC(WEB_WITH(",\"protect\":true", "c") "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Failed");
-    respec(world, SPEC(WEB_WITH("", "c") "," CONFIG));
+    update_spec(world, SPEC(WEB_WITH("", "c") "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Replacing");
     finish_deletion(world, web_ref());
     assert_string_equal(text_at(world, web_ref(), "spec.selector.matchLabels.a"), "c");
@@ -283,56 +284,57 @@ static void what_cannot_change_is_replaced_unless_it_is_protected(void **state)
 
 #define NEXT_WEB(label) WEB_WITH(",\"replacementPolicy\":\"CreateFirst\"", label)
 
-static void a_successor_is_ready_before_the_old_object_goes(void **state)
+static void replacement_is_ready_before_the_old_is_deleted(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref second = world_ref("apps", "deployments", "default", "web-2");
     bring_up(world);
-    respec(world, SPEC(LAST "," NEXT_WEB("c") "," CONFIG));
+    update_spec(world, SPEC(LAST "," NEXT_WEB("c") "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Progressing last:Waiting");
     assert_string_equal(text_at(world, web_ref(), "metadata.deletionTimestamp"), "");
     assert_string_equal(text_at(world, second, "spec.selector.matchLabels.a"), "c");
-    world_edit(world, second, make_ready);
+    world_edit(world, second, set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready "
                                       "web@deployments.apps.default.web:Deleting");
     finish_deletion(world, web_ref());
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
-    respec(world, SPEC(LAST "," NEXT_WEB("d") "," CONFIG));
+    update_spec(world, SPEC(LAST "," NEXT_WEB("d") "," CONFIG));
     assert_true(exists(world, world_ref("apps", "deployments", "default", "web-3")));
     assert_true(exists(world, second));
 }
 
-/* Without the policy the object would have its first name again, which another would have to be. */
-static void a_protected_successor_stays_without_its_policy(void **state)
+/* Without the policy the object would return to its original name, which would require replacing
+ * it. */
+static void protected_replacement_is_kept_without_create_first(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref second = world_ref("apps", "deployments", "default", "web-2");
     bring_up(world);
-    respec(world, SPEC(NEXT_WEB("c") "," CONFIG));
-    world_edit(world, second, make_ready);
+    update_spec(world, SPEC(NEXT_WEB("c") "," CONFIG));
+    world_edit(world, second, set_ready);
     world_settle(world);
     finish_deletion(world, web_ref());
-    respec(world, SPEC(WEB_WITH(",\"protect\":true", "c") "," CONFIG));
+    update_spec(world, SPEC(WEB_WITH(",\"protect\":true", "c") "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Ready");
     assert_true(exists(world, second));
     assert_false(exists(world, web_ref()));
 }
 
-/* What was to be replaced is still there, and nothing has happened to it. */
-static void a_replacement_that_fails_leaves_the_old_object_at_work(void **state)
+/* The object that was to be replaced still exists and is unmodified. */
+static void failed_replacement_keeps_the_old_object(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref second = world_ref("apps", "deployments", "default", "web-2");
     world_create(world, STACK, "Stack", "default", SPEC_THAT("Rollback", NEXT_WEB("b") "," CONFIG));
     world_settle(world);
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready");
     uint64_t revision = revision_of(world, web_ref());
-    respec(world, SPEC_THAT("Rollback", NEXT_WEB("c") "," CONFIG));
+    update_spec(world, SPEC_THAT("Rollback", NEXT_WEB("c") "," CONFIG));
     assert_true(exists(world, second));
-    world->now_ms += 700000; /* it does not become ready in time */
+    world->now_ms += 700000; /* the progress deadline expires */
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready "
                                       "web@deployments.apps.default.web-2:Deleting");
@@ -347,7 +349,7 @@ static void fail_job(struct tt_object *job)
     assert_true(tt_object_set_condition(job, &failed, 1, false));
 }
 
-/* A migration takes as long as it takes. */
+/* The progress deadline does not apply to a Job, because a migration may take arbitrarily long. */
 static void a_job_is_waited_for_until_it_ends(void **state)
 {
 #define JOB                                                                                        \
@@ -356,18 +358,19 @@ static void a_job_is_waited_for_until_it_ends(void **state)
     "\"image\":\"i\"}]}}}}}"
     struct world *world = *state;
     bring_up(world);
-    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," JOB));
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," JOB));
     world->now_ms += 700000;
     world_settle(world);
     assert_true(strstr(steps(world), "migrate:Progressing") != NULL);
     world_edit(world, world_ref("batch", "jobs", "default", "migrate"), fail_job);
     world_settle(world);
-    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(
+        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
 #undef JOB
 }
 
-/* "map-2" may be what the stack itself has called it. */
-static void what_is_called_another_way_is_another_object(void **state)
+/* An explicit name "map-2" must not be mistaken for a generated replacement name of "map". */
+static void renamed_object_is_a_different_object(void **state)
 {
 #define NAMED(name)                                                                                \
     SPEC(WEB                                                                                       \
@@ -377,16 +380,16 @@ static void what_is_called_another_way_is_another_object(void **state)
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default", NAMED("map-2"));
     world_settle(world);
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_true(exists(world, map_ref("map-2")));
-    respec(world, NAMED("map"));
+    update_spec(world, NAMED("map"));
     assert_true(exists(world, map_ref("map")));
     assert_false(exists(world, map_ref("map-2")));
 #undef NAMED
 }
 
-static void what_waits_for_nothing_that_comes_fails(void **state)
+static void unmet_dependency_fails_at_the_deadline(void **state)
 {
     static const struct {
         const char *spec, *why;
@@ -401,7 +404,7 @@ static void what_waits_for_nothing_that_comes_fails(void **state)
     struct world *world = *state;
     bring_up(world);
     for (size_t i = 0; i < 2; i++) {
-        respec(world, cases[i].spec);
+        update_spec(world, cases[i].spec);
         assert_true(strstr(steps(world), ":Waiting") != NULL);
         assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
         world->now_ms += 700000;
@@ -411,51 +414,55 @@ static void what_waits_for_nothing_that_comes_fails(void **state)
     }
 }
 
-/* An inner stack gives an object where a text is wanted, which is only seen when it is there. */
-static void a_value_that_does_not_fit_holds_up_nothing_else(void **state)
+/* A nested Stack outputs an object where a string is expected, which can only be detected once the
+ * output exists. */
+static void type_mismatch_blocks_no_other_resource(void **state)
 {
-#define GIVER                                                                                      \
+#define PRODUCER                                                                                   \
     "{\"name\":\"inner\",\"object\":{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\","    \
     "\"spec\":{\"parameters\":{\"p\":{\"a\":1}},\"resources\":[],\"outputs\":{\"of\":"             \
     "\"${parameters.p}\"}}}}"
 #define MISFIT "at ${inner.status.outputs.of}"
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default",
-                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" GIVER
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" PRODUCER
                  "," LINK("bad", MISFIT) "," CONFIG "]}}");
     world_settle(world);
     assert_string_equal(steps(world), "inner:Ready config:Ready bad:Failed");
-    assert_true(strstr(complaint(world), "stands inside of a text") != NULL);
-    respec(world, "{\"spec\":{\"resources\":[" GIVER "," CONFIG "],\"outputs\":{\"bad\":\"" MISFIT
-                  "\",\"size\":\"${config.data.size}\"}}}");
+    assert_true(strstr(not_ready_reason(world), "stands inside of a text") != NULL);
+    update_spec(world, "{\"spec\":{\"resources\":[" PRODUCER "," CONFIG
+                       "],\"outputs\":{\"bad\":\"" MISFIT "\",\"size\":\"${config.data.size}\"}}}");
     assert_string_equal(steps(world), "inner:Ready config:Ready");
     assert_string_equal(text_at(world, stack_ref(), "status.outputs.size"), "1");
-    assert_true(strstr(complaint(world), "spec.outputs.bad: ${inner.status.outputs.of}") != NULL);
+    assert_true(strstr(not_ready_reason(world), "spec.outputs.bad: ${inner.status.outputs.of}") !=
+                NULL);
 #undef MISFIT
-#undef GIVER
+#undef PRODUCER
 }
 
-/* They may be about resources that only the spec has which has failed. */
-static void outputs_are_those_of_the_spec_in_force(void **state)
+/* The outputs of the failed spec may refer to resources that only that spec has. */
+static void outputs_come_from_the_active_spec(void **state)
 {
     struct world *world = *state;
     bring_up(world);
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
-    respec(world,
-           "{\"spec\":{\"failurePolicy\":\"Rollback\",\"parameters\":{\"p\":\"1\"},"
-           "\"resources\":[" WEB "," CONFIG "," LINK("theirs", "1") "," LINK(
-               "new",
-               "1") "],"
-                    "\"outputs\":{\"p\":\"${parameters.p}\",\"new\":\"${new.metadata.name}\"}}}");
-    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    update_spec(
+        world,
+        "{\"spec\":{\"failurePolicy\":\"Rollback\",\"parameters\":{\"p\":\"1\"},"
+        "\"resources\":[" WEB "," CONFIG "," LINK("theirs", "1") "," LINK(
+            "new",
+            "1") "],"
+                 "\"outputs\":{\"p\":\"${parameters.p}\",\"new\":\"${new.metadata.name}\"}}}");
+    assert_true(
+        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
     assert_false(exists(world, map_ref("new")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_string_equal(text_at(world, stack_ref(), "status.outputs.p"), "");
     assert_true(strstr(text_at(world, stack_ref(), "status.failure"), "adopt: true") != NULL);
 }
 
-/* The spec that fails has taken over one object, and made another that it protects. */
-static void a_way_back_deletes_nothing_that_was_there_or_is_protected(void **state)
+/* The failing spec has adopted one object and created another that it protects. */
+static void rollback_keeps_adopted_and_protected_objects(void **state)
 {
 #define PLAIN(name, more)                                                                          \
     ",{\"name\":\"" name "\"" more ",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}"
@@ -466,23 +473,24 @@ static void a_way_back_deletes_nothing_that_was_there_or_is_protected(void **sta
     bring_up(world);
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"db\"}}");
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
-    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
-    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
+    assert_true(
+        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
     assert_true(world_has_event(world, "Normal Released ConfigMap db stays"));
     assert_true(exists(world, map_ref("db")));
     assert_true(exists(world, map_ref("safe")) && exists(world, map_ref("key")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready key:Ready safe:Ready");
-    respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED));
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED));
     assert_string_equal(steps(world),
                         "config:Ready db:Ready key:Ready web:Ready safe:Ready last:Ready");
-    respec(world, SPEC(LAST "," WEB "," CONFIG)); /* that is asked for */
+    update_spec(world, SPEC(LAST "," WEB "," CONFIG)); /* an explicit removal */
     assert_false(exists(world, map_ref("db")));
 #undef GUARDED
 #undef PLAIN
 }
 
-/* Two edits, and no leader between them. */
-static void what_was_to_stay_stays_though_no_controller_saw_that(void **state)
+/* The spec is edited twice, with no reconcile in between. */
+static void retain_applies_without_an_intervening_reconcile(void **state)
 {
     struct world *world = *state;
     bring_up(world);
@@ -496,7 +504,7 @@ static void what_was_to_stay_stays_though_no_controller_saw_that(void **state)
     assert_true(tt_json_set_str(object.doc, last, "deletionPolicy", TT_STR("Retain")));
     assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
-    respec(world, SPEC(WEB "," CONFIG));
+    update_spec(world, SPEC(WEB "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Ready");
     assert_true(exists(world, map_ref("last")));
     assert_true(world_has_event(world, "Normal Released ConfigMap last stays"));
@@ -512,8 +520,8 @@ static void retain_all(struct tt_object *stack)
     }
 }
 
-/* Names of roles may hold whatever a path can. */
-static void what_was_to_stay_stays_whatever_it_is_called(void **state)
+/* The name of a Role may contain any character that a path segment can. */
+static void retain_applies_to_unusual_names(void **state)
 {
 #define ROLE(name)                                                                                 \
     "{\"name\":\"" name "\",\"object\":{\"apiVersion\":\"rbac.authorization.k8s.io/v1\","          \
@@ -521,16 +529,16 @@ static void what_was_to_stay_stays_whatever_it_is_called(void **state)
     struct world *world = *state;
     const char *const group = "rbac.authorization.k8s.io";
     bring_up(world);
-    respec(world, SPEC(WEB "," CONFIG "," ROLE("x") "," ROLE("y")));
+    update_spec(world, SPEC(WEB "," CONFIG "," ROLE("x") "," ROLE("y")));
     assert_true(exists(world, world_ref(group, "roles", "default", "x, b")));
     world_edit(world, stack_ref(), retain_all);
-    respec(world, SPEC(WEB "," CONFIG));
+    update_spec(world, SPEC(WEB "," CONFIG));
     assert_true(exists(world, world_ref(group, "roles", "default", "x, b")));
     assert_true(exists(world, world_ref(group, "roles", "default", "y, b")));
 #undef ROLE
 }
 
-static void lose_a_kind(struct tt_object *stack)
+static void use_unknown_kind(struct tt_object *stack)
 {
     yyjson_mut_val *list = yyjson_mut_arr(stack->doc);
     yyjson_mut_val *resource = yyjson_mut_arr_add_obj(stack->doc, list);
@@ -540,8 +548,8 @@ static void lose_a_kind(struct tt_object *stack)
                 tt_json_set(stack->doc, stack->root, "spec.resources", list));
 }
 
-/* Whoever writes it anew need not know of the note that the stack has. */
-static void what_was_to_stay_stays_though_the_spec_was_unreadable_since(void **state)
+/* A client that rewrites the Stack may drop the annotation that lists the retained objects. */
+static void retain_survives_an_unreadable_spec(void **state)
 {
     struct world *world = *state;
     bring_up(world);
@@ -553,10 +561,11 @@ static void what_was_to_stay_stays_though_the_spec_was_unreadable_since(void **s
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_true(tt_json_set(object.doc, object.root, "spec.resources", yyjson_mut_arr(object.doc)));
-    assert_true(tt_json_remove_path(object.root, "spec.outputs"));   /* they are about `web` */
-    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0); /* makes the note */
+    assert_true(tt_json_remove_path(object.root, "spec.outputs")); /* they refer to `web` */
+    /* Adds the annotation. */
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
-    world_edit(world, stack_ref(), lose_a_kind);
+    world_edit(world, stack_ref(), use_unknown_kind);
     pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
@@ -569,24 +578,26 @@ static void what_was_to_stay_stays_though_the_spec_was_unreadable_since(void **s
     assert_true(exists(world, map_ref("last")) && exists(world, map_ref("config")));
 }
 
-/* What `of` says is as wanted for now, and about to change with what it is read from. */
-static void nothing_new_goes_on_from_what_is_about_to_change(void **state)
+/* The resource `of` is up to date for now, but will change along with the resource that it
+ * references. */
+static void new_resource_waits_for_a_pending_change(void **state)
 {
 #define OF LINK("of", "${web.spec.selector.matchLabels.a}")
     struct world *world = *state;
     bring_up(world);
-    respec(world, SPEC(WEB "," CONFIG "," OF));
+    update_spec(world, SPEC(WEB "," CONFIG "," OF));
     assert_string_equal(steps(world), "config:Ready web:Ready of:Ready");
-    respec(world, SPEC(WEB_WITH("", "c") "," CONFIG "," OF "," LINK("new", "${of.data.text}")));
+    update_spec(world,
+                SPEC(WEB_WITH("", "c") "," CONFIG "," OF "," LINK("new", "${of.data.text}")));
     assert_string_equal(steps(world), "config:Ready web:Replacing of:Waiting new:Waiting");
     finish_deletion(world, web_ref());
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_string_equal(text_at(world, map_ref("new"), "data.text"), "c");
 #undef OF
 }
 
-static void what_is_taken_over_is_not_replaced(void **state)
+static void adoption_does_not_replace_an_object(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "default",
@@ -612,7 +623,7 @@ static void only_the_newest_revisions_are_kept(void **state)
         char spec[256];
         (void)snprintf(spec, sizeof spec, "{\"spec\":{\"parameters\":{\"n\":%d},\"resources\":[]}}",
                        i);
-        respec(world, spec);
+        update_spec(world, spec);
     }
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(
@@ -631,17 +642,17 @@ static void only_the_newest_revisions_are_kept(void **state)
     MACHINE("\\\"Type\\\":\\\"Task\\\",\\\"End\\\":true,\\\"Resource\\\":\\\"object:apply\\\","    \
             "\\\"Parameters\\\":{\\\"apiVersion\\\":\\\"v1\\\",\\\"kind\\\":\\\"ConfigMap\\\"}")
 
-/* A state machine that makes objects needs a writer who may: a stack is none, also when it changes
- * one that was harmless. The last good spec comes back, but not at once: a quota may need a moment.
- */
-static void what_admission_refuses_is_refused_to_changes_as_well(void **state)
+/* A state machine that creates objects requires a writer with that permission. A Stack lacks it,
+ * even when it updates a previously harmless state machine. The rollback follows after a delay,
+ * because a rejection by a quota may be temporary. */
+static void admission_also_rejects_updates_by_a_stack(void **state)
 {
     struct world *world = *state;
     struct tt_object_ref machine = world_ref("workflow.tutti.dev", "statemachines", "default", "m");
     world_create(world, STACK, "Stack", "default", QUIET);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready m:Ready");
-    respec(world, GREEDY);
+    update_spec(world, GREEDY);
     assert_string_equal(steps(world), "config:Ready m:Failed");
     assert_null(strstr(text_at(world, machine, "spec.definition"), "object:apply"));
     assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
@@ -651,14 +662,14 @@ static void what_admission_refuses_is_refused_to_changes_as_well(void **state)
     assert_true(strstr(text_at(world, stack_ref(), "status.failure"), "rights") != NULL);
 }
 
-/* Under the same name within the stack it is another object: the old one goes last. */
-static void a_resource_that_is_another_object_leaves_the_old_one_until_all_is_ready(void **state)
+/* A resource keeps its name but now denotes another object. The old object is deleted last. */
+static void superseded_object_is_deleted_once_all_is_ready(void **state)
 {
     struct world *world = *state;
     bring_up(world);
-    respec(world,
-           SPEC(WEB "," CONFIG ",{\"name\":\"last\",\"object\":{\"apiVersion\":\"v1\",\"kind\":"
-                    "\"ConfigMap\",\"metadata\":{\"name\":\"newer\"}}}"));
+    update_spec(world, SPEC(WEB "," CONFIG
+                                ",{\"name\":\"last\",\"object\":{\"apiVersion\":\"v1\",\"kind\":"
+                                "\"ConfigMap\",\"metadata\":{\"name\":\"newer\"}}}"));
     assert_true(exists(world, map_ref("newer")));
     assert_false(exists(world, map_ref("last")));
     assert_string_equal(steps(world), "config:Ready last:Ready web:Ready");
@@ -667,17 +678,17 @@ static void a_resource_that_is_another_object_leaves_the_old_one_until_all_is_re
 #define LAST_AS(version, kind)                                                                     \
     "{\"name\":\"last\",\"object\":{\"apiVersion\":\"" version "\",\"kind\":\"" kind "\"}}"
 
-/* While one of them waits to be taken down, another of its name may come to wait as well. */
-static void two_old_objects_of_one_name_both_go(void **state)
+/* While one old object awaits deletion, a second one with the same name may join it. */
+static void two_old_objects_of_one_name_are_both_deleted(void **state)
 {
     struct world *world = *state;
     world_create(world, STACK, "Stack", "default",
                  SPEC(WEB "," CONFIG "," LAST_AS("v1", "ConfigMap")));
     world_settle(world);
-    respec(world, SPEC(WEB "," CONFIG "," LAST_AS("v1", "ServiceAccount")));
-    respec(world, SPEC(WEB "," CONFIG "," LAST_AS("v1", "LimitRange")));
+    update_spec(world, SPEC(WEB "," CONFIG "," LAST_AS("v1", "ServiceAccount")));
+    update_spec(world, SPEC(WEB "," CONFIG "," LAST_AS("v1", "LimitRange")));
     assert_true(exists(world, map_ref("last")));
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_false(exists(world, world_ref("", "serviceaccounts", "default", "last")));
     assert_false(exists(world, map_ref("last")));
@@ -686,60 +697,50 @@ static void two_old_objects_of_one_name_both_go(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_is_needed_comes_first_and_must_be_ready, setup,
+        cmocka_unit_test_setup_teardown(dependencies_are_created_first_and_awaited, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_chain_of_data_comes_and_changes_and_goes_at_once, setup,
+        cmocka_unit_test_setup_teardown(data_chain_is_applied_in_one_pass, setup, teardown),
+        cmocka_unit_test_setup_teardown(deletion_runs_in_reverse_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(existing_object_is_adopted_only_on_request, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(it_goes_in_reverse, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            an_object_of_others_is_taken_over_only_when_that_is_asked_for, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_somebody_changed_is_put_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(only_so_much_is_put_back_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_somebody_deleted_stays_gone_by_the_same_policy, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(only_so_much_that_was_deleted_is_made_at_once, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(drift_is_repaired, setup, teardown),
+        cmocka_unit_test_setup_teardown(drift_limit_bounds_concurrent_repairs, setup, teardown),
+        cmocka_unit_test_setup_teardown(drift_policy_applies_to_deleted_objects, setup, teardown),
+        cmocka_unit_test_setup_teardown(drift_limit_bounds_concurrent_recreations, setup, teardown),
         cmocka_unit_test_setup_teardown(drift_is_left_alone_when_it_is_to_be_ignored, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_suspended_stack_leaves_all_as_it_is, setup, teardown),
+        cmocka_unit_test_setup_teardown(suspended_stack_changes_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stack_that_retains_leaves_its_objects, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_not_listed_any_more_goes_or_stays_as_it_says, setup,
+        cmocka_unit_test_setup_teardown(removed_resource_follows_its_deletion_policy, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_version_stays_while_an_alias_needs_it, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_cannot_change_is_replaced_unless_it_is_protected,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_successor_is_ready_before_the_old_object_goes, setup,
+        cmocka_unit_test_setup_teardown(version_is_kept_while_an_alias_needs_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(immutable_change_replaces_unless_protected, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_protected_successor_stays_without_its_policy, setup,
+        cmocka_unit_test_setup_teardown(replacement_is_ready_before_the_old_is_deleted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(protected_replacement_is_kept_without_create_first, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_job_is_waited_for_until_it_ends, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_replacement_that_fails_leaves_the_old_object_at_work,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(what_waits_for_nothing_that_comes_fails, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_value_that_does_not_fit_holds_up_nothing_else, setup,
+        cmocka_unit_test_setup_teardown(failed_replacement_keeps_the_old_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(unmet_dependency_fails_at_the_deadline, setup, teardown),
+        cmocka_unit_test_setup_teardown(type_mismatch_blocks_no_other_resource, setup, teardown),
+        cmocka_unit_test_setup_teardown(outputs_come_from_the_active_spec, setup, teardown),
+        cmocka_unit_test_setup_teardown(rollback_keeps_adopted_and_protected_objects, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(outputs_are_those_of_the_spec_in_force, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_way_back_deletes_nothing_that_was_there_or_is_protected,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_called_another_way_is_another_object, setup,
+        cmocka_unit_test_setup_teardown(renamed_object_is_a_different_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_also_rejects_updates_by_a_stack, setup, teardown),
+        cmocka_unit_test_setup_teardown(retain_applies_although_the_change_failed, setup, teardown),
+        cmocka_unit_test_setup_teardown(retain_applies_without_an_intervening_reconcile, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_admission_refuses_is_refused_to_changes_as_well, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_failed_last_stays_as_it_says, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_to_stay_stays_though_no_controller_saw_that, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_was_to_stay_stays_whatever_it_is_called, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_was_to_stay_stays_though_the_spec_was_unreadable_since,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_taken_over_is_not_replaced, setup, teardown),
-        cmocka_unit_test_setup_teardown(nothing_new_goes_on_from_what_is_about_to_change, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(retain_applies_to_unusual_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(retain_survives_an_unreadable_spec, setup, teardown),
+        cmocka_unit_test_setup_teardown(adoption_does_not_replace_an_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(new_resource_waits_for_a_pending_change, setup, teardown),
         cmocka_unit_test_setup_teardown(only_the_newest_revisions_are_kept, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            a_resource_that_is_another_object_leaves_the_old_one_until_all_is_ready, setup,
-            teardown),
-        cmocka_unit_test_setup_teardown(two_old_objects_of_one_name_both_go, setup, teardown),
+        cmocka_unit_test_setup_teardown(superseded_object_is_deleted_once_all_is_ready, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(two_old_objects_of_one_name_are_both_deleted, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,9 @@
-/* The stack "shop" in a world of its own: a Deployment between two ConfigMaps, and what tests ask
- * about it.
+/* Provides a test world with the Stack "shop", a Deployment between two ConfigMaps, and helpers
+ * that inspect it.
  *
- * Ownership: texts are valid until the next call. Thread: the test's. Errors: assertions of cmocka.
- */
+ * Ownership: returned strings are valid until the next call.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
 #ifndef TESTS_UNIT_RECONCILER_INFRASTRUCTURE_STACK_STACK_WORLD_H
 #define TESTS_UNIT_RECONCILER_INFRASTRUCTURE_STACK_STACK_WORLD_H
 
@@ -53,7 +54,8 @@ static inline bool exists(struct world *world, struct tt_object_ref ref)
     return view.item != NULL;
 }
 
-/* A text of an object, "" when there is none; valid until the next call. */
+/* Returns the string at `dotted` in an object, or "" if there is none. The result is valid until
+ * the next call. */
 static inline const char *text_at(struct world *world, struct tt_object_ref ref, const char *dotted)
 {
     static char text[1024];
@@ -66,7 +68,7 @@ static inline const char *text_at(struct world *world, struct tt_object_ref ref,
     return text;
 }
 
-/* When it was written last. */
+/* Returns the revision of the object's last write. */
 static inline uint64_t revision_of(struct world *world, struct tt_object_ref ref)
 {
     struct tt_pass *pass = world_pass(world);
@@ -77,7 +79,7 @@ static inline uint64_t revision_of(struct world *world, struct tt_object_ref ref
     return revision;
 }
 
-/* "name:Step name:Step" */
+/* Returns the steps of the Stack's resources as "name:Step name:Step". */
 static inline const char *steps(struct world *world)
 {
     static char text[1024];
@@ -98,32 +100,35 @@ static inline const char *steps(struct world *world)
     return text;
 }
 
-/* Why the stack is not ready; "" when it is. */
-static inline const char *complaint(struct world *world)
+/* Returns the reason why the Stack is not ready, or "" if it is ready. */
+static inline const char *not_ready_reason(struct world *world)
 {
     static char missing[TT_MISSING_SIZE];
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = stack_ref();
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    (void)tt_object_is_ready(ref.group, TT_STR("Stack"), view.root, missing); /* it says why */
+    /* Only the reason is needed. */
+    (void)tt_object_is_ready(ref.group, TT_STR("Stack"), view.root, missing);
     tt_pass_free(pass);
     return missing;
 }
 
-/* Another object has the place of this one by now, whatever its resource is called. */
-static inline bool has_successor(const struct tt_inventory *rows, const struct tt_inventory_entry *row)
+/* Reports whether another object has replaced that of `row`, regardless of its resource name. */
+static inline bool has_successor(const struct tt_inventory *rows,
+                                 const struct tt_inventory_entry *row)
 {
     bool has = tt_str_find(row->name, '@') >= 0;
     for (size_t i = 0; !has && i < rows->count; i++) {
         const struct tt_inventory_entry *other = &rows->items[i];
         has = tt_str_eq(other->ref.resource, row->ref.resource) &&
-              tt_str_eq(other->base_name, row->base_name) && other->ref.name.len > row->ref.name.len;
+              tt_str_eq(other->base_name, row->base_name) &&
+              other->ref.name.len > row->ref.name.len;
     }
     return has;
 }
 
-static inline void make_ready(struct tt_object *web)
+static inline void set_ready(struct tt_object *web)
 {
     static const char *const counts[] = {"status.replicas", "status.updatedReplicas",
                                          "status.availableReplicas"};
@@ -140,7 +145,8 @@ static inline void drop_finalizers(struct tt_object *object)
     assert_true(tt_json_remove_path(object->root, "metadata.finalizers"));
 }
 
-/* What the garbage collector and controllers do once nothing is left of an object. */
+/* Completes the deletion of an object, as the garbage collector and the controllers do once its
+ * dependents are deleted. */
 static inline void finish_deletion(struct world *world, struct tt_object_ref ref)
 {
     assert_true(text_at(world, ref, "metadata.deletionTimestamp")[0] != '\0');
@@ -179,13 +185,13 @@ static inline void bring_up(struct world *world)
 {
     world_create(world, STACK, "Stack", "default", SPEC(LAST "," WEB "," CONFIG));
     world_settle(world);
-    world_edit(world, web_ref(), make_ready);
+    world_edit(world, web_ref(), set_ready);
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
 }
 
-/* Writes another spec, as an update by a client would. */
-static inline void respec(struct world *world, const char *json)
+/* Writes a new spec as a client's update would, and settles the world. */
+static inline void update_spec(struct world *world, const char *json)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = stack_ref();

@@ -1,4 +1,4 @@
-/* What AWS answers, as it answers it, and what is read from that. */
+/* Tests parsing AWS responses. */
 #include "base/egress.h"
 #include "lib/curl/url.h"
 #include "lib/json/json.h"
@@ -46,7 +46,7 @@ static void a_tree_has_elements_and_their_text(void **state)
     assert_null(xml_first(NULL, "c"));
 }
 
-static void what_is_no_xml_or_would_grow_is_refused(void **state)
+static void malformed_or_expanding_xml_is_rejected(void **state)
 {
     static const char *const wrong[] = {"", "{}", "<a>", "<a></b>", "<a/><b/>", "<a>&none;</a>"};
     const struct xml_node *root = NULL;
@@ -71,65 +71,65 @@ static void what_is_no_xml_or_would_grow_is_refused(void **state)
 
 static struct aws_instances instances(void **state, const char *items)
 {
-    struct aws_instances there;
+    struct aws_instances found;
     const char *text = tt_arena_printf(*state, "<r><reservationSet>%s</reservationSet></r>", items);
-    aws_instances_read(tree_of(state, text), &there);
-    return there;
+    aws_instances_read(tree_of(state, text), &found);
+    return found;
 }
 
 static void the_oldest_instance_alive_is_kept(void **state)
 {
-    struct aws_instances there = instances(state, "");
-    assert_int_equal(there.count + there.terminating + there.kept.id.len + there.dead.id.len, 0);
-    there = instances(state, INSTANCE("i-3", "running", "03") INSTANCE("i-1", "stopped", "01")
+    struct aws_instances found = instances(state, "");
+    assert_int_equal(found.count + found.terminating + found.kept.id.len + found.dead.id.len, 0);
+    found = instances(state, INSTANCE("i-3", "running", "03") INSTANCE("i-1", "stopped", "01")
                                  INSTANCE("i-2", "pending", "02"));
-    assert_int_equal(there.count, 3);
-    assert_text(there.kept.id, "i-1");
-    assert_int_equal(there.kept.state, AWS_INSTANCE_STOPPED);
-    assert_text(there.surplus, "i-2");
-    there = instances(state, INSTANCE("i-1", "terminated", "01") INSTANCE("i-3", "running", "03")
+    assert_int_equal(found.count, 3);
+    assert_text(found.kept.id, "i-1");
+    assert_int_equal(found.kept.state, AWS_INSTANCE_STOPPED);
+    assert_text(found.surplus, "i-2");
+    found = instances(state, INSTANCE("i-1", "terminated", "01") INSTANCE("i-3", "running", "03")
                                  INSTANCE("i-2", "shutting-down", "02"));
-    assert_int_equal(there.count, 1);
-    assert_int_equal(there.terminating, 1);
-    assert_int_equal(there.surplus.len, 0);
-    assert_text(there.kept.id, "i-3");
-    assert_text(there.kept.private_address, "10.0.0.1");
-    assert_text(there.dead.id, "i-2");
+    assert_int_equal(found.count, 1);
+    assert_int_equal(found.terminating, 1);
+    assert_int_equal(found.surplus.len, 0);
+    assert_text(found.kept.id, "i-3");
+    assert_text(found.kept.private_address, "10.0.0.1");
+    assert_text(found.dead.id, "i-2");
 }
 
-static void a_group_lets_in_what_rules_allow_and_nothing_else(void **state)
+static void security_group_matches_the_firewall_rules(void **state)
 {
     static const char text[] =
         "[{\"protocol\":\"TCP\",\"ports\":[80,443],\"from\":[\"10.0.0.0/8\",\"192.0.2.7\"]},"
         "{\"protocol\":\"UDP\",\"ports\":[53]},{\"protocol\":\"TCP\",\"ports\":[80],"
         "\"from\":[\"10.0.0.0/8\"]}]";
-    static struct aws_rules wanted, is;
+    static struct aws_rules desired, actual;
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(*state, TT_STR(text), &doc, NULL), TT_OK);
-    aws_rules_desired(yyjson_doc_get_root(doc), *state, &wanted);
-    assert_int_equal(wanted.count, 6);
-    assert_text(wanted.list[1].source, "192.0.2.7/32");
-    assert_text(wanted.list[4].protocol, "udp");
-    assert_text(wanted.list[4].source, "0.0.0.0/0");
-    assert_text(wanted.list[5].source, "::/0");
-    assert_string_equal(wanted.list[5].kind, "Ipv6Ranges.1.CidrIpv6");
+    aws_rules_desired(yyjson_doc_get_root(doc), *state, &desired);
+    assert_int_equal(desired.count, 6);
+    assert_text(desired.list[1].source, "192.0.2.7/32");
+    assert_text(desired.list[4].protocol, "udp");
+    assert_text(desired.list[4].source, "0.0.0.0/0");
+    assert_text(desired.list[5].source, "::/0");
+    assert_string_equal(desired.list[5].kind, "Ipv6Ranges.1.CidrIpv6");
     aws_rules_read(tree_of(state, "<item><ipPermissions><item><ipProtocol>tcp</ipProtocol>"
                                   "<fromPort>80</fromPort><toPort>80</toPort><ipRanges>"
                                   "<item><cidrIp>10.0.0.0/8</cidrIp></item></ipRanges></item>"
                                   "<item><ipProtocol>-1</ipProtocol><groups><item><groupId>sg-1"
                                   "</groupId></item></groups></item></ipPermissions></item>"),
-                   &is);
-    assert_int_equal(is.count, 2);
-    aws_rules_subtract(&wanted, &is);
-    assert_int_equal(wanted.count, 5);
-    wanted.list[0] = is.list[0];
-    wanted.count = 1;
-    aws_rules_subtract(&is, &wanted);
-    assert_int_equal(is.count, 1);
-    assert_string_equal(is.list[0].kind, "Groups.1.GroupId");
+                   &actual);
+    assert_int_equal(actual.count, 2);
+    aws_rules_subtract(&desired, &actual);
+    assert_int_equal(desired.count, 5);
+    desired.list[0] = actual.list[0];
+    desired.count = 1;
+    aws_rules_subtract(&actual, &desired);
+    assert_int_equal(actual.count, 1);
+    assert_string_equal(actual.list[0].kind, "Groups.1.GroupId");
 }
 
-static void only_hosts_that_the_operator_names_are_called(void **state)
+static void only_allowlisted_hosts_are_called(void **state)
 {
     const char *hosts = "api.example.com, *.shop.example:8443";
     (void)state;
@@ -146,11 +146,10 @@ static void only_hosts_that_the_operator_names_are_called(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tree_has_elements_and_their_text),
-        cmocka_unit_test(what_is_no_xml_or_would_grow_is_refused),
-        cmocka_unit_test(the_oldest_instance_alive_is_kept),
-        cmocka_unit_test(a_group_lets_in_what_rules_allow_and_nothing_else),
-        cmocka_unit_test(only_hosts_that_the_operator_names_are_called)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_tree_has_elements_and_their_text),
+                                       cmocka_unit_test(malformed_or_expanding_xml_is_rejected),
+                                       cmocka_unit_test(the_oldest_instance_alive_is_kept),
+                                       cmocka_unit_test(security_group_matches_the_firewall_rules),
+                                       cmocka_unit_test(only_allowlisted_hosts_are_called)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
