@@ -9,7 +9,7 @@
   vars:
     tutti_replaced: ["{{ tutti_remove | default('') }}"] # so another one is asked
   tasks:
-    - name: Make sure that this is meant
+    - name: Check the confirmation
       ansible.builtin.assert:
         that:
           - tutti_confirm | default('') == tutti_cluster
@@ -19,22 +19,22 @@
         quiet: true
       run_once: true
 
-    - name: Look at all servers
+    - name: Inspect all servers
       ansible.builtin.include_role:
         name: server
         tasks_from: survey
 
-    - name: Tell the cluster
+    - name: Remove the member
       ansible.builtin.include_role:
         name: server
         tasks_from: admin
       vars:
-        tutti_words: [cluster, remove, "{{ tutti_remove }}"]
-        tutti_fine: [0, 5] # 5: it is no member any more; an earlier run was interrupted
+        tutti_args: [cluster, remove, "{{ tutti_remove }}"]
+        tutti_ok_codes: [0, 5] # 5: it is no member any more; an earlier run was interrupted
       run_once: true
 
     # It may be lost: then there is nothing to stop.
-    - name: Stop it, if it can be reached
+    - name: Stop the server if it is reachable
       ansible.builtin.systemd:
         name: tuttid-server
         state: stopped

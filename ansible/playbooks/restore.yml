@@ -1,13 +1,13 @@
 ---
 # A new cluster from a backup, on servers without data: the machines of the inventory, or others in their place.
 #   ansible-playbook playbooks/restore.yml -e tutti_backup=FILE -e tutti_confirm=CLUSTER -e @passphrase.yml
-# Stop what is left of the old cluster first. docs/ops/backup.md tells what a restore forgets.
+# Stop the rest of the old cluster first. docs/ops/backup.md describes what a restore loses.
 - name: Restore the first server
   hosts: tutti_servers
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Make sure that this is meant
+    - name: Check the confirmation
       ansible.builtin.assert:
         that:
           - tutti_confirm | default('') == tutti_cluster
@@ -18,7 +18,7 @@
       run_once: true
 
     # Else those that are left out could go on with the old cluster beside the new one.
-    - name: Make sure that all servers are asked
+    - name: Check that the run includes all servers
       ansible.builtin.assert:
         that: groups['tutti_servers'] | difference(ansible_play_hosts_all) | length == 0
         fail_msg: >-
@@ -27,24 +27,24 @@
         quiet: true
       run_once: true
 
-    - name: Look at all servers
+    - name: Inspect all servers
       ansible.builtin.include_role:
         name: server
         tasks_from: survey
 
-    - name: Stop before anything is changed when a server cannot take part
+    - name: Fail early if a server cannot take part
       ansible.builtin.assert:
-        that: tutti_hindrance | length == 0
-        fail_msg: "{{ inventory_hostname }} {{ tutti_hindrance }}. Nothing was changed."
+        that: tutti_blocker | length == 0
+        fail_msg: "{{ inventory_hostname }} {{ tutti_blocker }}. Nothing was changed."
         quiet: true
 
-    - name: See whether a restore was interrupted
+    - name: Check whether a restore was interrupted
       ansible.builtin.stat:
         path: "{{ tutti_restoring }}"
       register: tutti_interrupted
 
     # One of the same backup goes on.
-    - name: Stop where there is data
+    - name: Check that the server has no data
       ansible.builtin.assert:
         that: >-
           'data' in tutti_todo or (inventory_hostname == ansible_play_hosts_all | first

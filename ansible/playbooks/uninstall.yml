@@ -12,13 +12,13 @@
       socket=${socket:-/run/containerd/containerd.sock}
     tutti_ctr: timeout 60 ctr --address "$socket" --namespace k8s.io
   tasks:
-    - name: Make sure that this is meant
+    - name: Check the confirmation
       ansible.builtin.assert:
         that: tutti_confirm | default('') == tutti_cluster
         fail_msg: "Give -e tutti_confirm={{ tutti_cluster }}"
         quiet: true
 
-    - name: Ask the container runtime, which is to stop the pods
+    - name: Probe the container runtime
       ansible.builtin.shell:
         cmd: "{{ tutti_socket }}; [ ! -e /etc/tutti/agent.conf ] || {{ tutti_ctr }} version"
       register: tutti_runtime
@@ -26,7 +26,7 @@
       check_mode: false
       failed_when: false
 
-    - name: Stop before anything is changed when it does not answer
+    - name: Check that the container runtime responds
       ansible.builtin.assert:
         that: tutti_runtime.rc == 0
         fail_msg: >-
@@ -76,11 +76,11 @@
       ansible.builtin.file:
         path: "{{ item }}"
         state: absent
-      loop: [/etc/tutti, "{{ tutti_deb }}", "{{ tutti_taken }}"]
+      loop: [/etc/tutti, "{{ tutti_deb }}", "{{ tutti_staged_backup }}"]
 
     # Folders of the node that pods use are bound below it, and what is removed there is gone where it comes from, too.
     # Private first: taking a place away may take others away that it is shared with.
-    - name: Unmount what pods saw of the node
+    - name: Unmount pod volumes
       ansible.builtin.shell:
         cmd: |
           set -e

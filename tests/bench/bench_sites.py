@@ -43,7 +43,7 @@ class Link:
         self.tool(home, "site", "join", "--server", server, "--name", self.name, "--out",
                   f"{directory}/home", text=token)  # fmt: skip
         self.tool(home, "pki", "issue", "--dir", f"{directory}/pki", "user", "site")
-        self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rights.yaml")
+        self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rbac.yaml")
         with open(f"{directory}/link.log", "wb") as log:
             self.process = subprocess.Popen(
                 [f"{ROOT}/build/tuttid", "site", "--name", self.name, "--hub", server,

@@ -1,4 +1,4 @@
-# What the alerts say of series that a healthy cluster does not have: promtool test rules.
+# What the alerts report for series that a healthy cluster does not have: promtool test rules.
 rule_files: [../../docs/ops/monitoring/alerts.yml]
 tests:
   - name: every server is down
@@ -12,7 +12,7 @@ tests:
         alertname: TuttiNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod}
-            exp_annotations: {summary: "No server of tutti-prod knows a leader, or none answers; nothing can be written."}
+            exp_annotations: {summary: "No server of tutti-prod has a leader, or none responds; writes are unavailable."}
   - name: one of two servers is down
     interval: 30s
     input_series:
@@ -35,10 +35,10 @@ tests:
       - {series: 'tutti_raft_is_voter{job="tutti-prod", instance="s5"}', values: 0x20}
     alert_rule_test:
       - eval_time: 10m
-        alertname: TuttiNoSpare
+        alertname: TuttiQuorumAtRisk
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod}
-            exp_annotations: {summary: tutti-prod stops when it loses one more server.}
+            exp_annotations: {summary: tutti-prod loses quorum if one more server fails.}
   - name: a certificate ends three hours after the beginning of time
     interval: 1m
     input_series:
@@ -46,11 +46,11 @@ tests:
       - {series: 'tutti_certificate_expiration_timestamp_seconds{job="tutti-prod", instance="s2"}', values: 108000x20}
     alert_rule_test:
       - eval_time: 15m
-        alertname: TuttiCertificateEnds
+        alertname: TuttiCertificateExpiring
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod, instance: s1}
-            exp_annotations: {summary: The certificate of s1 ends in 2h 45m 0s and was not renewed.}
-  - name: the authority ends within 30 days
+            exp_annotations: {summary: The certificate of s1 expires in 2h 45m 0s and was not renewed.}
+  - name: the CA expires within 30 days
     interval: 1m
     input_series:
       - {series: 'tutti_ca_expiration_timestamp_seconds{job="tutti-prod", instance="s1"}', values: 2592000x200}
@@ -59,7 +59,7 @@ tests:
       - {series: 'tutti_ca_expiration_timestamp_seconds{job="unknown", instance="a"}', values: 0x200}
     alert_rule_test:
       - eval_time: 2h
-        alertname: TuttiAuthorityEnds
+        alertname: TuttiCAExpiring
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod}
-            exp_annotations: {summary: "The authority of tutti-prod ends in 29d 22h 0m 0s, and every certificate with it."}
+            exp_annotations: {summary: "The CA of tutti-prod expires in 29d 22h 0m 0s, and every certificate with it."}

@@ -172,7 +172,7 @@ def broken(trial):
     package = trial.next_package("printf '#!/bin/sh\\nexit 1\\n' >usr/bin/tuttid")
     with Load(trial.control, "broken"):
         trial.play("site", fails=True, tutti_package=package)
-        assert "To go back: " in trial.control.output, trial.control.output
+        assert "To roll back: " in trial.control.output, trial.control.output
         look = "systemctl is-active tuttid-server"
         down = [name for name in SERVERS if trial.nodes.all[name].ssh(look, check=False).returncode]
         assert len(down) == 1, down
@@ -307,7 +307,7 @@ def restore(trial):
     trial.play("restore", fails=True, **given)
     assert f"/{CLUSTER}.keys. Nothing was changed" in trial.control.output, trial.control.output
     os.rename(f"{keys}.away", f"{os.path.dirname(backup)}/{CLUSTER}.keys")
-    for task in ("Make the data of a new cluster from it", "Start it, now and with the machine"):
+    for task in ("Make the data of a new cluster from it", "Enable and start the service"):
         assert trial.control.interrupt("restore", task.__eq__, **given) == task
     trial.play("restore", **given)
     assert trial.voters() == SERVERS

@@ -32,7 +32,7 @@ def why_not():
 class Clouds(unittest.TestCase):
     def test_all_three_come_back_and_a_project_is_taken_over(self):
         said = play("clouds")  # BASE_PORT moves its ports
-        self.assertRegex(said, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
+        self.assertRegex(said, r"\d\.\d{3} s  page +datacenter 10\.[\d.]+, cloud 1[\d.]+\n")
         if shutil.which("terraform"):
             self.assertRegex(said, r"\d\.\d{3} s  notes +written by terraform\n")
         self.assertRegex(said, r"\d\.\d{3} s  cloud +i-\w+\n")

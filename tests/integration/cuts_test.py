@@ -157,7 +157,7 @@ class Cuts(unittest.TestCase):
         cluster = cls.enterClassContext(Cluster(1, place=cls.lan.add_behind(router)))
         cls.enterClassContext(Nodes(cluster, 1))
         cluster.issue("user", "site")
-        cluster.ctl("apply", "-f", f"{ROOT}/docs/examples/sites/rights.yaml")
+        cluster.ctl("apply", "-f", f"{ROOT}/docs/examples/sites/rbac.yaml")
         link = Link(name, cls.home, cluster, cls.url, "site")
         cls.addClassCleanup(link.stop)
         link.join()

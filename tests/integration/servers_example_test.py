@@ -16,7 +16,7 @@ from servers_test import can_make_namespaces
 class ServersExample(unittest.TestCase):
     def test_a_machine_that_is_killed_comes_back_and_goes_with_its_object(self):
         said = play("servers")
-        before, _, after = said.partition("somebody kills the machine")
+        before, _, after = said.partition("killing the machine")
         for part in (before, after):
             self.assertRegex(part, r"(?m)^\$ log_in hostname\nweb-1$")
         reasons = re.findall(r"(?m)^\S+ +(?:Normal|Warning) +(\w+) +Server/web-1 ", after)

@@ -17,15 +17,15 @@ AFTER_S = 30  # of the Placement, since the site was heard last
 BEAT_S = 12  # so long may that have been
 START_S = 30  # more than the others' new pods take
 PROMISES = (
-    "each site runs two", "the headquarters know it", "and can look into them",
+    "each site runs two", "the hub reports the placement", "the hub can list pods at all sites",
     "west is cut off",
-    "west goes on by itself: it replaces a pod that ended",
-    "the headquarters want nine now, and the others have their part",
+    "west replaces a deleted pod on its own",
+    "the hub scales to nine; the other sites follow",
     "west labels the application for itself", "west is back",
-    "the headquarters know how it is", "it runs three, as they want",
+    "the hub has the status of west", "west runs the desired three",
     "the pod that ran before the cut still runs", "and west's own label is still there",
-    "the hall is lost", "the headquarters miss it",
-    "the clouds run all nine", "the headquarters know that nothing is missing",
+    "the datacenter is lost", "the hub marks it unreachable",
+    "the clouds run all nine", "the hub reports the failover",
     "the clouds run none",
 )  # fmt: skip
 
@@ -36,7 +36,7 @@ class SitesExample(unittest.TestCase):
         print(said, file=sys.stderr)
         times = {what: float(at) for at, what in re.findall(r"(?m)^ *(\d+\.\d) s  (.+)$", said)}
         self.assertEqual([what for what in times if what in PROMISES], [*PROMISES], said)
-        moved_s = times["the clouds run all nine"] - times["the hall is lost"]
+        moved_s = times["the clouds run all nine"] - times["the datacenter is lost"]
         self.assertGreater(moved_s, AFTER_S - BEAT_S - 1)
         self.assertLess(moved_s, AFTER_S + START_S)
         self.assertRegex(said, r"(?m)^hello +3 .* True +\d+s", "how old the hall's part of it is")

@@ -1,5 +1,5 @@
-# Three servers, which can lose one of them, and two nodes, which run pods: take those out if you have none.
-# Names are for ever: a new machine gets a new one, or the old one with -e tutti_replace=NAME.
+# Three servers, which tolerate one failure, and two optional nodes that run pods. Host names are immutable: give a new
+# machine a new name, or reuse one with -e tutti_replace=NAME.
 tutti_servers:
   hosts:
     s1: {ansible_host: 192.0.2.1}

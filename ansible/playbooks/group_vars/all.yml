@@ -9,33 +9,33 @@ tutti_api: "{{ tutti_netloc }}:{{ tutti_api_port | default(6443) }}"
 tutti_peer: "{{ tutti_netloc }}:{{ tutti_peer_port | default(7443) }}"
 tutti_server_urls: "{{ groups['tutti_servers'] | map('extract', hostvars, 'tutti_api') | map('regex_replace', '^', 'https://') }}"
 
-# What stops a run before it changes anything, by the words of tutti_todo (roles/server/tasks/look.yml).
-tutti_hindrances:
-  silent: cannot be reached
+# Conditions that stop a run before any change, keyed by tutti_todo entry (roles/server/tasks/inspect.yml).
+tutti_blockers:
+  unreachable: cannot be reached
   address: "does not have the address {{ tutti_ip }}, at which others would look for it (tutti_address)"
   name: is at an address where a host of another name was installed (names are for ever; playbooks/uninstall.yml frees it)
   disk: has less than 512 MiB of disk left
-tutti_hindrance: "{{ tutti_todo | default([]) | map('extract', tutti_hindrances) | select('defined') | join(' and ') }}"
+tutti_blocker: "{{ tutti_todo | default([]) | map('extract', tutti_blockers) | select('defined') | join(' and ') }}"
 
 # Paths are meant from where ansible-playbook was started; Ansible itself would look beside its playbooks.
 tutti_started_in: "{{ lookup('ansible.builtin.env', 'PWD') }}"
 
 # The administrator's credentials, on the control machine only.
 tutti_admin_file: "{{ [tutti_started_in, tutti_kubeconfig | default(inventory_dir ~ '/admin.kubeconfig')] | path_join }}"
-# They are there, have a fifth of their time left, and name every server: those of lost machines lead nowhere.
-tutti_admin_counts: >-
+# True if the credentials exist, have a fifth of their lifetime left, and list every server.
+tutti_admin_valid: >-
   {{ lookup('ansible.builtin.pipe', 'find ' ~ tutti_admin_file | quote ~ ' -mmin -'
             ~ (tutti_admin_hours | default(8760) | int * 48) ~ ' 2>/dev/null || :') | length > 0
      and tutti_server_urls | reject('in', lookup('ansible.builtin.file', tutti_admin_file)) | list | length == 0 }}
-# tuttictl for an administrator whose kubeconfig comes over standard input and never lies on a disk there.
+# Runs tuttictl as the administrator. The kubeconfig is read from stdin and never written to disk.
 tutti_as_admin: >-
   umask 077; f=$(mktemp -p /dev/shm) && trap 'rm -f "$f"' EXIT && cat >"$f" && tuttictl --kubeconfig "$f" "$@"
-# What a server may do by itself, which is to look.
+# Runs tuttictl with the server's own read-only credentials.
 tutti_as_self: tuttictl --kubeconfig /etc/tutti/node.kubeconfig --request-timeout 10
 
 tutti_deb: /var/cache/tutti.deb
 # A backup on its way to the control machine: where only root writes.
-tutti_taken: /var/cache/tutti.backup
+tutti_staged_backup: /var/cache/tutti.backup
 # What a server is restored from, until that is done.
 tutti_restoring: /var/lib/tutti/restoring.backup
 tutti_backup_file: "{{ [tutti_started_in, tutti_backup] | path_join }}"

@@ -1,4 +1,4 @@
-# One Stack over a hall of ours, a cloud and a Terraform provider: two machines, and a page that says
+# One Stack over a datacenter of ours, a cloud and a Terraform provider: two machines, and a page that says
 # where they are. ./run puts a key of its own in place of KEY.
 apiVersion: infra.tutti.dev/v1
 kind: Stack
@@ -6,7 +6,7 @@ metadata: {name: shop}
 spec:
   parameters: {region: eu-central-1, image: ami-0123456789abcdef0, key: "KEY"}
   resources:
-  - name: hall
+  - name: datacenter
     object:
       apiVersion: infra.tutti.dev/v1
       kind: Server
@@ -32,4 +32,4 @@ spec:
         provider: files
         arguments:
           name: page
-          content: "hall ${hall.status.address}, cloud ${cloud.status.address}"
+          content: "datacenter ${datacenter.status.address}, cloud ${cloud.status.address}"

@@ -7,19 +7,19 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No server of {{ $labels.job }} knows a leader, or none answers; nothing can be written.
+          summary: No server of {{ $labels.job }} has a leader, or none responds; writes are unavailable.
       - alert: TuttiServerDown
         expr: up{job=~"tutti.*"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
-      - alert: TuttiNoSpare
+          summary: "{{ $labels.instance }} is unreachable."
+      - alert: TuttiQuorumAtRisk
         expr: count by (job) (tutti_raft_has_leader == 1 and tutti_raft_is_voter == 1) <= floor(max by (job) (tutti_raft_voters) / 2) + 1 and max by (job) (tutti_raft_voters) > 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} stops when it loses one more server."
+          summary: "{{ $labels.job }} loses quorum if one more server fails."
       - alert: TuttiServerBehind
         expr: max by (job) (tutti_raft_commit_index) - on (job) group_right () tutti_raft_applied_index > 10000
         for: 5m
@@ -37,7 +37,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} takes no new objects: its disk is nearly full."
+          summary: "{{ $labels.instance }} rejects new objects: its disk is nearly full."
       - alert: TuttiLeaderChanges
         expr: changes(tutti_raft_term[15m]) > 3
         labels: {severity: warning}
@@ -55,18 +55,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One in a hundred writes to {{ $labels.job }} takes {{ $value | humanizeDuration }} and more.
-      - alert: TuttiCertificateEnds
+      - alert: TuttiCertificateExpiring
         expr: tutti_certificate_expiration_timestamp_seconds - time() < 6 * 3600 and tutti_certificate_expiration_timestamp_seconds > 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }} and was not renewed.
-      - alert: TuttiAuthorityEnds
+          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }} and was not renewed.
+      - alert: TuttiCAExpiring
         expr: min by (job) (tutti_ca_expiration_timestamp_seconds > 0) - time() < 30 * 24 * 3600
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The authority of {{ $labels.job }} ends in {{ $value | humanizeDuration }}, and every certificate with it.
+          summary: The CA of {{ $labels.job }} expires in {{ $value | humanizeDuration }}, and every certificate with it.
       - alert: TuttiVersionsDiffer
         expr: count by (job) (count by (job, version) (tutti_build_info)) > 1
         for: 1h

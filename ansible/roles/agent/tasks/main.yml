@@ -1,5 +1,5 @@
 ---
-# One node. Its pods run on whatever happens here. `tutti_todo` says what is missing (server/tasks/look.yml).
+# Converges one node without disrupting its pods. `tutti_todo` lists the pending work (server/tasks/inspect.yml).
 - name: Install the package
   ansible.builtin.include_tasks: ../../server/tasks/package.yml
   when: "'package' in tutti_todo"
@@ -31,11 +31,11 @@
       register: tutti_answering
       changed_when: false
 
-    - name: Make a token for it
+    - name: Create a join token
       ansible.builtin.include_tasks: ../../server/tasks/admin.yml
       vars:
         tutti_entry: "{{ tutti_answering.stdout }}"
-        tutti_words: [pki, token, agent, --name, "{{ inventory_hostname }}"]
+        tutti_args: [pki, token, agent, --name, "{{ inventory_hostname }}"]
 
     - name: Join with the token
       ansible.builtin.command:
@@ -48,23 +48,23 @@
       failed_when: false
       no_log: true
 
-    - name: See whether it joined
+    - name: Check that the join succeeded
       ansible.builtin.assert:
         that: tutti_joined.rc == 0
         fail_msg: "{{ tutti_joined.stderr | default('no answer') }}"
         quiet: true
 
-- name: Write its options
+- name: Write the configuration
   ansible.builtin.include_tasks: ../../server/tasks/files.yml
   when: not ansible_check_mode or 'certificate' not in tutti_todo
 
-- name: Run it with them
+- name: Run the service
   when: not ansible_check_mode
   block:
-    - name: Look at it again
-      ansible.builtin.include_tasks: ../../server/tasks/look.yml
+    - name: Inspect the host again
+      ansible.builtin.include_tasks: ../../server/tasks/inspect.yml
 
-    - name: Start it, now and with the machine, or restart it
+    - name: Enable and start the service, or restart it
       ansible.builtin.systemd:
         name: tuttid-agent
         state: "{{ 'restarted' if 'restart' in tutti_todo or tutti_joined is changed else 'started' }}"

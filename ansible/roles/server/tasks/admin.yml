@@ -1,12 +1,12 @@
 ---
-# Says `tutti_words` to the cluster as the administrator, on a server that runs.
+# Runs tuttictl with `tutti_args` as the administrator on a running server.
 - name: Get the administrator's credentials
   ansible.builtin.include_tasks: credentials.yml
-  when: not tutti_admin_counts | bool
+  when: not tutti_admin_valid | bool
 
-- name: "Say to the cluster: {{ tutti_words | join(' ') }}"
+- name: "Run tuttictl {{ tutti_args | join(' ') }}"
   ansible.builtin.command:
-    argv: "{{ ['sh', '-c', tutti_as_admin, 'tuttictl'] + tutti_words }}"
+    argv: "{{ ['sh', '-c', tutti_as_admin, 'tuttictl'] + tutti_args }}"
     stdin: "{{ lookup('ansible.builtin.file', tutti_admin_file) }}"
   delegate_to: "{{ tutti_entry }}"
   register: tutti_answer
@@ -14,8 +14,8 @@
   failed_when: false
   no_log: true
 
-- name: See what it answered
+- name: Check the exit code
   ansible.builtin.assert:
-    that: tutti_answer.rc in tutti_fine | default([0])
+    that: tutti_answer.rc in tutti_ok_codes | default([0])
     fail_msg: "{{ tutti_answer.stderr | default('no answer') }}"
     quiet: true

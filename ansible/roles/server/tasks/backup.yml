@@ -1,24 +1,24 @@
 ---
 # Backups lie in one folder with the keys that they need: a later cluster of the same name, or one with another authority,
 # neither writes over those keys nor counts them as its own.
-- name: Tell the cluster's keys from others
+- name: Compute the fingerprint of the cluster keys
   ansible.builtin.shell:
     # The same on all servers: where they differ is white space.
     cmd: set -o pipefail; cat ca.crt ca.key seal.key | tr -d '[:space:]' | sha256sum | cut -c -8
     chdir: "{{ tutti_pki }}"
     executable: /bin/bash
   delegate_to: "{{ tutti_entry }}"
-  register: tutti_which
+  register: tutti_fingerprint
   changed_when: false
 
-- name: Give it a name
+- name: Set the backup path
   ansible.builtin.set_fact:
     tutti_backup_folder: "{{ tutti_folder }}"
     tutti_backup: "{{ tutti_folder }}/{{ tutti_backup_name }}"
   vars:
-    tutti_folder: "{{ [tutti_started_in, tutti_backup_dir, tutti_cluster ~ '-' ~ tutti_which.stdout] | path_join }}"
+    tutti_folder: "{{ [tutti_started_in, tutti_backup_dir, tutti_cluster ~ '-' ~ tutti_fingerprint.stdout] | path_join }}"
 
-- name: Make a folder for it here
+- name: Create the local backup directory
   ansible.builtin.file:
     path: "{{ tutti_backup_folder }}"
     state: directory
@@ -26,39 +26,39 @@
   delegate_to: localhost
   become: false
 
-- name: Take it
+- name: Create and fetch the backup
   block:
     - name: Write it on a server
       ansible.builtin.include_tasks: admin.yml
       vars:
-        tutti_words: [cluster, backup, "{{ tutti_taken }}"]
+        tutti_args: [cluster, backup, "{{ tutti_staged_backup }}"]
 
-    - name: Read it again, as it lies there
+    - name: Verify the backup
       ansible.builtin.command:
-        cmd: tuttictl cluster verify {{ tutti_taken }}
+        cmd: tuttictl cluster verify {{ tutti_staged_backup }}
       delegate_to: "{{ tutti_entry }}"
       changed_when: false
 
     # As root by way of sudo, Ansible would read it into memory several times over, beside the server that needs it.
-    - name: Ask as whom it is brought here
+    - name: Get the login user
       ansible.builtin.command:
         cmd: id -un
       delegate_to: "{{ tutti_entry }}"
       vars:
         ansible_become: false
-      register: tutti_carrier
+      register: tutti_login_user
       changed_when: false
 
     - name: Let that user read it
       ansible.builtin.file:
-        path: "{{ tutti_taken }}"
-        owner: "{{ tutti_carrier.stdout }}"
+        path: "{{ tutti_staged_backup }}"
+        owner: "{{ tutti_login_user.stdout }}"
         mode: "0400"
       delegate_to: "{{ tutti_entry }}"
 
-    - name: Bring it here
+    - name: Fetch the backup
       ansible.builtin.fetch:
-        src: "{{ tutti_taken }}"
+        src: "{{ tutti_staged_backup }}"
         dest: "{{ tutti_backup_folder }}/unfinished"
         flat: true
       delegate_to: "{{ tutti_entry }}"
@@ -67,11 +67,11 @@
   always:
     - name: Remove it there
       ansible.builtin.file:
-        path: "{{ tutti_taken }}"
+        path: "{{ tutti_staged_backup }}"
         state: absent
       delegate_to: "{{ tutti_entry }}"
 
-- name: Give it its name, now that all of it is here
+- name: Rename the completed backup
   ansible.builtin.command:
     cmd: mv {{ (tutti_backup_folder ~ '/unfinished') | quote }} {{ tutti_backup | quote }}
     creates: "{{ tutti_backup }}"
@@ -99,7 +99,7 @@
   when: tutti_passphrase is defined
 
 # They stay the same: once is enough.
-- name: Look whether they are here
+- name: Check whether the keys are saved
   ansible.builtin.stat:
     path: "{{ tutti_backup_folder }}/keys"
   delegate_to: localhost
@@ -122,7 +122,7 @@
   delegate_to: localhost
   become: false
 
-- name: Make sure that it is worth something
+- name: Check that the backup can be restored
   ansible.builtin.assert:
     that: tutti_kept_keys.stat.exists
     fail_msg: >-

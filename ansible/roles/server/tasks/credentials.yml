@@ -1,6 +1,6 @@
 ---
-# Made on a server, which has the authority's key, and kept on the control machine only.
-- name: Make the administrator's credentials
+# Issued on a server, which has the CA key, and stored only on the control machine.
+- name: Create the administrator's credentials
   ansible.builtin.shell:
     cmd: |
       set -e

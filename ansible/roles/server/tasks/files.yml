@@ -1,5 +1,5 @@
 ---
-- name: Write its options
+- name: Write the configuration
   ansible.builtin.copy:
     content: "{{ tutti_files[item] }}"
     dest: /etc/tutti/{{ item }}

@@ -1,18 +1,18 @@
 ---
 # An interrupted run goes on where it stopped: what the cluster has already is left out.
-- name: Forget that it was to begin a cluster
+- name: Remove the bootstrap flag
   ansible.builtin.file:
     path: /run/tutti/begin
     state: absent
 
-- name: Ask for the members
+- name: List the members
   ansible.builtin.command:
     cmd: "{{ tutti_as_self }} cluster status -o json"
   delegate_to: "{{ tutti_entry }}"
   register: tutti_status
   changed_when: false
 
-- name: See what it is there
+- name: Determine the member role
   ansible.builtin.set_fact:
     tutti_role: >-
       {{ (tutti_status.stdout | from_json).members | selectattr('name', 'eq', inventory_hostname) | map(attribute='role')
@@ -22,17 +22,17 @@
   ansible.builtin.assert:
     that: tutti_role != 'voter'
     fail_msg: >-
-      {{ inventory_hostname }} is a voter of the cluster but has no data: it has forgotten what it voted and confirmed.
-      To take it out and add it anew: -e tutti_replace={{ inventory_hostname }}
+      {{ inventory_hostname }} is a voter but has lost its data, including its votes and acknowledged entries. To remove
+      it and add it again: -e tutti_replace={{ inventory_hostname }}
     quiet: true
 
 - name: Get its certificate
   when: "'certificate' in tutti_todo or inventory_hostname in tutti_replaced"
   block:
-    - name: Make a token for it
+    - name: Create a join token
       ansible.builtin.include_tasks: admin.yml
       vars:
-        tutti_words: [pki, token, server, --name, "{{ inventory_hostname }}", --with-keys]
+        tutti_args: [pki, token, server, --name, "{{ inventory_hostname }}", --with-keys]
 
     - name: Join with the token
       ansible.builtin.shell:
@@ -48,14 +48,14 @@
       failed_when: false
       no_log: true
 
-    - name: See whether it joined
+    - name: Check that the join succeeded
       ansible.builtin.assert:
         that: tutti_joined.rc == 0
         fail_msg: "{{ tutti_joined.stderr | default('no answer') }}"
         quiet: true
 
-- name: Add it as a spare
+- name: Add the server as a non-voter
   ansible.builtin.include_tasks: admin.yml
   vars:
-    tutti_words: [cluster, add, "{{ inventory_hostname }}", --peer-address, "{{ tutti_peer }}"]
+    tutti_args: [cluster, add, "{{ inventory_hostname }}", --peer-address, "{{ tutti_peer }}"]
   when: tutti_role == 'none'

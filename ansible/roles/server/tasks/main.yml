@@ -1,15 +1,15 @@
 ---
-# One server, whatever state it is in: new, half installed or changed. `tutti_todo` says what is missing (look.yml).
+# Converges one server from any state. `tutti_todo` lists the pending work (inspect.yml).
 - name: Install the package
   ansible.builtin.include_tasks: package.yml
   when: "'package' in tutti_todo"
 
-- name: Give up its data
+- name: Discard the data of a replaced server
   ansible.builtin.include_tasks: replace.yml
   when: inventory_hostname in tutti_replaced
 
-- name: Begin a cluster
-  ansible.builtin.include_tasks: begin.yml
+- name: Bootstrap the cluster
+  ansible.builtin.include_tasks: bootstrap.yml
   when:
     - tutti_with_data | length == 0
     - inventory_hostname == tutti_entry
@@ -22,10 +22,10 @@
     - inventory_hostname != tutti_entry
     - not ansible_check_mode
 
-- name: Write its options
+- name: Write the configuration
   ansible.builtin.include_tasks: files.yml
   when: not ansible_check_mode or 'certificate' not in tutti_todo
 
-- name: Run it with them
+- name: Run the service
   ansible.builtin.include_tasks: run.yml
   when: not ansible_check_mode

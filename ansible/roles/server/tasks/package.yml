@@ -1,6 +1,6 @@
 ---
 # It starts and restarts nothing.
-- name: Bring the package
+- name: Copy the package
   ansible.builtin.copy:
     src: "{{ tutti_package_file }}"
     dest: "{{ tutti_deb }}"
@@ -20,6 +20,6 @@
     DEBIAN_FRONTEND: noninteractive
   changed_when: true
 
-- name: Keep that it is there
+- name: Record that the package is installed
   ansible.builtin.set_fact:
     tutti_todo: "{{ tutti_todo | default([]) | difference(['package']) }}"

@@ -1,6 +1,6 @@
 ---
 # Its certificate is revoked with the removal, and its data could not be used any more: all goes.
-- name: See whether it is a member
+- name: Check whether it is a member
   ansible.builtin.command:
     cmd: "{{ tutti_as_self }} cluster status -o json"
   delegate_to: "{{ tutti_entry }}"
@@ -11,7 +11,7 @@
 - name: Take it out of the cluster
   ansible.builtin.include_tasks: admin.yml
   vars:
-    tutti_words: [cluster, remove, "{{ inventory_hostname }}"]
+    tutti_args: [cluster, remove, "{{ inventory_hostname }}"]
   when:
     - inventory_hostname in (tutti_status.stdout | from_json).members | map(attribute='name')
     - not ansible_check_mode

@@ -10,7 +10,7 @@
   become: false
   register: tutti_kept_keys
 
-- name: Stop before anything is changed when they are not there
+- name: Fail early if they are not there
   ansible.builtin.assert:
     that: tutti_kept_keys.results | selectattr('stat.exists') | length > 0
     fail_msg: >-
@@ -31,7 +31,7 @@
     mode: "0700"
   loop: [/var/lib/tutti, "{{ tutti_pki }}"]
 
-- name: Bring the cluster's keys
+- name: Copy the cluster's keys
   ansible.builtin.copy:
     content: "{{ (tutti_keys | ansible.builtin.unvault(tutti_passphrase) | from_json)[item] | b64decode }}"
     dest: "{{ tutti_pki }}/{{ item }}"
@@ -51,7 +51,7 @@
       --hosts {{ tutti_ip | quote }},localhost
     creates: "{{ tutti_pki }}/{{ inventory_hostname }}.crt"
 
-- name: Bring the backup
+- name: Copy the backup
   ansible.builtin.copy:
     src: "{{ tutti_backup_file }}"
     dest: "{{ tutti_restoring }}"
@@ -59,18 +59,18 @@
     group: tutti
     mode: "0600"
 
-- name: Make the data of a new cluster from it
+- name: Create the data of a new cluster from it
   ansible.builtin.command:
     cmd: >-
       runuser -u tutti -- tuttictl cluster restore --from {{ tutti_restoring }} --data-dir /var/lib/tutti/server
       --name {{ inventory_hostname | quote }} --peer-address {{ tutti_peer }}
     creates: /var/lib/tutti/server/member
 
-- name: See what it needs to run
-  ansible.builtin.include_tasks: look.yml
+- name: Inspect the host
+  ansible.builtin.include_tasks: inspect.yml
 
 - name: Start it
-  ansible.builtin.include_tasks: revive.yml
+  ansible.builtin.include_tasks: start.yml
 
 # Its first one was made while no cluster could be asked. Where a server of that name was ever removed or replaced, the
 # backup has its name among the revoked, and only a certificate that shows that it came later counts (ADR 0055).

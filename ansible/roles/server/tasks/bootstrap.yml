@@ -1,5 +1,5 @@
 ---
-- name: Make the authority, the seal key and the first certificate
+- name: Create the CA, the encryption key and the first certificate
   ansible.builtin.shell:
     cmd: |
       set -e
@@ -11,7 +11,7 @@
     creates: "{{ tutti_pki }}/{{ inventory_hostname }}.crt"
 
 # The unit takes it away with the first start: a disk that is replaced later must not begin a second cluster.
-- name: Let it begin, once
+- name: Enable bootstrap for the first start
   ansible.builtin.copy:
     content: "TUTTI_BEGIN=--bootstrap={{ inventory_hostname }}={{ tutti_peer }}\n"
     dest: /run/tutti/begin

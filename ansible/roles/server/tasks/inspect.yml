@@ -1,16 +1,16 @@
 ---
-# What is to be done on a host, servers and agents alike, in one question: the words of tutti_todo.
+# Determines the pending work on a server or agent with one command. Entries of tutti_todo:
 #   package      other programs are installed than those of tutti_package, or none
 #   certificate  it has none that counts
 #   data         it is no member yet
-#   FILE         /etc/tutti/FILE is not what the inventory says
+#   FILE         /etc/tutti/FILE is not what the inventory specifies
 #   start        it does not run, or not with the machine
 #   restart      it runs with older programs or options; `join` alone counts for the next start and restarts nothing
 #   api-listen = …, peer-listen = …
-#                where it listens now, if the inventory says another place (order.yml)
-#   silent       it cannot be reached
-#   address, name, disk: tutti_hindrances (playbooks/group_vars/all.yml)
-- name: Look at it
+#                where it listens now, if the inventory specifies another place (preflight.yml)
+#   unreachable  it cannot be reached
+#   address, name, disk: tutti_blockers (playbooks/group_vars/all.yml)
+- name: Inspect the host
   ansible.builtin.shell:
     cmd: |
       sum() { sha1sum | cut -d ' ' -f 1; }
@@ -34,18 +34,18 @@
       pid=$(systemctl show -p MainPID --value {{ tutti_service }})
       [ "$pid" = 0 ] || {
         grep -q '/usr/\(bin/tutti[a-z-]*\|lib/tutti/.*\) (deleted)' "/proc/$pid/maps" && echo restart
-        [ "$(grep -v '^join ' {{ tutti_running }} | sum)" = {{ tutti_wanted | hash('sha1') }} ] || echo restart
+        [ "$(grep -v '^join ' {{ tutti_running }} | sum)" = {{ tutti_desired | hash('sha1') }} ] || echo restart
       }
       :
   vars:
     tutti_running: /run/{{ tutti_service | replace('tuttid', 'tutti') }}/{{ tutti_options_file }}
-    tutti_wanted: "{{ tutti_files[tutti_options_file] | regex_replace('(?m)^join .*\\n', '') }}"
-  register: tutti_look
+    tutti_desired: "{{ tutti_files[tutti_options_file] | regex_replace('(?m)^join .*\\n', '') }}"
+  register: tutti_inspection
   changed_when: false
   check_mode: false
   ignore_unreachable: true
   ignore_errors: true # else any_errors_fatal counts a host that is ignored
 
-- name: Say what is to be done
+- name: Record the pending work
   ansible.builtin.set_fact:
-    tutti_todo: "{{ (tutti_look.stdout_lines | default(['silent'])) | unique }}"
+    tutti_todo: "{{ (tutti_inspection.stdout_lines | default(['unreachable'])) | unique }}"

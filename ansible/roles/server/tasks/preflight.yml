@@ -1,6 +1,6 @@
 ---
 # After survey.yml: may this run change anything, and whose turn is it when? Nothing is changed.
-- name: Make sure that those to be replaced are known
+- name: Check that those to be replaced are known
   ansible.builtin.assert:
     that: tutti_replaced | difference(ansible_play_hosts_all) | length == 0
     fail_msg: >-
@@ -9,29 +9,29 @@
     quiet: true
   run_once: true
 
-- name: Stop before anything is changed when a server cannot take part
+- name: Fail early if a server cannot take part
   ansible.builtin.assert:
-    that: tutti_hindered | length == 0
+    that: tutti_blocked | length == 0
     fail_msg: >-
-      {% for name in tutti_hindered %}{{ name }} {{ hostvars[name].tutti_hindrance }}. {% endfor %}Nothing was changed. Mend
-      that; or go on without it, --limit 'all:!{{ tutti_hindered | first | default('') }}'; or take it out of the cluster,
+      {% for name in tutti_blocked %}{{ name }} {{ hostvars[name].tutti_blocker }}. {% endfor %}Nothing was changed. Fix
+      the cause; or continue without it, --limit 'all:!{{ tutti_blocked | first | default('') }}'; or take it out of the cluster,
       playbooks/remove.yml.
     quiet: true
   vars:
-    tutti_hindered: >-
-      {{ ansible_play_hosts_all | map('extract', hostvars) | rejectattr('tutti_hindrance', 'equalto', '')
+    tutti_blocked: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | rejectattr('tutti_blocker', 'equalto', '')
          | map(attribute='inventory_hostname') | list }}
   run_once: true
 
-# The others know it by the old place, and so do its certificate and what it asks itself by: halfway through, none of them
-# could say any more whether the next one may stop. Only a server that is alone may change where clients find it.
-- name: Stop before anything is changed when a member would move
+# Peers, the certificate and the node kubeconfig use the old address, so health checks would fail during the rollout.
+# Only a single-server cluster can change its API address.
+- name: Fail early if a member would move
   ansible.builtin.assert:
     that: tutti_moved | length == 0
     fail_msg: >-
       {% for name in tutti_moved %}{{ name }} runs with "{{ hostvars[name].tutti_todo | select('match', tutti_places)
-      | join('", "') }}", the inventory says {{ hostvars[name].tutti_api }} and {{ hostvars[name].tutti_peer }}. {% endfor %}Nothing
-      was changed. tutti_address, tutti_api_port and tutti_peer_port cannot be changed on a running cluster. Put back
+      | join('", "') }}", the inventory specifies {{ hostvars[name].tutti_api }} and {{ hostvars[name].tutti_peer }}. {% endfor %}Nothing
+      was changed. tutti_address, tutti_api_port and tutti_peer_port cannot be changed on a running cluster. Restore
       the former ones; then change those of one server after the other, each as a host's own variables, and replace it:
       -e tutti_replace={{ tutti_moved | first | default('') }}. A server that is alone needs a second one for that, or a new
       cluster from a backup, playbooks/restore.yml.
@@ -43,9 +43,9 @@
          | selectattr('tutti_todo', 'search', tutti_places) | map(attribute='inventory_hostname') | list }}
   run_once: true
 
-# Two clusters where one should be are the worst that can happen here: one begins only when all servers of the
-# inventory were asked, none has data, and nobody keeps the key to an earlier one.
-- name: Make sure that no cluster exists where one would begin
+# Prevents a second cluster: bootstrap only if all servers were inspected, none has data, and no admin kubeconfig of an
+# earlier cluster exists.
+- name: Check that no cluster exists where one would begin
   ansible.builtin.assert:
     that:
       - groups['tutti_servers'] | difference(ansible_play_hosts_all) | length == 0
@@ -59,7 +59,7 @@
   when: tutti_with_data | length == 0
   run_once: true
 
-- name: Ask who is what
+- name: Get the cluster status
   ansible.builtin.command:
     cmd: "{{ tutti_as_self }} cluster status -o json"
   delegate_to: "{{ tutti_entry }}"
@@ -70,11 +70,11 @@
   when: tutti_with_data | length > 0
   run_once: true
 
-# New ones first, the leader last, so that it hands over once; who is as it should be has no turn.
+# New servers go first and the leader last, so leadership moves once. Unchanged servers are skipped.
 - name: Set the order
   ansible.builtin.add_host:
     name: "{{ item }}"
-    groups: [tutti_in_turn]
+    groups: [tutti_pending]
   loop: >-
     {{ (ansible_play_hosts_all | difference(tutti_with_data) | intersect([tutti_entry]))
        + (ansible_play_hosts_all | difference(tutti_with_data) | difference([tutti_entry]))

@@ -1,8 +1,8 @@
 ---
-- name: Write its options
+- name: Write the configuration
   ansible.builtin.include_tasks: files.yml
 
-- name: Start it, now and with the machine
+- name: Enable and start the service
   ansible.builtin.systemd:
     name: tuttid-server
     state: started
