@@ -1,4 +1,5 @@
-# Libraries from Debian (docs/dependencies.md says what for). libraft must be 0.22: older ones lose acknowledged entries.
+# Debian libraries (see docs/dependencies.md). libraft must be 0.22: older versions lose
+# acknowledged entries.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3 REQUIRED)

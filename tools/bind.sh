@@ -1,10 +1,10 @@
-# A BIND of our own, for examples and tests: one zone, a key that may update it, no root needed.
+# A private BIND for examples and tests: one zone and an update key. Does not need root.
 # Sourced, never run.
 #
 #   bind_install              named and its tools; the service that Debian starts with it is stopped
 #   bind_start DIR PORT ZONE  starts it on 127.0.0.1:PORT, or finds it running
 #   bind_secret DIR           prints the secret of its key "tutti"
-#   bind_update DIR PORT ZONE LINES   changes the zone as somebody else would (nsupdate)
+#   bind_update DIR PORT ZONE LINES   changes the zone out of band (nsupdate)
 #   bind_stop DIR
 
 bind_install() {
@@ -39,7 +39,7 @@ taken IN A   10.9.9.9
 TEXT
 }
 
-# The process that serves this directory, if it runs.
+# Prints the PID of the named that serves this directory, if it is running.
 bind_pid() {
     local pid
     pid=$(cat "$1/named.pid" 2>/dev/null) || return 1
@@ -57,7 +57,7 @@ bind_start() {
         setsid --fork named -g -n 1 -c "$dir/named.conf" >>"$dir/log" 2>&1 </dev/null
     until dig @127.0.0.1 -p "$port" +short +tries=1 +time=1 "$zone" SOA 2>/dev/null | grep -q .; do
         tries=$((tries + 1))
-        [ "$tries" -lt 100 ] || die "named does not answer: see $dir/log"
+        [ "$tries" -lt 100 ] || die "named is not responding: see $dir/log"
         sleep 0.1
     done
 }

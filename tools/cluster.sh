@@ -5,7 +5,7 @@
 #   DIR/aws.env            for `aws stepfunctions`, after sourcing it
 #   DIR/<name>/run         starts that process again in the foreground, with its data
 #   DIR/<name>/pid, log    written by run
-# The programs are those of $TUTTI_BUILD, else they are built first.
+# Uses the executables in $TUTTI_BUILD, or builds them first if it is unset.
 # Ports: API base+1…, peers base+101…, agents base+201…, Step Functions API base+51….
 
 CLUSTER_READY_S=30
@@ -93,8 +93,8 @@ TEXT
     )
 }
 
-# cluster_program NAME COMMAND...: DIR/NAME/run, which leaves its own pid and becomes the process;
-# an agent becomes root first.
+# cluster_program NAME COMMAND...: writes DIR/NAME/run, which records its PID and executes COMMAND,
+# as root for an agent.
 cluster_program() {
     local name=$1 word
     shift
@@ -153,7 +153,7 @@ cluster_write_agents() {
     done
 }
 
-# cluster_spawn NAME: runs it in a session of its own, so that it outlives this command.
+# cluster_spawn NAME: starts the process in a new session, so that it outlives this command.
 cluster_spawn() {
     local tries=0 starter=()
     rm -f "$DIR/$1/pid"
@@ -176,14 +176,14 @@ cluster_wait_ready() {
     for ((i = 1; i <= SERVERS; i++)); do
         until cluster_curl "https://127.0.0.1:$((BASE_PORT + i))/api/v1/namespaces/default" \
             >/dev/null 2>&1; do
-            cluster_runs "$(cat "$DIR/s$i/pid")" || die "s$i has ended: see $DIR/s$i/log"
+            cluster_runs "$(cat "$DIR/s$i/pid")" || die "s$i exited: see $DIR/s$i/log"
             [ "$SECONDS" -lt "$deadline" ] || die "s$i is not ready: see $DIR/s$i/log"
             sleep 0.02
         done
     done
 }
 
-# Agents that are not known yet get no pods: a first Deployment would crowd on the quickest one.
+# Waits for all nodes; otherwise the first Deployment would be scheduled on the fastest one only.
 cluster_wait_nodes() {
     local i
     for ((i = 1; i <= AGENTS; i++)); do
@@ -195,7 +195,7 @@ cluster_wait_nodes() {
     done
 }
 
-# Clients that sign their requests act as the ServiceAccount aws, which may edit what is in default.
+# Signed requests authenticate as the ServiceAccount aws, which can edit the default namespace.
 cluster_aws() {
     local as_admin=(--kubeconfig "$DIR/admin.kubeconfig")
     "$PROGRAMS/tuttictl" apply "${as_admin[@]}" -f - >/dev/null <<'TEXT'
@@ -270,14 +270,14 @@ cluster_start() {
     say "cluster of $SERVERS servers and $AGENTS agents runs; KUBECONFIG=$DIR/admin.kubeconfig"
 }
 
-# A process that has ended may stay a zombie until the system's first process reaps it.
+# Treats a zombie as exited, because init may be slow to reap it.
 cluster_runs() {
     local state
     state=$(sed -n 's/^State:\t\(.\).*/\1/p' "/proc/$1/status" 2>/dev/null) || return 1
     [ -n "$state" ] && [ "$state" != Z ]
 }
 
-# Ends the process in DIR/NAME/pid if it is still the one that run started there.
+# Stops the process in DIR/NAME/pid unless the PID has been reused.
 cluster_end() {
     local name=$1 pid tries=0
     pid=$(cat "$DIR/$name/pid" 2>/dev/null) || return 0
@@ -307,7 +307,7 @@ cluster_stop() {
         [ -e "$path" ] || continue
         containerd_stop "$path" "$(basename "$(dirname "$path")")"
     done
-    # Secrets of pods lie in file systems of their own, which outlive their agent.
+    # Pod Secrets are separate mounts, which outlive the agent.
     containerd_unmount "$DIR"
     for path in "$DIR"/s[0-9]/pid; do
         [ -e "$path" ] || continue

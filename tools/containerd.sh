@@ -4,11 +4,11 @@
 #   containerd_stop DIR NAME    stops it with everything it runs; leaves no shim and no mount
 #
 # Files: DIR/NAME/{config.toml,root,state,c.sock,containerd.log,containerd.pid}. DIR must be short:
-# sockets of shims lie below it and a socket's path is limited to 107 bytes. containerd runs
-# as root, through sudo where one is not.
+# it contains the shim sockets, and a socket path is limited to 107 bytes. containerd runs as root,
+# through sudo if necessary.
 
-# What begins the containers of pods that name no class: crun needs less time for it. It refuses
-# machines that have control groups of both kinds.
+# Prints the runtime for pods without a RuntimeClass. crun is faster, but does not support hybrid
+# cgroup hierarchies.
 containerd_handler() {
     if command -v crun >/dev/null &&
         [ "$(stat -f -c %T /sys/fs/cgroup/unified 2>/dev/null)" != cgroup2fs ]; then
@@ -62,7 +62,7 @@ disabled_plugins = [
 TOML
 }
 
-# The process of this directory's containerd, if it runs.
+# Prints the PID of this directory's containerd, if it is running.
 containerd_pid() {
     local dir=$1 pid
     pid=$(cat "$dir/containerd.pid" 2>/dev/null) || return 1
@@ -100,12 +100,12 @@ containerd_start() {
         containerd_pid "$dir" >/dev/null || break
         sleep 0.2
     done
-    say "containerd does not answer, see $dir/containerd.log:"
+    say "containerd is not responding, see $dir/containerd.log:"
     tail -5 "$dir/containerd.log" >&2
     return 1
 }
 
-# Ends every task and container that containerd knows, so that no shim outlives it.
+# Removes all tasks and containers, so that no shim outlives containerd.
 containerd_clear() {
     local dir=$1 ids
     ids=$(containerd_ctr "$dir" 10 -n k8s.io tasks ls -q 2>/dev/null) || ids=
@@ -116,7 +116,7 @@ containerd_clear() {
     [ -z "$ids" ] || containerd_ctr "$dir" 60 -n k8s.io containers rm $ids >/dev/null 2>&1 || true
 }
 
-# Pids of the shims that serve this containerd: by its socket in their command line.
+# Prints the PIDs of the shims whose command line contains this containerd's socket.
 containerd_shims() {
     local proc
     for proc in /proc/[0-9]*; do
@@ -127,7 +127,7 @@ containerd_shims() {
     done
 }
 
-# A process that has ended may stay a zombie until the system's first process reaps it.
+# Treats a zombie as exited, because init may be slow to reap it.
 containerd_wait_gone() {
     local pid=$1 i state
     for ((i = 0; i < 200; i++)); do
@@ -153,7 +153,7 @@ containerd_stop() {
         containerd_wait_gone "$pid" || signal KILL "$pid" || true
     fi
     for pid in $(containerd_shims "$dir"); do
-        # A shim that is left has containers that containerd could not end: its children go first.
+        # A remaining shim has containers that containerd could not stop; kill those first.
         as_root pkill -9 -P "$pid" 2>/dev/null || true
         signal KILL "$pid" || true
     done

@@ -1,7 +1,7 @@
 # Tests of ansible/ on machines with a real systemd. Sourced, never run.
 
-# delivery_root [CODENAME]: prints the file system they share, made once: of this machine's own
-# Debian by its own apt entry, of another system by the archive that mmdebstrap knows for it.
+# delivery_root [CODENAME]: prints the path of the shared root file system, built once. Uses the
+# host's apt entry for its own Debian release, otherwise mmdebstrap's default archive.
 delivery_root() {
     local codename entry="" dir packages=apt,systemd,openssh-server,python3,libcurl4
     codename=${1:-$(debian_codename)}
@@ -13,7 +13,7 @@ delivery_root() {
         fi
         as_root rm -rf "$dir"
         mkdir -p "$dir"
-        # Programs of the system only: it runs a filter in Python for each package.
+        # Use only system executables: mmdebstrap runs a Python filter for each package.
         as_root env PATH=/usr/sbin:/usr/bin:/sbin:/bin mmdebstrap --quiet --variant=essential \
             --aptopt='Acquire::Languages "none"' \
             --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/man/*' \
@@ -21,7 +21,7 @@ delivery_root() {
             --include="$packages" "$codename" "$dir/root" ${entry:+"${entry%%|*}"} \
             >"$dir/log" 2>&1 || {
             tail -n 20 "$dir/log" >&2
-            die "the file system of the test machines could not be made"
+            die "the file system of the test machines could not be built"
         }
         echo "$packages" >"$dir/done"
     fi
@@ -43,7 +43,7 @@ delivery_runtime() {
     echo "$dir"
 }
 
-# delivery_all: every step, with what only some of them need; then those of a first day on Ubuntu.
+# delivery_all: runs all steps with their optional dependencies, then the basic ones on Ubuntu.
 delivery_all() {
     local runtime status=0
     need delivery run
@@ -59,13 +59,13 @@ delivery_all() {
     if (delivery_root noble) >/dev/null; then
         DELIVERY_SYSTEM=noble delivery_run install again upgrade || status=1
     else
-        say "Ubuntu is not tried: its archive does not answer" && tally 0 0 1
+        say "Ubuntu is not tried: its archive is not responding" && tally 0 0 1
     fi
     return "$status"
 }
 
-# delivery_run [OPTIONS] [STEP…]: packs what was built, installs it, counts each step as a test; on
-# the system that DELIVERY_SYSTEM names.
+# delivery_run [OPTIONS] [STEP…]: packages the build and installs it on the system named by
+# DELIVERY_SYSTEM. Each step counts as a test.
 delivery_run() {
     local root log status=0
     need release delivery

@@ -4,8 +4,8 @@
 #   guest_install    libvirt and QEMU; the service that Debian starts with them is stopped
 #   guest_make DIR   kernel, initrd and disk.qcow2 in DIR
 #
-# It serves a page on port 22: how often it was started with this disk, then what cloud-init would
-# read from its seed. The kernel is unpacked, not installed, and stays in .cache.
+# The guest serves a page on port 22 with the disk's boot count and the cloud-init seed. The kernel
+# is unpacked into .cache, not installed.
 
 GUEST_MODULES=(failover net_failover virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev
     virtio_pci virtio_net virtio_blk cdrom isofs) # each after those that it needs
@@ -14,7 +14,7 @@ guest_install() {
     need_idle machines libvirtd libvirtd.service
 }
 
-# Unpacks the kernel and what belongs to it; prints where.
+# Unpacks the kernel package and prints its directory.
 guest_kernel() {
     local package dir
     package=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
@@ -24,7 +24,7 @@ guest_kernel() {
         rm -rf "$dir.new"
         mkdir -p "$dir.new"
         (cd "$dir.new" && apt-get -q -o APT::Sandbox::User=root download "$package" >&2 &&
-            dpkg-deb -x ./*.deb .) || die "$package cannot be had"
+            dpkg-deb -x ./*.deb .) || die "$package could not be downloaded"
         rm "$dir.new"/*.deb
         mv "$dir.new" "$dir"
     fi
@@ -56,7 +56,7 @@ guest_lease() {
 TEXT
 }
 
-# guest_initrd KERNEL-DIR ROOT: the files of its memory disk; number and name give the order.
+# guest_initrd KERNEL-DIR ROOT: creates the initrd tree. Number prefixes set the module order.
 guest_initrd() {
     local number=10 module file
     mkdir -p "$2"/{bin,dev,proc,seed,www,modules}

@@ -1,5 +1,5 @@
-# A HAProxy of our own, for examples and tests: one frontend, one backend section "web", a runtime
-# API, no root needed. Sourced, never run.
+# A private HAProxy for examples and tests: one frontend, one backend "web" and a runtime API. Does
+# not need root. Sourced, never run.
 #
 #   haproxy_install              the program; the service that Debian starts with it is stopped
 #   haproxy_start DIR PORT API   serves 127.0.0.1:PORT, with its runtime API at 127.0.0.1:API
@@ -35,7 +35,7 @@ haproxy_start() {
     mkdir -p "$dir"
     haproxy_config "$port" "$api" >"$dir/haproxy.cfg"
     haproxy -D -p "$dir/haproxy.pid" -f "$dir/haproxy.cfg" >>"$dir/log" 2>&1 ||
-        die "HAProxy does not start: see $dir/log"
+        die "HAProxy failed to start: see $dir/log"
 }
 
 haproxy_stop() {

@@ -1,4 +1,4 @@
-# Small images without a registry, from what Debian installs. Sourced, never run.
+# Builds small images from Debian packages, without a registry. Sourced, never run.
 #
 #   image_build OUT           writes OUT, an archive with tutti.local/sys:pause and :busybox
 #   image_import SOCKET [ARCHIVE]   imports it where it is missing (built below build/ by default)

@@ -11,7 +11,7 @@ die() {
     exit 1
 }
 
-# What cannot be meant: the exit code of wrong usage.
+# Reports a usage error and exits with code 2.
 usage_error() {
     say "$*"
     exit 2
@@ -28,8 +28,8 @@ as_root() {
     fi
 }
 
-# root_spawn PIDFILE LOG COMMAND...: starts it as root in a session of its own. The file has its pid
-# when this returns.
+# root_spawn PIDFILE LOG COMMAND...: starts COMMAND as root in a new session. Returns after PIDFILE
+# is written.
 root_spawn() {
     local pid_file=$1 tries=0
     rm -f "$pid_file"
@@ -43,19 +43,19 @@ root_spawn() {
     done
 }
 
-# A signal for a process that may belong to root.
+# Sends a signal to a process that may belong to root.
 signal() {
     kill "-$1" "$2" 2>/dev/null || as_root kill "-$1" "$2" 2>/dev/null
 }
 
-# C sources and headers of the project, one a line, without generated ones.
+# Prints the project's C sources and headers, one per line, excluding generated files.
 c_files() {
     find . \( -path ./build -o -path './.*' \) -prune -o \
         -type f \( -name '*.c' -o -name '*.h' \) -print | sed 's#^\./##' | sort
 }
 
-# The newest installed or preferred version of a clang tool: 14 is the reference (formatting
-# differs between versions), later ones serve where it is not packaged.
+# Prints the name of an installed clang tool. Version 14 is the reference (formatting differs
+# between versions); later versions are fallbacks.
 clang_tool() {
     local name=$1 version
     for version in 14 19 16; do

@@ -8,7 +8,7 @@
 MOTO_VERSION=5.2.1
 MOTO_DIR=$TT_ROOT/.cache/moto-$MOTO_VERSION
 
-# Beside its place and then moved there: a folder that is there is whole.
+# Installs into a temporary directory and renames it, so an existing directory is complete.
 moto_install() {
     local new=$MOTO_DIR.$$
     [ ! -d "$MOTO_DIR" ] || return 0
@@ -16,9 +16,9 @@ moto_install() {
     say "installing moto $MOTO_VERSION"
     rm -rf "$new"
     python3 -m venv "$new" &&
-        again "$new/bin/python" -m pip install -q --disable-pip-version-check \
+        retry "$new/bin/python" -m pip install -q --disable-pip-version-check \
             "moto[server,ec2,s3,elbv2,route53]==$MOTO_VERSION" || die "moto cannot be installed"
-    mv -T "$new" "$MOTO_DIR" 2>/dev/null || rm -rf "$new" # somebody else was faster
+    mv -T "$new" "$MOTO_DIR" 2>/dev/null || rm -rf "$new" # a concurrent run finished first
 }
 
 moto_start() {
@@ -32,10 +32,10 @@ moto_start() {
     echo $! >"$dir/moto.pid"
     until curl -fsS --cacert "$dir/ca.crt" "https://127.0.0.1:$port/moto-api/data.json" \
         >/dev/null 2>&1; do
-        kill -0 "$(cat "$dir/moto.pid")" 2>/dev/null || die "moto does not start: see $dir/log"
+        kill -0 "$(cat "$dir/moto.pid")" 2>/dev/null || die "moto failed to start: see $dir/log"
         sleep 0.1
     done
-    # What it has to load for the first answer about machines takes seconds.
+    # Warm up: the first EC2 request takes seconds.
     curl -fsS --cacert "$dir/ca.crt" -d 'Action=DescribeVpcs&Version=2016-11-15' \
         -H "Authorization: AWS4-HMAC-SHA256 Credential=a/20260101/eu-central-1/ec2/aws4_request" \
         "https://127.0.0.1:$port/" >/dev/null

@@ -1,4 +1,4 @@
-# Installs from Debian what a command needs. Sourced, never run.
+# Installs the Debian packages that a command needs. Sourced, never run.
 #
 # Happy path on a machine that is set up: one dpkg query, nothing else. Otherwise: on Debian 12 two
 # suites are added (backports for libraft, trixie for two libraries and kubectl, which need only
@@ -105,9 +105,9 @@ missing_packages() {
     done
 }
 
-# again COMMAND...: once more after a pause, up to five times, where it fails. apt-get waits for
-# dpkg's lock but not for that of its lists, and a mirror may be out of reach or changing just then.
-again() {
+# retry COMMAND...: retries up to five times with backoff. apt-get waits for the dpkg lock but not
+# for the lists lock, and a mirror may be unreachable or updating.
+retry() {
     local pause_s
     for pause_s in 5 10 20 40 60; do
         "$@" && return
@@ -188,7 +188,7 @@ add_suites() {
     local entry uri file
     entry=$(debian_apt_entry bookworm)
     if [ -z "$entry" ]; then
-        again apt_run update # a fresh image has no lists: without them an entry has no origin
+        retry apt_run update # a fresh image has no lists: without them an entry has no origin
         entry=$(debian_apt_entry bookworm)
     fi
     [ -n "$entry" ] || die "no apt entry for Debian 12's main packages found"
@@ -199,7 +199,7 @@ add_suites() {
     extra_preferences | write_root_file /etc/apt/preferences.d/tutti
 }
 
-# Lists of a mirror that has changed since name files that are gone: both or none.
+# Updates and installs together, because stale lists can refer to files removed from the mirror.
 install_packages() {
     apt_run update && apt_run install -y --no-install-recommends "$@"
 }
@@ -207,7 +207,7 @@ install_packages() {
 # need GROUP...: makes sure the packages of these groups are installed.
 need() {
     local group specs=() missing
-    command -v dpkg-query >/dev/null || die "the set-up knows Debian 12 and 13 only"
+    command -v dpkg-query >/dev/null || die "the setup supports Debian 12 and 13 only"
     for group in "$@"; do
         read -r -a more <<<"$(packages_of "$group" | tr '\n' ' ')"
         specs+=("${more[@]}")
@@ -218,14 +218,14 @@ need() {
     case $(debian_codename) in
     bookworm) add_suites ;;
     trixie) ;;
-    *) die "the set-up knows Debian 12 and 13 only; install these yourself: $missing" ;;
+    *) die "the setup supports Debian 12 and 13 only; install these yourself: $missing" ;;
     esac
     # shellcheck disable=SC2086 # one word per package
-    again install_packages $missing
+    retry install_packages $missing
 }
 
-# need_idle GROUP PROGRAM SERVICE: need GROUP; where that brought PROGRAM, the service that Debian
-# starts with it is stopped.
+# need_idle GROUP PROGRAM SERVICE: runs need GROUP. If that installs PROGRAM, stops and disables
+# SERVICE, which Debian starts automatically.
 need_idle() {
     local is_new=''
     command -v "$2" >/dev/null || is_new=1

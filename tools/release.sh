@@ -1,22 +1,21 @@
 # ./dev release: packages in dist/VERSION/, made from the optimised build.
 #
-# One tree (usr/, etc/) becomes a .deb and a .tar.zst. Programs bring the libraries that not every
-# distribution has, in usr/lib/tutti; libc, OpenSSL and libcurl are the system's, so that its
-# security updates count. Nothing of the machine and of the moment goes in: times are those of the
-# last commit, so the same sources give the same bytes. --verify shows that: it builds once more
-# from a copy elsewhere.
+# One tree (usr/, etc/) is packaged as a .deb and a .tar.zst. Libraries that some distributions lack
+# are bundled in usr/lib/tutti; libc, OpenSSL and libcurl come from the system, so they get its
+# security updates. The build is reproducible: it contains no host data, and timestamps are those of
+# the last commit. --verify checks this by rebuilding from a copy.
 
 release_version() {
     sed -n 's/^#define TT_VERSION_TEXT "v\(.*\)"$/\1/p' base/version.h
 }
 
-# The time of everything in the packages: that of the last commit.
+# Prints the timestamp for all packaged files: that of the last commit.
 release_epoch() {
     git log -1 --format=%ct 2>/dev/null || stat -c %Y base/version.h
 }
 
-# What a file itself asks for and is not the system's own. The server loads libcurl, which is
-# everywhere as well and brings thirty libraries that need security updates, when it first needs it.
+# Prints a file's direct library dependencies, except system libraries. The server loads the
+# system's libcurl on demand; its thirty dependencies need security updates.
 release_needed() {
     {
         objdump -p "$1"
@@ -26,7 +25,7 @@ release_needed() {
         $2 == "=>" && $1 in needed { print $3 }'
 }
 
-# The same of programs and, in turn, of the libraries that are brought along.
+# Prints the transitive dependencies to bundle.
 release_libraries() {
     local library found
     found=$(for library in "$@"; do release_needed "$library"; done | sort -u)
@@ -37,13 +36,13 @@ release_libraries() {
     } | sort -u
 }
 
-# The newest version of the C library that something in the tree asks for.
+# Prints the newest glibc version that any file in the tree requires.
 release_libc() {
     find "$1/usr/bin" "$1/usr/lib/tutti" -type f -exec objdump -T {} + |
         sed -n 's/.*GLIBC_\([0-9.]*\).*/\1/p' | sort -uV | tail -n 1
 }
 
-# The package that a file is of; dpkg may know it by the path from before /lib went to /usr/lib.
+# Prints the package that owns a file. dpkg may record the path from before the /usr merge.
 release_package_of() {
     { dpkg -S "$1" 2>/dev/null || dpkg -S "${1#/usr}"; } | head -n 1 | cut -d: -f1
 }
@@ -143,7 +142,7 @@ release_verify() {
     release_pack "$copy/build" "$copy/dist"
     diff "$first/SHA256SUMS" "$copy/dist/SHA256SUMS" || status=1
     rm -rf "$copy"
-    [ "$status" -eq 0 ] || die "the same sources gave other packages"
+    [ "$status" -eq 0 ] || die "the build is not reproducible: the packages differ"
     say "built twice: byte for byte the same"
 }
 

@@ -3,7 +3,7 @@
 RUN_DIR=${TUTTI_RUN_DIR:-${HOME:-~}/.local/state/tutti/run}
 RUN_ROLLOUT_S=120
 
-# Name of the server that leads now.
+# Prints the name of the current leader.
 run_leader() {
     build/tuttictl cluster status -o json | sed -n 's/.*"leader": *"\([^"]*\)".*/\1/p'
 }
@@ -46,7 +46,7 @@ run_view() {
     die "the example is not available after $RUN_ROLLOUT_S s: see the logs below $RUN_DIR"
 }
 
-# What is left of a run that ended with the machine goes; one that goes on stays.
+# Removes the state left by a run before a reboot. Fails if the cluster is still running.
 run_clear() {
     [ -e "$RUN_DIR" ] || return 0
     local pid_file
@@ -58,7 +58,7 @@ run_clear() {
     as_root rm -rf "$RUN_DIR"
 }
 
-# Every container is bounded by these two: better told now than by each pod later.
+# Checks for the two cgroup controllers that every container needs, to fail early.
 run_controllers() {
     local name
     for name in cpu memory; do

@@ -3,14 +3,13 @@
 #   terraform_provider DIR MODULE VERSION   a public one: terraform-provider-NAME in DIR
 #   terraform_fixture DIR                   that of the tests: terraform-provider-fixture
 #   terraform_programs DIR                  what most tests need
-#   terraform_openstack DIR                 a large one: minutes for whoever builds it first
+#   terraform_openstack DIR                 a large one: the first build takes minutes
 #   terraform_mirror DIR PROGRAM            lets terraform itself find the fixture, by
 #                                           TF_CLI_CONFIG_FILE=DIR/rc
 #   terraform_cli                           terraform itself, where the machine has none: into
 #                                           .cache/terraform/cli/bin
 #
-# Providers need Go, terraform micromamba; without them these fail. What was had once stays in
-# .cache: a second time takes no time.
+# Providers need Go, and terraform_cli needs micromamba. Results are cached in .cache.
 
 TERRAFORM_BUILD_S=1800 # limit for one build and its downloads; detects hangs only
 
@@ -64,7 +63,7 @@ terraform_cli() {
     command -v micromamba >/dev/null || die "neither terraform nor micromamba is installed"
     say "installing terraform"
     rm -rf "$place"
-    again micromamba create -y -q -p "$place" -c conda-forge terraform >&2 ||
+    retry micromamba create -y -q -p "$place" -c conda-forge terraform >&2 ||
         die "terraform cannot be installed"
 }
 

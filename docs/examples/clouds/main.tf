@@ -1,4 +1,4 @@
-# A project that Terraform runs until tutti takes it over. Its state lies in the cluster.
+# A Terraform project that tutti later imports. Its state is stored in the cluster.
 terraform {
   backend "http" {}
   required_providers {

@@ -1,5 +1,5 @@
-# One Stack over a datacenter of ours, a cloud and a Terraform provider: two machines, and a page that says
-# where they are. ./run puts a key of its own in place of KEY.
+# One Stack across a data centre, a cloud and a Terraform provider: two machines and a page that
+# lists their addresses. ./run replaces KEY with a generated key.
 apiVersion: infra.tutti.dev/v1
 kind: Stack
 metadata: {name: shop}

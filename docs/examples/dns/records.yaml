@@ -1,5 +1,4 @@
-# Two records of a zone, kept as they stand here. The name server is asked every 30 seconds; what
-# somebody changes there by hand comes back.
+# Two records of a zone. tutti queries the name server every 30 seconds and reverts manual changes.
 #
 # Updates are signed with the key in the Secret zone-key (keyname, secret, and algorithm if it is not
 # hmac-sha256), which ./run makes from BIND's own key file.

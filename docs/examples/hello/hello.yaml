@@ -1,4 +1,4 @@
-# Three copies of a small web server that show one ConfigMap.
+# Three replicas of a small web server that serves one ConfigMap.
 #
 #   tuttictl apply -f docs/examples/hello/
 #   curl http://127.0.0.1:8080/        (8081 and 8082 for the other two copies)
@@ -31,7 +31,7 @@ spec:
     spec:
       hostNetwork: true
       terminationGracePeriodSeconds: 2
-      tolerations: # a copy on a node that is not heard of is replaced after 5 s, not after 300 s
+      tolerations: # a pod on an unreachable node is replaced after 5 s, not after 300 s
       - key: node.kubernetes.io/unreachable
         operator: Exists
         effect: NoExecute

@@ -1,5 +1,5 @@
-# Two web servers behind a load balancer, with their addresses on a name server. Whichever fails is
-# replaced. ./run puts a key of its own in place of KEY, and starts the HAProxy and the BIND.
+# Two web servers behind a load balancer, with DNS records. A failed server is replaced. ./run
+# replaces KEY with a generated key and starts HAProxy and BIND.
 apiVersion: infra.tutti.dev/v1
 kind: LoadBalancer
 metadata:

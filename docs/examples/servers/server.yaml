@@ -1,5 +1,5 @@
-# A machine: a network namespace with a root of its own and an sshd, made by providers/netns.
-# ./run puts a key of its own in place of KEY.
+# A machine created by providers/netns: a network namespace with its own root file system and sshd.
+# ./run replaces KEY with a generated key.
 apiVersion: infra.tutti.dev/v1
 kind: Server
 metadata:

@@ -1,5 +1,5 @@
-# A shop in three tiers, for any Kubernetes: pages, before them an API, before it a database that
-# keeps its data in a volume. Each finds the next one by name, and the API waits for its database.
+# A three-tier shop for any Kubernetes: a frontend, an API, and a database with a persistent volume.
+# Each tier finds the next by name, and the API waits for the database.
 #
 #   kubectl apply -f shop.yaml
 #   curl http://NODE:30080/                                  on any node
@@ -94,7 +94,7 @@ spec:
         command: [httpd, -f, -h, /srv]
         ports: [{containerPort: 80}]
         readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}
-        lifecycle: # requests that are on their way arrive
+        lifecycle: # lets in-flight requests finish
           preStop: {exec: {command: [sleep, "2"]}}
         volumeMounts: [{name: programs, mountPath: /srv/cgi-bin}]
       volumes:

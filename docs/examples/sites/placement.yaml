@@ -1,5 +1,5 @@
-# Six copies of the hello example, shared out among all sites, and none here. When one of them is
-# lost, the others do its part.
+# Six replicas of the hello example, divided among all sites, with none on the hub. The replicas of
+# a lost site fail over to the others.
 apiVersion: site.tutti.dev/v1
 kind: Placement
 metadata:

@@ -1,4 +1,4 @@
-# What a shop lets its headquarters do: see what nodes and pods there are, and run things in one namespace.
+# Permissions that a site grants its hub: list nodes and pods, and run workloads in one namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: site-report}

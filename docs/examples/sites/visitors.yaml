@@ -1,8 +1,8 @@
-# What a shop lets people of its headquarters see: alice and admin of the cluster `hq` may read all but Secrets.
+# Lets the users alice and admin of the hub `hq` read everything at this site except Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: site-visitors}
-rules: # whom the link may speak for: without the names it could be anybody, also this cluster's administrators
+rules: # without resourceNames, the site agent could impersonate any user, including administrators
 - {apiGroups: [""], resources: [users], resourceNames: ["site:hq/alice", "site:hq/admin"], verbs: [impersonate]}
 - {apiGroups: [""], resources: [groups], resourceNames: ["site:hq"], verbs: [impersonate]}
 ---

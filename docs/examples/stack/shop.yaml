@@ -1,19 +1,18 @@
-# A small shop, from the network up: who may reach its database, the machine that this runs on, the
-# database, a web server that asks it, a load balancer before that, and the name that leads there.
-# Listed from the end, to show that the order is found by what needs what.
+# A small shop: a firewall rule, a machine, a database, a web server, a load balancer and a DNS
+# record. The resources are listed in reverse to show that dependencies determine the order.
 apiVersion: infra.tutti.dev/v1
 kind: Stack
 metadata: {name: shop}
 spec:
   parameters:
     greeting: open from nine to five
-    loginKey: KEY # ./run puts one of its own here
+    loginKey: KEY # ./run substitutes a generated key
     zone: example.test
     nameServer: 127.0.0.1:15453
     haproxy: 127.0.0.1:15455
   resources:
   - name: record
-    dependsOn: [backend] # nobody is sent to a shop that is not open
+    dependsOn: [backend] # publish the name only when the shop is ready
     object:
       apiVersion: dns.tutti.dev/v1
       kind: DNSRecordSet
@@ -89,7 +88,7 @@ spec:
         variables: {greeting: "${parameters.greeting}"}
         sshKeySecretRef: {name: login}
   - name: machine
-    dependsOn: [network] # it is never open to others, not even at first
+    dependsOn: [network] # the firewall applies from the first boot
     object:
       apiVersion: infra.tutti.dev/v1
       kind: Server
@@ -108,7 +107,7 @@ spec:
       apiVersion: v1
       kind: Secret
       metadata: {name: shop-zone-key}
-      data: # what a Secret holds goes only into another one
+      data: # Secret values can be copied only into another Secret
         keyname: ${secret/zone-key:data.keyname}
         secret: ${secret/zone-key:data.secret}
   outputs:

@@ -1,4 +1,4 @@
-# What a namespace may take: `kubectl describe quota` shows how much is used.
+# Resource quota for a namespace. `kubectl describe quota` shows the usage.
 apiVersion: v1
 kind: ResourceQuota
 metadata:
@@ -9,7 +9,7 @@ spec:
     requests.cpu: "2"
     count/jobs.batch: "10"
 ---
-# And what its containers take when they do not say.
+# Defaults for containers that specify no resources.
 apiVersion: v1
 kind: LimitRange
 metadata:

@@ -1,4 +1,4 @@
-# Four parts of some work, two at a time; each pod knows which part is its own.
+# An indexed Job with four completions, two at a time.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -16,7 +16,7 @@ spec:
         image: tutti.local/sys:busybox
         command: [/bin/sh, -c, "echo part $JOB_COMPLETION_INDEX"]
 ---
-# One each minute; the last three stay to be looked at.
+# Runs every minute and keeps the last three Jobs.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -1,4 +1,4 @@
-# Two pods with names of their own, db-0 and db-1: each is reached as db-0.db, db-1.db.
+# Two pods with stable names, db-0 and db-1, reachable as db-0.db and db-1.db.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,7 +35,7 @@ spec:
           exec: {command: [test, -s, /tmp/name]}
           periodSeconds: 1
 ---
-# `kubectl drain` takes one of them at a time.
+# `kubectl drain` evicts one pod at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

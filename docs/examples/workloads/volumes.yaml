@@ -1,5 +1,5 @@
-# A pod whose data outlives it: `kubectl delete pod notes-0`, and the next one finds the same file.
-# The claim notes-notes-0 keeps it until somebody deletes that, too.
+# Data that outlives its pod: after `kubectl delete pod notes-0`, the new pod finds the same file.
+# The data remains until the claim notes-notes-0 is deleted.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -1,4 +1,4 @@
-// Reads a dashboard as Grafana's own library for dashboards does: every field known, none missing.
+// Parses a dashboard with Grafana's library and rejects unknown or missing fields.
 package main
 
 import (
@@ -17,7 +17,7 @@ func main() {
 	}
 	plugins.RegisterDefaultPlugins()
 	var read dashboard.Dashboard
-	// Its error is a list, which may be there and empty.
+	// The error is a list, which can be non-nil but empty.
 	if err := read.UnmarshalJSONStrict(text); err != nil && err.Error() != "" {
 		log.Fatal(err)
 	}

@@ -1,5 +1,4 @@
-# A Redis that holds one text; variables.yml says what objects may set. Who may reach it, the firewall
-# says.
+# A Redis that stores one string. variables.yml lists the variables that objects can set. The firewall controls access.
 - hosts: all
   gather_facts: false
   tasks:

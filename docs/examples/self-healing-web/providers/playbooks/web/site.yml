@@ -1,4 +1,4 @@
-# A web page and a program that serves it; variables.yml says what objects may set.
+# A web page and its server. variables.yml lists the variables that objects can set.
 - hosts: all
   gather_facts: false
   tasks:
