@@ -180,7 +180,7 @@ def broken(testbed):
     package = testbed.next_package("printf '#!/bin/sh\\nexit 1\\n' >usr/bin/tuttid")
     with Load(testbed.control, "broken"):
         testbed.play("site", fails=True, tutti_package=package)
-        assert "To go back: " in testbed.control.output, testbed.control.output
+        assert "To roll back: " in testbed.control.output, testbed.control.output
         look = "systemctl is-active tuttid-server"
         down = [name for name in SERVERS if testbed.nodes.all[name].ssh(look, check=False).returncode]
         assert len(down) == 1, down
@@ -317,7 +317,7 @@ def restore(testbed):
     testbed.play("restore", fails=True, **given)
     assert f"/{CLUSTER}.keys. Nothing was changed" in testbed.control.output, testbed.control.output
     os.rename(f"{keys}.away", f"{os.path.dirname(backup)}/{CLUSTER}.keys")
-    for task in ("Make the data of a new cluster from it", "Start it, now and with the machine"):
+    for task in ("Make the data of a new cluster from it", "Enable and start the service"):
         assert testbed.control.interrupt("restore", task.__eq__, **given) == task
     testbed.play("restore", **given)
     assert testbed.voters() == SERVERS

@@ -32,7 +32,7 @@ def skip_reason():
 class Clouds(unittest.TestCase):
     def test_all_three_recover_and_a_project_is_imported(self):
         output = run_example("clouds")  # BASE_PORT overrides its ports
-        self.assertRegex(output, r"\d\.\d{3} s  page +hall 10\.[\d.]+, cloud 1[\d.]+\n")
+        self.assertRegex(output, r"\d\.\d{3} s  page +datacenter 10\.[\d.]+, cloud 1[\d.]+\n")
         if shutil.which("terraform"):
             self.assertRegex(output, r"\d\.\d{3} s  notes +written by terraform\n")
         self.assertRegex(output, r"\d\.\d{3} s  cloud +i-\w+\n")

@@ -15,7 +15,7 @@ from servers_test import can_create_namespaces
 class ServersExample(unittest.TestCase):
     def test_killed_machine_is_recreated_and_deleted_with_its_object(self):
         output = run_example("servers")
-        before, _, after = output.partition("somebody kills the machine")
+        before, _, after = output.partition("killing the machine")
         for part in (before, after):
             self.assertRegex(part, r"(?m)^\$ log_in hostname\nweb-1$")
         reasons = re.findall(r"(?m)^\S+ +(?:Normal|Warning) +(\w+) +Server/web-1 ", after)
