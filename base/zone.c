@@ -109,7 +109,7 @@ static bool is_zone_name(struct tt_str name)
 int tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err)
 {
     char path[sizeof ZONE_FILES + NAME_SIZE_MAX];
-    struct tt_buf file;
+    TT_AUTO_BUF struct tt_buf file = {0};
     if (!is_zone_name(name)) {
         return TT_FAIL(err, TT_EBADREQUEST, "unknown time zone %.*s",
                        TT_STR_ARG(tt_str_head(name, 64)));
@@ -119,9 +119,7 @@ int tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *e
     if (r != TT_OK) {
         return TT_WRAP(err, r, "unknown time zone %.*s", TT_STR_ARG(name));
     }
-    r = tt_zone_parse(tt_buf_view(&file), ret_zone, err);
-    tt_buf_fini(&file);
-    return r;
+    return tt_zone_parse(tt_buf_view(&file), ret_zone, err);
 }
 
 void tt_zone_free(struct tt_zone *zone)

@@ -37,8 +37,8 @@ static int run_family(int argc, char **argv, struct tt_err *err)
  * shop --context=a get pods", the result is 3. */
 static int count_leading_options(int argc, char **argv, struct tt_err *err)
 {
-    static const char *const names[] = {"--kubeconfig", "--context", "--namespace",
-                                        "--request-timeout", "-n"};
+    static const char *const names[] = {"--kubeconfig",      "--context", "--namespace",
+                                        "--request-timeout", "--site",    "-n"};
     int count = 0;
     while (count < argc && argv[count][0] == '-') {
         size_t size = 0;

@@ -70,8 +70,8 @@ int server_renew_if_due(const struct server_options *options,
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "%s %s at %s and --ca-key is not set: replace it using \"tuttictl pki issue "
                        "server %s\" or \"pki join\"",
-                       options->cert, input->wall_ms < info.not_after_ms ? "ends" : "ended", end,
-                       info.identity.name);
+                       options->cert, input->wall_ms < info.not_after_ms ? "expires" : "expired",
+                       end, info.identity.name);
     }
     r = reissue(options, tt_buf_view(&current), &info, input->wall_ms, err);
     *ret_renewed = r == TT_OK;

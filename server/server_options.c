@@ -136,7 +136,7 @@ static int parse_bootstrap(struct server_options *o, struct tt_err *err)
         if (!tt_str_cut(&item, '=', &name) || name.len == 0 || name.len >= TT_NAME_SIZE ||
             item.len == 0 || item.len >= TT_ADDRESS_SIZE) {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "--bootstrap: give NAME=HOST:PORT,NAME=HOST:PORT,…");
+                           "--bootstrap: expected NAME=HOST:PORT,NAME=HOST:PORT,…");
         }
         *member = (struct tt_member){.id = o->initial_count, .role = TT_ROLE_VOTER};
         memcpy(member->name, name.ptr, name.len);

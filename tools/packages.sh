@@ -111,7 +111,7 @@ retry() {
     local pause_s
     for pause_s in 5 10 20 40 60; do
         "$@" && return
-        say "that failed: once more in $pause_s s"
+        say "command failed; retrying in $pause_s s"
         sleep "$pause_s"
     done
     "$@"

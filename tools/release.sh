@@ -143,7 +143,7 @@ release_verify() {
     diff "$first/SHA256SUMS" "$copy/dist/SHA256SUMS" || status=1
     rm -rf "$copy"
     [ "$status" -eq 0 ] || die "the build is not reproducible: the packages differ"
-    say "built twice: byte for byte the same"
+    say "the build is reproducible: both packages are identical"
 }
 
 dev_release() {

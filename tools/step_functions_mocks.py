@@ -28,9 +28,9 @@ OPERATIONS = {
 # Service names in state machines: for the optimized integration, and after "aws-sdk:".
 NAMES = {"events": ("events", "eventbridge"), "stepfunctions": ("states", "sfn")}
 LETTERS = {"string": "s", "blob": "s", "boolean": "b", "timestamp": "a"}
-HEAD = """/* What services answer; written by tools/step_functions_mocks.py from botocore %s.
+HEAD = """/* AWS response shapes, written by tools/step_functions_mocks.py from botocore %s.
  *
- * answer.c explains the notation. */
+ * mock.c explains the notation. */
 #include "api/stepfunctions/mock.h"
 
 /* clang-format off */

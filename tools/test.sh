@@ -1,7 +1,7 @@
 # ./dev test: builds and runs tests, and prints the totals on its last line.
 #
-# Every stage rebuilds what it runs. Each group of tests appends "passed failed skipped" to the tally
-# file. Only individual tests have time limits, and those limits detect hangs, not slow machines.
+# Every stage rebuilds what it runs. Each group of tests appends "passed failed skipped" to the
+# tally file. Only individual tests have time limits, which detect hangs and not slow machines.
 #
 # TT_FULL=1 (./dev test --full) selects the long variant of each stage and of each test.
 

@@ -9,7 +9,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "agent/network/dns_notes.h"
+#include "agent/network/dns_pending.h"
 #include "agent/network/dns_reply.h"
 #include "agent/network/dns_stream.h"
 #include "base/cidr.h"

@@ -14,7 +14,7 @@
 
 enum { VOLUMES_MAX = 200000, ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, RETRY_MS = 10000 };
 
-enum reclaim_state { KEPT, REMOVING, TELLING, TOLD };
+enum reclaim_state { KEPT, REMOVING, RECORDING, RECLAIMED };
 struct volume {
     char *claim;              /* owned; bound claim's namespace/name, or "" */
     char *node;               /* owned; node affinity; "" = any node */
@@ -163,8 +163,9 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
     bool is_new = volume->claim[0] != '\0' && is_on_this_node(claims, volume) &&
                   (old == NULL || strcmp(old->claim, volume->claim) != 0);
     volume->state = old != NULL ? old->state : KEPT;
-    if (volume->is_reclaimable && (volume->state == KEPT || volume->state == TOLD)) {
-        volume->state = volume->is_reported ? TOLD : KEPT; /* a restore may have lost the report */
+    if (volume->is_reclaimable && (volume->state == KEPT || volume->state == RECLAIMED)) {
+        volume->state =
+            volume->is_reported ? RECLAIMED : KEPT; /* a restore may have lost the report */
     }
     volume->due_ms = old != NULL ? old->due_ms : 0;
     volume->report_ms = old != NULL ? old->report_ms : 0;
@@ -249,7 +250,7 @@ static void removal_reported(void *ctx, int status, struct tt_str response,
         TT_LOG(TT_LOG_WARN, "claims", "failed to report the removal of a volume; will retry",
                TT_F_C("name", removal->name), TT_F_I64("status", status));
     }
-    set_state(removal, is_recorded ? TOLD : KEPT);
+    set_state(removal, is_recorded ? RECLAIMED : KEPT);
     removal_free(removal);
 }
 
@@ -283,7 +284,7 @@ static int patch_reason(struct claims *claims, struct tt_str name, const char *r
 
 static void report_removal(struct removal *removal)
 {
-    set_state(removal, TELLING);
+    set_state(removal, RECORDING);
     if (patch_reason(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, removal_reported,
                      removal) != TT_OK) {
         set_state(removal, KEPT);

@@ -1,7 +1,7 @@
 ---
 # Copies a verified backup and the encrypted keys needed to restore it to the control machine:
 #   ansible-playbook playbooks/backup.yml -e @passphrase.yml        # tutti_passphrase: …, encrypted with ansible-vault
-- name: Back the cluster up
+- name: Back up the cluster
   hosts: tutti_servers
   gather_facts: false
   any_errors_fatal: true

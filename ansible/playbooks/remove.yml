@@ -1,13 +1,12 @@
 ---
-# Takes one server out of the cluster for good; refused when the rest could not decide. Then take it out of the
-# inventory.
+# Removes one server permanently; rejected if the cluster would lose quorum. Afterwards, remove it from the inventory.
 #   ansible-playbook playbooks/remove.yml -e tutti_remove=s3 -e tutti_confirm=CLUSTER
-- name: Take a server out of the cluster
+- name: Remove a server from the cluster
   hosts: tutti_servers
   gather_facts: false
-  any_errors_fatal: true # a removal that the cluster refuses must not stop the server
+  any_errors_fatal: true # a removal that the cluster rejects must not stop the server
   vars:
-    tutti_replaced: ["{{ tutti_remove | default('') }}"] # so another one is asked
+    tutti_replaced: ["{{ tutti_remove | default('') }}"] # send requests to another server
   tasks:
     - name: Check the confirmation
       ansible.builtin.assert:
@@ -15,7 +14,7 @@
           - tutti_confirm | default('') == tutti_cluster
           - tutti_remove | default('') in ansible_play_hosts_all
           - groups['tutti_servers'] | length > 1
-        fail_msg: "Give -e tutti_confirm={{ tutti_cluster }} and -e tutti_remove=NAME, one of several servers"
+        fail_msg: "Specify -e tutti_confirm={{ tutti_cluster }} and -e tutti_remove=NAME, one of several servers"
         quiet: true
       run_once: true
 
@@ -30,7 +29,7 @@
         tasks_from: admin
       vars:
         tutti_args: [cluster, remove, "{{ tutti_remove }}"]
-        tutti_ok_codes: [0, 5] # 5: it is no member any more; an earlier run was interrupted
+        tutti_ok_codes: [0, 5] # 5: not a member, because an earlier run was interrupted
       run_once: true
 
     # It may be lost: then there is nothing to stop.

@@ -1,5 +1,5 @@
 ---
-# A new cluster from a backup, on servers without data: the machines of the inventory, or others in their place.
+# Restores a backup as a new cluster on servers without data: the original machines or replacements.
 #   ansible-playbook playbooks/restore.yml -e tutti_backup=FILE -e tutti_confirm=CLUSTER -e @passphrase.yml
 # Stop the rest of the old cluster first. docs/ops/backup.md describes what a restore loses.
 - name: Restore the first server
@@ -13,11 +13,11 @@
           - tutti_confirm | default('') == tutti_cluster
           - tutti_backup is defined
           - tutti_passphrase is defined
-        fail_msg: "Give -e tutti_confirm={{ tutti_cluster }}, -e tutti_backup=FILE and tutti_passphrase"
+        fail_msg: "Specify -e tutti_confirm={{ tutti_cluster }}, -e tutti_backup=FILE and tutti_passphrase"
         quiet: true
       run_once: true
 
-    # Else those that are left out could go on with the old cluster beside the new one.
+    # Otherwise excluded servers could keep running the old cluster next to the new one.
     - name: Check that the run includes all servers
       ansible.builtin.assert:
         that: groups['tutti_servers'] | difference(ansible_play_hosts_all) | length == 0
@@ -43,22 +43,22 @@
         path: "{{ tutti_restoring }}"
       register: tutti_interrupted
 
-    # One of the same backup goes on.
+    # An interrupted restore of the same backup resumes.
     - name: Check that the server has no data
       ansible.builtin.assert:
         that: >-
           'data' in tutti_todo or (inventory_hostname == ansible_play_hosts_all | first
           and tutti_interrupted.stat.checksum | default('') == tutti_backup_sum)
         fail_msg: >-
-          {{ inventory_hostname }} has data of a cluster, which is never written over. If it is what was just restored, go on
-          with playbooks/site.yml. If it is to go: playbooks/uninstall.yml with -e tutti_delete_data=true.
+          {{ inventory_hostname }} has data of a cluster, which is never overwritten. If it was just restored, continue
+          with playbooks/site.yml. To delete it: playbooks/uninstall.yml with -e tutti_delete_data=true.
         quiet: true
 
-    - name: Restore on the first one
+    - name: Restore the backup
       ansible.builtin.include_role:
         name: server
         tasks_from: restore
       when: inventory_hostname == ansible_play_hosts_all | first
 
-- name: Add all others
+- name: Add the remaining hosts
   ansible.builtin.import_playbook: site.yml

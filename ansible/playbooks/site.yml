@@ -16,7 +16,7 @@
         name: server
         tasks_from: preflight
 
-    # At once on all that are new or down: it starts nothing. Where a server runs, the package waits for its turn.
+    # Runs in parallel on new and stopped servers. Running servers get the package during the rollout.
     - name: Install the package where no server runs
       ansible.builtin.include_role:
         name: server
@@ -26,7 +26,7 @@
         - inventory_hostname not in tutti_with_data or 'start' in tutti_todo
 
     # Start them together, because one server alone may not reach quorum. Failures are reported during the rollout.
-    - name: Start those that have data
+    - name: Start the servers that have data
       ansible.builtin.include_role:
         name: server
         tasks_from: start
@@ -44,12 +44,12 @@
     - role: server
 
 # Runs even if no server changed, because credentials expire.
-- name: The administrator's credentials
+- name: Renew the administrator's credentials
   hosts: tutti_servers
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Renew them when they are due
+    - name: Renew the credentials if they are due
       ansible.builtin.include_role:
         name: server
         tasks_from: credentials

@@ -1,12 +1,12 @@
 ---
-# Removes tutti from all hosts of the inventory (or --limit), and stops their pods. What was stored stays, unless
-# -e tutti_delete_data=true.
+# Removes tutti from all hosts of the inventory (or --limit) and stops their pods. Keeps the data unless -e
+# tutti_delete_data=true is given.
 #   ansible-playbook playbooks/uninstall.yml -e tutti_confirm=CLUSTER
 - name: Uninstall
   hosts: tutti_servers:tutti_agents
   gather_facts: false
   vars:
-    # The node's containerd, where its agent finds it. Pods are in this namespace of it, beside those of others.
+    # The containerd socket that the agent uses. The k8s.io namespace can also contain other containers.
     tutti_socket: >-
       socket=$(sed -n 's,^runtime-endpoint = unix://,,p' /etc/tutti/agent.conf 2>/dev/null);
       socket=${socket:-/run/containerd/containerd.sock}
@@ -15,7 +15,7 @@
     - name: Check the confirmation
       ansible.builtin.assert:
         that: tutti_confirm | default('') == tutti_cluster
-        fail_msg: "Give -e tutti_confirm={{ tutti_cluster }}"
+        fail_msg: "Specify -e tutti_confirm={{ tutti_cluster }}"
         quiet: true
 
     - name: Probe the container runtime
@@ -42,9 +42,9 @@
       environment:
         DEBIAN_FRONTEND: noninteractive
 
-    # Not before: now nothing can refuse any more, and no agent starts them again. Those that do not end by themselves are
-    # killed after 30 seconds. Data stays where one runs on.
-    - name: Stop the pods, which run on without the agent
+    # Runs after the removal, when no check can fail and no agent restarts the pods. Containers are killed after 30
+    # seconds. If one survives, the data is kept.
+    - name: Stop the remaining pods
       ansible.builtin.shell:
         cmd: |
           {{ tutti_socket }}
@@ -67,19 +67,19 @@
               sleep 1
             done
           done
-          echo "these containers do not end:" $left >&2
+          echo "failed to stop these containers:" $left >&2
           exit 1
       register: tutti_stopped
       changed_when: tutti_stopped.stdout | length > 0
 
-    - name: Remove what site.yml wrote
+    - name: Remove the configuration
       ansible.builtin.file:
         path: "{{ item }}"
         state: absent
       loop: [/etc/tutti, "{{ tutti_deb }}", "{{ tutti_staged_backup }}"]
 
-    # Folders of the node that pods use are bound below it, and what is removed there is gone where it comes from, too.
-    # Private first: taking a place away may take others away that it is shared with.
+    # Host directories are bind-mounted here, so deleting their files would delete the originals. Each mount is made
+    # private first, because an unmount can propagate to shared mounts.
     - name: Unmount pod volumes
       ansible.builtin.shell:
         cmd: |
@@ -93,7 +93,7 @@
       changed_when: false
       when: tutti_delete_data | default(false) | bool
 
-    - name: Remove what was stored
+    - name: Remove the data
       ansible.builtin.file:
         path: "{{ item }}"
         state: absent

@@ -1,6 +1,6 @@
-/* What services answer; written by tools/step_functions_mocks.py from botocore 1.41.2.
+/* AWS response shapes, written by tools/step_functions_mocks.py from botocore 1.41.2.
  *
- * answer.c explains the notation. */
+ * mock.c explains the notation. */
 #include "api/stepfunctions/mock.h"
 
 /* clang-format off */

@@ -21,7 +21,7 @@ static int write_labels(struct tt_json_writer *w, const char *labels, struct tt_
     while (rest.len > 0 && tt_str_cut(&rest, ',', &pair)) {
         struct tt_str key;
         if (!tt_str_cut(&pair, '=', &key) || key.len == 0 || pair.ptr == NULL) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--labels: give NAME=VALUE,…");
+            return TT_FAIL(err, TT_EBADREQUEST, "--labels: expected NAME=VALUE,…");
         }
         TT_AUTO_FREE char *name = tt_str_xdup(key);
         tt_json_str(w, name, pair);

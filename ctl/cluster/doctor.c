@@ -58,6 +58,13 @@ static uint64_t sample(struct tt_str metrics, const char *name)
     return 0;
 }
 
+/* Returns a sample that servers of the previous release export as `former_name`. */
+static uint64_t renamed_sample(struct tt_str metrics, const char *name, const char *former_name)
+{
+    uint64_t value = sample(metrics, name);
+    return value != 0 ? value : sample(metrics, former_name);
+}
+
 static struct tt_str version_of(struct tt_str metrics)
 {
     const struct tt_str head = TT_STR("tutti_build_info{version=\"");
@@ -78,7 +85,7 @@ static struct tt_str version_of(struct tt_str metrics)
 static void check_disk(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
     uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
-    if (sample(metrics, "tutti_disk_pressure") == 1) {
+    if (renamed_sample(metrics, "tutti_disk_pressure", "tutti_disk_short") == 1) {
         add_finding(findings, "%.*s rejects new objects: its disk is nearly full",
                     TT_STR_ARG(name));
     } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
@@ -93,7 +100,8 @@ static void check_disk(struct findings *findings, struct tt_str name, struct tt_
 
 static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t expiry_s = sample(metrics, "tutti_ca_expiration_timestamp_seconds");
+    uint64_t expiry_s = renamed_sample(metrics, "tutti_ca_expiration_timestamp_seconds",
+                                       "tutti_authority_end_seconds");
     uint64_t now_s = findings->input->now_s;
     if (expiry_s == 0 || expiry_s > now_s + CA_WARN_S) {
         return;
@@ -105,7 +113,8 @@ static void check_ca(struct findings *findings, struct tt_str name, struct tt_st
 
 static void check_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t expiry_s = sample(metrics, "tutti_certificate_expiration_timestamp_seconds");
+    uint64_t expiry_s = renamed_sample(metrics, "tutti_certificate_expiration_timestamp_seconds",
+                                       "tutti_certificate_end_seconds");
     uint64_t now_s = findings->input->now_s;
     if (expiry_s == 0 || expiry_s > now_s + CERTIFICATE_WARN_S) {
         return;

@@ -252,8 +252,7 @@ static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, 
             r = r == TT_OK ? render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth)
                            : r;
         } else if (tt_str_eq_c(tag, "end") || tag.len == 0) {
-            return TT_FAIL(f->err, TT_EBADREQUEST, "{%.*s} at a place where nothing begins",
-                           TT_STR_ARG(tag));
+            return TT_FAIL(f->err, TT_EBADREQUEST, "unexpected {%.*s}", TT_STR_ARG(tag));
         } else {
             r = write_values(f, root, tag, true);
         }

@@ -63,7 +63,7 @@ static bool find_in_container(yyjson_val *status, struct tt_buf *text)
     if (is_unready) {
         tt_buf_c(text, "is running but not ready: its readiness probe has not succeeded");
     } else {
-        tt_buf_c(text, is_broken ? "waits: " : "has terminated: ");
+        tt_buf_c(text, is_broken ? "is waiting: " : "has terminated: ");
         write_reason(text, is_broken ? waiting : terminated);
     }
     if (exit != NULL) {

@@ -307,7 +307,7 @@ static void show_object(yyjson_mut_val *object, struct tt_buf *text)
         if (tt_json_mut_get(one, "desired") != NULL || tt_json_mut_get(one, "actual") != NULL) {
             tt_buf_c(text, ": ");
             show_text(one, "actual", "(none)", text);
-            tt_buf_c(text, ", wanted ");
+            tt_buf_c(text, ", desired ");
             show_text(one, "desired", "(none)", text);
         }
         tt_buf_char(text, '\n');

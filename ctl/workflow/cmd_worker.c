@@ -226,7 +226,7 @@ static int report_result(struct worker *worker, bool is_success, struct tt_str t
     }
     ctl_print("%s: %s\n", worker->call.name,
               r != TT_OK   ? "the task no longer exists"
-              : is_started ? "begun"
+              : is_started ? "started"
               : is_success ? "succeeded"
                            : "failed");
     return TT_OK;

@@ -45,7 +45,7 @@ static int run_validate(const struct ctl_args *args, struct tt_err *err)
         tt_err_init(&cause);
         int one = read_definition(args->words[i], arena, &machine, &cause);
         if (one == TT_OK) {
-            ctl_print("%s: good\n", args->words[i]);
+            ctl_print("%s: valid\n", args->words[i]);
         } else if (r == TT_OK) {
             *err = cause;
             r = one;

@@ -1,5 +1,4 @@
-/* Internals shared by the files of the HTTP server: the server, connections, exchanges and client
- * accounts.
+/* Internals shared by the files of the HTTP server: the server, connections and exchanges.
  *
  * A connection uses HTTP/1.1 (http1.c) or HTTP/2 (http2.c) through struct http_protocol. Both pass
  * requests through request.c and responses through exchange.c. Nothing is written to a socket
@@ -13,6 +12,7 @@
 #define LIB_HTTP_SERVER_INTERNAL_H
 
 #include "base/map.h"
+#include "lib/http/account.h"
 #include "lib/http/server.h"
 #include "lib/tls/stream.h"
 
@@ -35,32 +35,6 @@ enum {
     HTTP_BODY_BYTES_PER_MS = 16, /* slower senders are disconnected */
     HTTP_EXPIRED_MS = 3 * 1000,  /* grace period after a certificate expires */
     HTTP_SWEEP_MS = 1000
-};
-
-struct http_conn;
-
-/* The combined usage and limits of all authenticated clients, or of all unauthenticated ones. */
-struct http_share {
-    size_t body_bytes;       /* request bytes awaiting a response */
-    size_t body_bytes_max;   /* exceeding it gives 429 */
-    size_t out_bytes;        /* queued response bytes */
-    size_t out_bytes_max;    /* above it, streams queue one write at a time */
-    uint32_t connections;    /* currently open */
-    uint32_t exchanges;      /* requests in progress */
-    uint32_t exchanges_max;  /* above it, HTTP/2 streams are refused */
-    size_t body_size_max;    /* per request; exceeding it gives 413 */
-    size_t header_bytes_max; /* per request; exceeding it gives 431 */
-    uint64_t idle_timeout_ms;
-};
-
-/* The current usage of one client: an identity, or a network before authentication. */
-struct http_account {
-    struct http_share *share; /* also charged for this usage */
-    uint32_t refs;            /* referencing connections; freed at 0 */
-    uint32_t requests;        /* being handled or responded to */
-    size_t body_bytes;        /* request bytes awaiting a response */
-    size_t out_bytes;         /* queued response bytes */
-    char key[272];            /* "id:<URI>" or "ip:<network>"; key in `accounts` */
 };
 
 /* A queued part of a response. */
@@ -215,25 +189,6 @@ bool http_conn_may_begin(const struct http_conn *conn); /* whether another excha
 bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);
 void http_server_has_dirty(struct tt_http_server *server);
 void http_server_maybe_closed(struct tt_http_server *server);
-
-/* account.c */
-struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
-struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
-void http_account_unref(struct tt_http_server *server, struct http_account *account);
-/* Transfers the connection and its current usage to the account of the identity `uri`. */
-void http_account_move(struct http_conn *conn, struct tt_str uri);
-
-static inline void http_account_body(struct http_account *account, size_t added, size_t removed)
-{
-    account->body_bytes += added - removed;
-    account->share->body_bytes += added - removed;
-}
-
-static inline void http_account_out(struct http_account *account, size_t added, size_t removed)
-{
-    account->out_bytes += added - removed;
-    account->share->out_bytes += added - removed;
-}
 
 /* exchange.c */
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn);

@@ -88,7 +88,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     stream->fd = -1;
     stream->server_name = config->server_name != NULL ? tt_xstrdup(config->server_name) : NULL;
     stream->alpn = config->alpn;
-    stream->stranger = config->unauth;
+    stream->unauth = config->unauth;
     stream->user_timeout_ms = config->user_timeout_ms;
     stream->handshake_timeout_ms =
         config->handshake_timeout_ms > 0 ? config->handshake_timeout_ms : HANDSHAKE_MS;
@@ -483,8 +483,8 @@ void tt_stream_on_event(uv_poll_t *poll, int status, int events)
     }
     switch (state_of(stream)) {
     case STREAM_HANDSHAKING: /* level-triggered: a throttled handshake is retried */
-        if (!stream->stranger ||
-            tt_unauth_conn_may_step(stream->stranger, tt_loop_now_ms(stream->loop))) {
+        if (!stream->unauth ||
+            tt_unauth_conn_may_step(stream->unauth, tt_loop_now_ms(stream->loop))) {
             handshake(stream);
         }
         break;

@@ -44,19 +44,19 @@ struct tt_tls_stream {
     bool failed;                        /* err is set and is passed to `closed` */
     bool refused;                       /* every address tried refused the connection */
     bool has_peer;
-    struct tt_ring ring;             /* bytes not yet given to OpenSSL */
-    char *server_name;               /* owned; NULL: any server of the CA */
-    const char *alpn;                /* borrowed; NULL: the context's list */
-    struct tt_unauth_conn *stranger; /* borrowed; NULL: no handshake rate limit */
-    uint64_t handshake_timeout_ms;   /* never 0: the default is applied */
-    uint32_t user_timeout_ms;        /* 0: kernel default */
-    struct tt_peer_identity peer;    /* valid when has_peer */
-    char remote[TT_REMOTE_SIZE];     /* "" before an address is known */
-    uv_getaddrinfo_t resolve;        /* running in STREAM_RESOLVING */
-    struct addrinfo *addresses;      /* owned, allocated by libuv; NULL for numeric hosts */
-    struct addrinfo *address_next;   /* next address to try; points into `addresses` */
-    uint16_t port;                   /* clients: destination port */
-    struct tt_err err;               /* valid when failed */
+    struct tt_ring ring;           /* bytes not yet given to OpenSSL */
+    char *server_name;             /* owned; NULL: any server of the CA */
+    const char *alpn;              /* borrowed; NULL: the context's list */
+    struct tt_unauth_conn *unauth; /* borrowed; NULL: no handshake rate limit */
+    uint64_t handshake_timeout_ms; /* never 0: the default is applied */
+    uint32_t user_timeout_ms;      /* 0: kernel default */
+    struct tt_peer_identity peer;  /* valid when has_peer */
+    char remote[TT_REMOTE_SIZE];   /* "" before an address is known */
+    uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */
+    struct addrinfo *addresses;    /* owned, allocated by libuv; NULL for numeric hosts */
+    struct addrinfo *address_next; /* next address to try; points into `addresses` */
+    uint16_t port;                 /* clients: destination port */
+    struct tt_err err;             /* valid when failed */
 };
 
 struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,

@@ -178,14 +178,17 @@ static void convert_as(struct walk *walk, const struct rename_set *set, void *ob
     apply_set(walk, set, object, TT_STR(""));
     void *managers =
         member_of(walk, member_of(walk, object, TT_STR("metadata")), TT_STR("managedFields"));
-    size_t count = walk->is_mutable ? yyjson_mut_arr_size(managers) : yyjson_arr_size(managers);
+    yyjson_mut_arr_iter mutable = yyjson_mut_arr_iter_with(walk->is_mutable ? managers : NULL);
+    yyjson_arr_iter parsed = yyjson_arr_iter_with(walk->is_mutable ? NULL : managers);
+    bool was_field_set = walk->is_field_set;
     walk->is_field_set = true;
-    for (size_t i = 0; i < count; i++) {
-        void *manager = walk->is_mutable ? (void *)yyjson_mut_arr_get(managers, i)
-                                         : (void *)yyjson_arr_get(managers, i);
-        apply_set(walk, set, member_of(walk, manager, TT_STR("fieldsV1")), TT_STR(""));
+    for (void *item; (item = yyjson_mut_arr_iter_next(&mutable)) != NULL;) {
+        apply_set(walk, set, member_of(walk, item, TT_STR("fieldsV1")), TT_STR(""));
     }
-    walk->is_field_set = false;
+    for (void *item; (item = yyjson_arr_iter_next(&parsed)) != NULL;) {
+        apply_set(walk, set, member_of(walk, item, TT_STR("fieldsV1")), TT_STR(""));
+    }
+    walk->is_field_set = was_field_set;
 }
 
 static void convert_object(struct walk *walk, void *object)
@@ -342,16 +345,6 @@ bool tt_renames_affect(const struct tt_kind *kind)
     return set_of(kind) != NULL;
 }
 
-/* Returns the last segment of the path that is not "*". */
-static struct tt_str last_field(struct tt_str path)
-{
-    struct tt_str segment, last = TT_STR("");
-    while (path.len > 0 && tt_str_cut(&path, '.', &segment)) {
-        last = tt_str_eq(segment, TT_STR("*")) ? last : segment;
-    }
-    return last;
-}
-
 struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent, struct tt_str name)
 {
     const struct rename_set *set = set_of(kind);
@@ -359,7 +352,7 @@ struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
         const struct rename *rename = &set->list[i];
         if (rename->type == RENAME_FIELD &&
             tt_str_eq_c(name, rename->names[TT_SPELLING_STORED] + FIELD_PREFIX_SIZE) &&
-            tt_str_eq(parent, last_field(tt_str_c(rename->path)))) {
+            tt_str_eq_c(parent, rename->path)) {
             return tt_str_c(rename->names[TT_SPELLING_CURRENT] + FIELD_PREFIX_SIZE);
         }
     }

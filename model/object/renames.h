@@ -47,7 +47,8 @@ struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored);
 
 /* Reports whether objects of the kind can contain a renamed name. */
 bool tt_renames_affect(const struct tt_kind *kind);
-/* Returns the current name of the field `name` whose parent field is `parent`. */
+/* Returns the current name of the field `name` below `parent`, a dotted path of current names with
+ * "*" for each list index. */
 struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
                                struct tt_str name);
 /* Adds a deprecation warning for each former spelling in the JSON body of a request. */

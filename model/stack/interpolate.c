@@ -112,18 +112,21 @@ static bool source_of(const struct tt_graph *graph, struct tt_str text, struct s
  * or the contents of buf. */
 static struct tt_str current_path(const struct source *source, struct tt_buf *buf)
 {
-    struct tt_str rest = source->path, member, parent = TT_STR("");
+    struct tt_str rest = source->path, member;
     const char *copied = rest.ptr;
     uint64_t index;
     if (source->kind == NULL || !tt_renames_affect(source->kind)) {
         return source->path;
     }
+    TT_AUTO_BUF struct tt_buf parent;
+    tt_buf_init(&parent, TT_JSON_SIZE_MAX);
     while (rest.len > 0 && tt_path_next(&rest, &member)) {
-        struct tt_str name = tt_renames_field(source->kind, parent, member);
+        struct tt_str name = tt_renames_field(source->kind, tt_buf_view(&parent), member);
         tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
         tt_buf_str(buf, name);
         copied = member.ptr + member.len;
-        parent = tt_str_to_u64(member, &index) ? parent : name;
+        tt_buf_c(&parent, parent.len > 0 ? "." : "");
+        tt_buf_str(&parent, tt_str_to_u64(member, &index) ? TT_STR("*") : name);
     }
     tt_buf_str(buf, tt_str_skip(source->path, (size_t)(copied - source->path.ptr)));
     return tt_buf_ok(buf) ? tt_buf_view(buf) : source->path;

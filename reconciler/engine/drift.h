@@ -27,8 +27,8 @@ enum tt_drift_policy tt_drift_policy_of(yyjson_val *root); /* reads spec.driftPo
  * NULL) and the spec except driftPolicy and deletionPolicy, which do not affect the resource. */
 struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view,
                                     yyjson_val *with);
-/* It was there as the object asks now: status.appliedHash says so, and of objects that have none
- * yet status.appliedGeneration. */
+/* Reports whether the object's current desired state has already been applied, according to
+ * status.appliedHash or, for objects that have no hash yet, status.appliedGeneration. */
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
 /* Record in `object` that the current desired state has been applied, or clear that record. */
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,

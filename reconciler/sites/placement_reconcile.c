@@ -310,7 +310,7 @@ static void record_failover(struct placement_pass *run, const struct placement_b
     if (is_moved(binding) && !was_moved) {
         tt_pass_event(run->pass, placement, TT_EVENT_WARNING, "SiteLost",
                       "%.*s %s: its share of %.*s fails over to the other sites",
-                      TT_STR_ARG(binding->site), is_rejected ? "refuses" : "is unreachable",
+                      TT_STR_ARG(binding->site), is_rejected ? "rejects it" : "is unreachable",
                       TT_STR_ARG(binding->name));
     } else if (was_moved && !is_moved(binding)) {
         tt_pass_event(run->pass, placement, TT_EVENT_NORMAL, "SiteRecovered",

@@ -1,8 +1,9 @@
-/* Whether a site is heard, by the clock of this cluster.
+/* Tracks the heartbeats of Sites, using the hub's clock.
  *
- *   status.heartbeat is another one than was noticed → heard now, Ready=True
- *   nothing new for HEARTBEAT_TIMEOUT_MS → Ready=Unknown
- * Nothing else follows from silence: a site that is cut off goes on with what it has. */
+ *   status.heartbeat differs from status.observedHeartbeat → Ready=True
+ *   no new heartbeat for HEARTBEAT_TIMEOUT_MS              → Ready=Unknown
+ *
+ * A missed heartbeat has no other consequence here: a disconnected site keeps its workloads. */
 #include "base/clock.h"
 #include "lib/json/build.h"
 #include "model/object/strategy.h"

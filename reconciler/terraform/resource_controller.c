@@ -280,8 +280,9 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
             .status = "Unknown",
             .reason = "CreateUnconfirmed",
             .message = TT_STR(
-                "it was to be made, and no answer came. Look whether it is there: if "
-                "so, set spec.import to its ID, if not, spec.unconfirmedCreatePolicy to Create")};
+                "the provider did not confirm the creation, so the resource may exist; if it "
+                "does, set spec.import to its ID, otherwise set spec.unconfirmedCreatePolicy to "
+                "Create")};
     }
     if (!res->state.has_succeeded) {
         return (struct tt_condition){.type = "Ready",

@@ -103,7 +103,8 @@ def refresh_all(api, cluster, folder, providers, count):
     wait_until(lambda: len(set(planned(folder))) == count, 120, "all resources are refreshed", 0.01)
     taken = time.monotonic() - begin
     part = count / len(planned(folder))  # runs over a second refresh some twice
-    own, server_cpu = part * (provider_cpu_s(providers) - own), part * (cluster.cpu_s(server) - server_cpu)
+    own = part * (provider_cpu_s(providers) - own)
+    server_cpu = part * (cluster.cpu_s(server) - server_cpu)
     api.call("PATCH", path, {"spec": {"checkSeconds": NEVER_S}})
     wait_until(lambda: is_idle(folder), 60, "refreshing stops")
     return taken, server_cpu, own
@@ -142,7 +143,8 @@ def measure_plan(api, results, providers, arguments):
         wait_until(lambda: api.reason(path) == "NeedsReplacement", 30, "it is planned")
         times.append(1000 * (time.monotonic() - begin))
         api.call("PATCH", path, {"spec": {"arguments": {"name": "n0"}}})
-    own = 1000 * (provider_cpu_s(providers) - own) / (2 * arguments.plans)  # each revert is planned too
+    # Each revert is planned too.
+    own = 1000 * (provider_cpu_s(providers) - own) / (2 * arguments.plans)
     progress(f"one change: provider time {own:.1f} ms")
     results.add(f"one change planned (own + {PLAN_BAR_MS} ms)", times, [own + PLAN_BAR_MS], "ms")
 

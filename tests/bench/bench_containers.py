@@ -130,7 +130,8 @@ class Pods:
     def remove(self):
         with self.cluster.client(timeout_s=LIMIT_S) as client:
             client.call("DELETE", PODS)
-            wait_for("all pods are deleted", lambda: not client.call("GET", PODS).json["items"], LIMIT_S,
+            wait_for("all pods are deleted", lambda: not client.call("GET", PODS).json["items"],
+                     LIMIT_S,
                      0.2)
 
 
@@ -188,11 +189,11 @@ class Starts:
         self.own.append(spent / count)
         self.theirs.append(others / count)
         self.shares.append(shares)
-        progress(f"{self.handler}: {count / took:.1f} pods/s, {spent / count:.0f} ms each, of which "
+        progress(f"{self.handler}: {count / took:.1f} pods/s, {spent / count:.0f} ms each: "
                  + ", ".join(f"{part} {ms:.1f}" for part, ms in shares.items())
                  + f"; ctr {others / count:.0f} ms")
 
-    def tell(self, results):
+    def record(self, results):
         """Records the results, except for the first round, which loads executables and images from
         disk.
         """
@@ -213,7 +214,7 @@ def measure_starts(results, cluster, node, arguments):
         for starts in all_starts:
             starts.measure(arguments.pods)
     for starts in all_starts:
-        starts.tell(results)
+        starts.record(results)
 
 
 def measure_memory(results, cluster, node, count):

@@ -98,8 +98,9 @@ class Million:
                 quiet.append(quiet_window(windows, snapshots, took))
                 durable, took = snapshots.take_all()
                 busy.append(validated(windows.cut()))
-                progress(f"round {turn + 1}, {rate:.0f} writes/s: without {summarize(quiet[-1])}; with "
-                         f"{summarize(busy[-1])}, files written after {durable:.1f} s, logs truncated "
+                progress(f"round {turn + 1}, {rate:.0f} writes/s: without "
+                         f"{summarize(quiet[-1])}; with {summarize(busy[-1])}, "
+                         f"files written after {durable:.1f} s, logs truncated "
                          f"after {took:.1f} s")
         return quiet, busy
 

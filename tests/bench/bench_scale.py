@@ -80,7 +80,7 @@ def fill(cluster, count):
 
 def drain(cluster, agents, count):
     before, begin = cpu_s(cluster), time.monotonic()
-    agents.tell("ready")
+    agents.send_line("ready")
     seconds = agents.wait("bound", count, 600)["last_s"] - begin
     cpu_us = (cpu_s(cluster) - before) * 1e6 / count
     agents.wait("running", count, 600)
@@ -156,8 +156,10 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--nodes", type=int, default=1000)
     parser.add_argument("--pods", type=int, default=100000, help="queued pods; 100 fit on a node")
-    parser.add_argument("--rate", type=float, default=500.0, help="pods per second after the queue drains")
-    parser.add_argument("--seconds", type=float, default=15.0, help="duration of the fixed-rate phase")
+    parser.add_argument("--rate", type=float, default=500.0,
+                        help="pods per second after the queue drains")
+    parser.add_argument("--seconds", type=float, default=15.0,
+                        help="duration of the fixed-rate phase")
     parser.add_argument("--storm", type=int, default=2000, help="failing DNS records in the storm")
     arguments = parser.parse_args()
     if arguments.quick:

@@ -146,7 +146,8 @@ def place(writer, name, maps):
 def traffic(hub):
     """Returns the bytes sent and received on all connections to the hub's API."""
     port = hub.endpoints["s1"].rsplit(":", 1)[1]
-    output = subprocess.run(["ss", "-Htin", "sport", "=", f":{port}"], capture_output=True, text=True,
+    output = subprocess.run(["ss", "-Htin", "sport", "=", f":{port}"], capture_output=True,
+                            text=True,
                           check=True).stdout  # fmt: skip
     return sum(int(count) for count in re.findall(r"bytes_(?:sent|received):(\d+)", output))
 
@@ -186,7 +187,8 @@ def changes(hub, agents, arguments, results):
     watcher, sites = DeliveryWatcher(hub), [f"site-{agent.name}" for agent in agents]
     writer = Writer(hub)
     place(writer, "small", maps)
-    wait_until(lambda: all((site, map_name, "") in watcher.seen for map_name in maps for site in sites), 120,
+    wait_until(lambda: all((site, map_name, "") in watcher.seen for map_name in maps
+                           for site in sites), 120,
                "the first placement", 0.05)  # fmt: skip
     began, written = time.monotonic(), {}
     for i in range(int(arguments.rate * arguments.seconds)):

@@ -227,7 +227,8 @@ def waiting(cluster, states, arguments, results):
     each = (cluster.rss_kib(leader) - before) / count
     left = due - 1 - time.time()
     if left < 0:
-        raise BenchError(f"--wait {arguments.wait} is {-left:.0f} s too short to start all executions")
+        raise BenchError(f"--wait {arguments.wait} is {-left:.0f} s too short to start all "
+                         "executions")
     progress(f"  {arguments.waiting} waiting, {each:.2f} KiB each; killing the leader in "
              f"{left:.0f} s")  # fmt: skip
     time.sleep(left)
@@ -251,7 +252,8 @@ def main():
     parser.add_argument("--outstanding", type=int, default=256, help="executions at a time")
     parser.add_argument("--waiting", type=int, default=100000, help="number of waiting executions")
     parser.add_argument("--wait", type=int, default=240, help="seconds until the first timer fires")
-    parser.add_argument("--spread", type=int, default=50, help="seconds from the first timer to the last")
+    parser.add_argument("--spread", type=int, default=50,
+                        help="seconds from the first timer to the last")
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.rounds, arguments.seconds = 1, 3.0

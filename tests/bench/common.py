@@ -85,13 +85,13 @@ class InteractiveClient:
         self.client.communicate()
         self.log.close()
 
-    def tell(self, line):
+    def send_line(self, line):
         with contextlib.suppress(BrokenPipeError):  # an exit shows as a missing response
             self.client.stdin.write(line + "\n")
             self.client.stdin.flush()
 
     def query(self, line):
-        self.tell(line)
+        self.send_line(line)
         response = ""
         if select.select([self.client.stdout], [], [], self.RESPONSE_TIMEOUT_S)[0]:
             response = self.client.stdout.readline()

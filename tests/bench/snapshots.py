@@ -84,7 +84,8 @@ class Snapshots:
         begin = time.monotonic()
 
         def request_snapshot(name):
-            wait_until(lambda: self.request_snapshot(name, self.limit_s).startswith("200"), self.limit_s,
+            wait_until(lambda: self.request_snapshot(name, self.limit_s).startswith("200"),
+                       self.limit_s,
                        f"a snapshot of {name}", pause=POLL_S)
         self.in_parallel(request_snapshot)
         return time.monotonic() - begin
@@ -143,7 +144,8 @@ class Snapshots:
         except BenchError:
             generation, first, _ = directory.watermark()
             raise self.error(
-                name, f"the log still has segment {directory.oldest_segment()} but needs only those "
+                name,
+                f"the log still has segment {directory.oldest_segment()} but needs only those "
                 f"from {first} (watermark {generation} of {from_generation})") from None
 
     def error(self, name, why):

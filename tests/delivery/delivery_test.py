@@ -46,7 +46,7 @@ mkdir -p /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 touch /srv/kept/file
 mount --bind /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 """
-PACKAGING = ("Bring the package", "Install it")
+PACKAGING = ("Copy the package", "Install the package")
 
 
 class Testbed:
@@ -182,7 +182,8 @@ def broken(testbed):
         testbed.play("site", fails=True, tutti_package=package)
         assert "To roll back: " in testbed.control.output, testbed.control.output
         look = "systemctl is-active tuttid-server"
-        down = [name for name in SERVERS if testbed.nodes.all[name].ssh(look, check=False).returncode]
+        down = [name for name in SERVERS
+                if testbed.nodes.all[name].ssh(look, check=False).returncode]
         assert len(down) == 1, down
         testbed.play("site")
     assert testbed.voters() == SERVERS
@@ -235,7 +236,7 @@ def node(testbed):
 def preflight(testbed):
     """Wrong addresses and a powered-off machine stop the run before anything is changed."""
     testbed.stopped("does not have the address 10.94.7.99", tutti_address="10.94.7.99")
-    testbed.stopped("names s4, which is no server", tutti_replace="s3, s4")
+    testbed.stopped("names s4, which is not a server", tutti_replace="s3, s4")
     testbed.stopped("cannot be changed on a running cluster", tutti_api_port=6444)
     lost, other = testbed.nodes.all["s3"], testbed.nodes.all["s2"]
     lost.address, other.address = other.address, lost.address
@@ -295,7 +296,9 @@ def restore(testbed):
     testbed.play("backup")
     backup = max(glob.glob(f"{testbed.control.dir}/backups/{CLUSTER}-*/{CLUSTER}-*Z"))
     # The saved keys do not belong to a cluster with a different CA.
-    testbed.nodes.all["s1"].ssh("cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt")
+    testbed.nodes.all["s1"].ssh(
+        "cd /var/lib/tutti/pki && cat ca.crt ca.crt >new && cat new >ca.crt"
+    )
     testbed.play("backup", fails=True)
     assert "cannot be restored without" in testbed.control.output, testbed.control.output
     for name in SERVERS:
@@ -317,7 +320,7 @@ def restore(testbed):
     testbed.play("restore", fails=True, **given)
     assert f"/{CLUSTER}.keys. Nothing was changed" in testbed.control.output, testbed.control.output
     os.rename(f"{keys}.away", f"{os.path.dirname(backup)}/{CLUSTER}.keys")
-    for task in ("Make the data of a new cluster from it", "Enable and start the service"):
+    for task in ("Restore the data directory", "Enable and start the service"):
         assert testbed.control.interrupt("restore", task.__eq__, **given) == task
     testbed.play("restore", **given)
     assert testbed.voters() == SERVERS

@@ -45,7 +45,7 @@ class Attack:
         self.seconds = seconds
         self.until = time.monotonic() + START_S
         self.lock = threading.Lock()
-        self.blows = 0
+        self.hits = 0
         self.opened = 0
         self.held = []
 
@@ -54,10 +54,10 @@ class Attack:
 
     def record_hit(self, count=1):
         with self.lock:
-            if self.blows == 0:
+            if self.hits == 0:
                 self.until = time.monotonic() + self.seconds
-                print("the first blow", flush=True)
-            self.blows += count
+                print("first hit", flush=True)
+            self.hits += count
 
     def record_connection(self, threshold):
         """Counts one more connection. Hits are recorded only once there are `threshold`."""
@@ -215,7 +215,7 @@ class Attack:
         kinds = [lambda: self.tls("h2"), lambda: self.tls("h2", ""), self.tcp]
 
         def hit():
-            sock = kinds[self.blows % len(kinds)]()
+            sock = kinds[self.hits % len(kinds)]()
             self.record_hit()
             self.held.append(sock)
             if len(self.held) > 600:
@@ -223,7 +223,7 @@ class Attack:
 
         self.threads(2, hit)
 
-    def idle_strangers(self):
+    def idle_unauthenticated(self):
         """Exceeds the limit on unauthenticated connections, from one address and from many. Some
         start a TLS handshake; none sends a request.
         """
@@ -300,7 +300,7 @@ def main():
     os.nice(5)  # give the server scheduling priority
     attack = Attack(int(port), pki, float(seconds))
     getattr(attack, kind)()
-    print(json.dumps({"blows": attack.blows}), flush=True)
+    print(json.dumps({"hits": attack.hits}), flush=True)
     os._exit(0)
 
 

@@ -78,10 +78,10 @@ class Abuse(unittest.TestCase):
                    self.cluster.pki, str(ATTACK_S)]  # fmt: skip
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as attacker:
             try:
-                if attacker.stdout.readline() != "the first blow\n":
+                if attacker.stdout.readline() != "first hit\n":
                     return [], 0
                 latencies = self.honest(ATTACK_S, reconnect)
-                hits = json.loads(attacker.stdout.readline())["blows"]
+                hits = json.loads(attacker.stdout.readline())["hits"]
             finally:
                 attacker.kill()
         return latencies, hits
@@ -94,8 +94,9 @@ class Abuse(unittest.TestCase):
             baseline = p99(self.honest(BASELINE_S, reconnect))
             latencies, hits = self.measure_under_attack(kind, reconnect)
             limit = FACTOR * max(baseline, FLOOR_S)
-            summary = (f"{kind}: {hits} blows, p99 {1000 * p99(latencies):.1f} ms of "
-                    f"{len(latencies)}, in quiet {1000 * baseline:.1f} ms, RSS {self.rss_mib()} MiB")
+            summary = (f"{kind}: {hits} hits, p99 {1000 * p99(latencies):.1f} ms of "
+                       f"{len(latencies)}, baseline {1000 * baseline:.1f} ms, "
+                       f"RSS {self.rss_mib()} MiB")
             print(f"  {summary}", flush=True)
             self.assertLess(self.rss_mib(), RSS_MAX_MIB)
             if hits >= hits_min and p99(latencies) <= limit:
@@ -127,7 +128,7 @@ class Abuse(unittest.TestCase):
         self.withstand("connections", 50)
 
     def test_idle_unauthenticated_connections_over_the_limit(self):
-        self.withstand("idle_strangers", 9000, reconnect=True)
+        self.withstand("idle_unauthenticated", 9000, reconnect=True)
 
     def test_unfinished_unauthenticated_bodies(self):
         self.withstand("unfinished_bodies", 150, reconnect=True)

@@ -22,9 +22,9 @@ CUT_S = 5  # deadline for closing a stream after its permission is revoked
 
 
 def setUpModule():
-    module = sys.modules[__name__]
-    module.scratch = tempfile.mkdtemp(prefix="tutti-access-")
-    module.server = Server(PROGRAM).__enter__()
+    global scratch, server
+    scratch = tempfile.mkdtemp(prefix="tutti-access-")
+    server = Server(PROGRAM).__enter__()
     for name in ("test", "production"):
         run("create", "namespace", name)
 
@@ -34,7 +34,7 @@ def tearDownModule():
     log = server.log()
     server.__exit__()
     shutil.rmtree(scratch, ignore_errors=True)
-    assert code == 0, f"api_testd ended with {code}: {log}"
+    assert code == 0, f"api_testd exited with {code}: {log}"
 
 
 def kubectl(*args, user=None, groups=(), stdin=None):
@@ -87,7 +87,8 @@ class Roles(unittest.TestCase):
             "production")
         run("create", "configmap", "a", "-n", "test", user="ann", groups=["devs"])
         run("get", "configmaps", "-n", "production", user="ann", groups=["devs"])
-        output = rejected("create", "configmap", "a", "-n", "production", user="ann", groups=["devs"])
+        output = rejected("create", "configmap", "a", "-n", "production", user="ann",
+                          groups=["devs"])
         self.assertIn('User "ann" cannot create resource "configmaps"', output)
         rejected("get", "secrets", "-n", "production", user="ann", groups=["devs"])
         rejected("get", "configmaps", "-A", user="ann", groups=["devs"])
@@ -191,15 +192,15 @@ class Escalation(unittest.TestCase):
         run("create", "role", "ok", "--verb=get", "--resource=pods", "-n", "test", user="eve")
         output = rejected("create", "role", "no", "--verb=get", "--resource=nodes", "-n", "test",
                        user="eve")
-        self.assertIn("does not hold", output)
+        self.assertIn("permissions not currently held", output)
         rejected("create", "role", "all", "--verb=*", "--resource=pods", "-n", "test", user="eve")
 
     def test_binding_cannot_exceed_its_authors_permissions(self):
         run("create", "rolebinding", "ok", "--clusterrole=view", "--user=x", "-n", "test",
             user="eve")
-        output = rejected("create", "rolebinding", "no", "--clusterrole=cluster-admin", "--user=eve",
-                       "-n", "test", user="eve")
-        self.assertIn("does not hold", output)
+        output = rejected("create", "rolebinding", "no", "--clusterrole=cluster-admin",
+                          "--user=eve", "-n", "test", user="eve")
+        self.assertIn("permissions not currently held", output)
         rejected("create", "rolebinding", "gone", "--role=gone", "--user=x", "-n", "test",
                 user="eve")
         rejected("create", "clusterrolebinding", "no", "--clusterrole=view", "--user=eve",
@@ -304,9 +305,9 @@ class AccessRevocation(unittest.TestCase):
         watch = server.watch(path, user="nobody")
         self.assertEqual(watch.response.status, 200)
         run("create", "clusterrolebinding", "other", "--clusterrole=view", "--user=z")
-        call("POST", "/api/v1/namespaces/test/configmaps", {"metadata": {"name": "told"}},
+        call("POST", "/api/v1/namespaces/test/configmaps", {"metadata": {"name": "marker"}},
              user="admin")
-        while watch.next()["object"]["metadata"]["name"] != "told":
+        while watch.next()["object"]["metadata"]["name"] != "marker":
             pass
         run("delete", "clusterrolebinding", "wat")
         began = time.monotonic()
@@ -320,8 +321,8 @@ class AccessRevocation(unittest.TestCase):
         path = "/api/v1/namespaces/test/configmaps"
         created = binding("flip", "edit", "nobody")
         for i in range(50):
-            self.assertEqual(
-                call("POST", f"{RBAC}/namespaces/test/rolebindings", created, user="admin").code, 201)
+            bound = call("POST", f"{RBAC}/namespaces/test/rolebindings", created, user="admin")
+            self.assertEqual(bound.code, 201)
             new = {"metadata": {"name": f"flip-{i}"}}
             self.assertEqual(call("POST", path, new).code, 201)
             self.assertEqual(call("GET", path).code, 200)

@@ -182,12 +182,12 @@ class Expiry(ApiTest):
         exact = f"{CONFIGMAPS}?resourceVersion={old}&resourceVersionMatch=Exact"
         self.rejected(self.call("GET", exact), 410, "Expired", "too old")
         response = self.call("GET", f"{CONFIGMAPS}?resourceVersion={old}")
-        self.assertEqual(response.code, 200, "not older than that is what there is")
+        self.assertEqual(response.code, 200, "a newer revision satisfies NotOlderThan")
 
     def test_request_cannot_choose_a_member_id(self):
         body = {"id": 7, "name": "s7", "peerAddress": "127.0.0.1:7"}
         response = self.call("POST", "/tutti/v1/cluster/members", body)
-        self.rejected(response, 400, "BadRequest", "the cluster gives the id")
+        self.rejected(response, 400, "BadRequest", "id must not be set")
 
     def test_invalid_continue_token_is_a_bad_request(self):
         for token in ("x", "MSAxMA", "Zm9vIDEgYQ"):

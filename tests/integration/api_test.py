@@ -36,7 +36,7 @@ class ApiTest(unittest.TestCase):
         code = cls.server.stop()
         log = cls.server.log()
         cls.server.__exit__()
-        assert code == 0, f"api_testd ended with {code}: {log}"
+        assert code == 0, f"api_testd exited with {code}: {log}"
 
     def call(self, *args, **kwargs):
         return self.server.call(*args, **kwargs)
@@ -90,7 +90,8 @@ class Writes(ApiTest):
     def test_update_without_a_change_writes_nothing(self):
         created = self.create("same", a="1")
         response = self.call("PUT", CONFIGMAPS + "/same", created)
-        self.assertEqual((response.code, response.revision), (200, created["metadata"]["resourceVersion"]))
+        revision = created["metadata"]["resourceVersion"]
+        self.assertEqual((response.code, response.revision), (200, revision))
 
     def test_concurrent_unconditional_updates_all_succeed(self):
         self.create("counter")
@@ -597,7 +598,8 @@ class Security(ApiTest):
     def test_reader_and_unprivileged_user(self):
         self.assertEqual(self.call("GET", CONFIGMAPS, user="reader").code, 200)
         self.rejected(self.call("GET", SECRETS, user="reader"), 403, "Forbidden")
-        self.rejected(self.call("POST", CONFIGMAPS, configmap("x"), user="reader"), 403, "Forbidden")
+        response = self.call("POST", CONFIGMAPS, configmap("x"), user="reader")
+        self.rejected(response, 403, "Forbidden")
         self.rejected(self.call("GET", CONFIGMAPS, user="nobody"), 403, "Forbidden")
         self.assertEqual(self.call("GET", "/apis", user="nobody").code, 200)
 

@@ -10,7 +10,6 @@ The proxy uses TLS, as AWS does; moto does not.
 """
 import collections
 import http.client
-import os
 import random
 import shutil
 import ssl
@@ -95,7 +94,7 @@ class Aws:
         found = subprocess.run(["bash", "-c", TOOL, "bash", ROOT], stdout=subprocess.PIPE,
                                text=True, check=False)  # fmt: skip
         if found.returncode != 0:
-            print("skipped: moto, the emulator of AWS, can neither be found nor installed")
+            print("skipped: cannot find or install moto, the AWS emulator")
             sys.exit(77)
         with open(f"{self.dir}/log", "wb") as log:
             self.moto = subprocess.Popen(
@@ -142,18 +141,18 @@ class Aws:
         connection.close()
         return response
 
-    def tell(self, fault, action, times):
+    def inject(self, fault, action, times):
         with self.lock:
             self.faults[action].extend([fault] * times)
 
     def lose(self, action, times=1):
-        self.tell("lose", action, times)
+        self.inject("lose", action, times)
 
     def blind(self, action, times=1):
-        self.tell("blind", action, times)
+        self.inject("blind", action, times)
 
     def slow(self, action, times=1):
-        self.tell("slow", action, times)
+        self.inject("slow", action, times)
 
     def request(self, service, method="POST", path="/", body=b""):
         """Sends a request directly to moto, which checks the service but not the signature."""

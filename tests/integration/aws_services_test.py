@@ -62,23 +62,23 @@ class Services(AwsTest):
 
     def check_periodic_refresh(self):
         """Checks that periodic refresh reports drift in one bucket and repairs it in another."""
-        self.create(BUCKETS, self.bucket("told", driftPolicy="Report", deletionPolicy="Delete"))
-        for name in ("data", "told"):
+        self.create(BUCKETS, self.bucket("report", driftPolicy="Report", deletionPolicy="Delete"))
+        for name in ("data", "report"):
             self.wait_ready(BUCKETS, name)
             self.assertEqual(self.s3("DELETE", f"/tutti-{name}?encryption")[0], 204)
-        wait_for("the drift is reported", lambda: self.ready(BUCKETS, "told")[1] == "Drifted", 90)
+        wait_for("the drift is reported", lambda: self.ready(BUCKETS, "report")[1] == "Drifted", 90)
         wait_for("the other is safe", lambda: self.is_safe("data"), 90)
-        expected = {"S3Bucket/told": {"encryption": (None, None)}}
+        expected = {"S3Bucket/report": {"encryption": (None, None)}}
         wait_for("nothing else differs", lambda: self.cluster.drift() == expected)
-        self.assertNotIn("AES256", self.s3("GET", "/tutti-told?encryption")[1])
-        self.remove(BUCKETS, "told")
+        self.assertNotIn("AES256", self.s3("GET", "/tutti-report?encryption")[1])
+        self.remove(BUCKETS, "report")
 
     def test_existing_bucket_is_unchanged_until_adopted(self):
         place = b"<LocationConstraint>eu-central-1</LocationConstraint>"
         body = b"<CreateBucketConfiguration>" + place + b"</CreateBucketConfiguration>"
         self.s3("PUT", "/tutti-old", body)
         self.create(BUCKETS, self.bucket("old", tags={"team": "a & b"}))
-        wait_for("the conflict is reported", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
+        wait_for("the name conflicts", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
         self.assertFalse(self.is_safe("old"))
         manifest = self.get(BUCKETS, "old")
         manifest["spec"]["adopt"] = True
@@ -104,13 +104,13 @@ class Services(AwsTest):
             return sorted(element.text for element in root.iter("Id"))
 
         self.create(BALANCERS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancer",
-                              "metadata": {"name": "elb"},
-                              "spec": {"aws": account, "namespaces": ["default"]}})  # fmt: skip
+                                "metadata": {"name": "elb"},
+                                "spec": {"aws": account, "namespaces": ["default"]}})  # fmt: skip
         for i in (1, 2):
-            self.create(BACKENDS, {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
-                                 "metadata": {"name": f"b{i}"},
-                                 "spec": {"loadBalancer": "elb", "address": f"172.31.0.{i}",
-                                          "port": 80}})  # fmt: skip
+            spec = {"loadBalancer": "elb", "address": f"172.31.0.{i}", "port": 80}
+            self.create(BACKENDS, {
+                "apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
+                "metadata": {"name": f"b{i}"}, "spec": spec})  # fmt: skip
         wait_for("they are registered", lambda: targets() == ["172.31.0.1", "172.31.0.2"])
         self.elb("DeregisterTargets", TargetGroupArn=arn, Targets_member_1_Id="172.31.0.1",
                  Targets_member_1_Port="80")  # fmt: skip

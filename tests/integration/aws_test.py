@@ -23,7 +23,7 @@ DATA_CENTRE = """#!/usr/bin/python3
 import os, sys
 power = os.path.dirname(os.path.realpath(__file__)) + "/power"
 if not os.path.exists(power):
-    sys.exit("the hall has no power")
+    sys.exit("the data centre has no power")
 print("{}" if sys.argv[1] == "delete" else '{"address": "192.0.2.7"}')
 """
 
@@ -31,11 +31,11 @@ print("{}" if sys.argv[1] == "delete" else '{"address": "192.0.2.7"}')
 class Servers(AwsTest):
     @classmethod
     def setUpClass(cls):
-        cls.dir = tempfile.mkdtemp(prefix="tutti-hall-")
+        cls.dir = tempfile.mkdtemp(prefix="tutti-datacenter-")
         cls.addClassCleanup(shutil.rmtree, cls.dir, True)
-        with open(f"{cls.dir}/hall", "w", encoding="utf-8") as program:
+        with open(f"{cls.dir}/datacenter", "w", encoding="utf-8") as program:
             program.write(DATA_CENTRE)
-        os.chmod(f"{cls.dir}/hall", 0o755)
+        os.chmod(f"{cls.dir}/datacenter", 0o755)
         cls.options = ["--providers", cls.dir]
         super().setUpClass()
         cls.image = cls.aws.ec2("DescribeImages").findtext("imagesSet/item/imageId")
@@ -124,10 +124,10 @@ class Servers(AwsTest):
         """Checks that periodic refresh repairs a rule but only reports a terminated instance whose
         policy is to report drift.
         """
-        reporting = self.server("told")
+        reporting = self.server("reported")
         reporting["spec"]["driftPolicy"] = "Report"
         reporting_uid = self.create(SERVERS, reporting)
-        machine = self.wait_ready(SERVERS, "told")["machine"]
+        machine = self.wait_ready(SERVERS, "reported")["machine"]
         self.aws.ec2("TerminateInstances", InstanceId_1=machine)
         groups = self.aws.ec2("DescribeSecurityGroups", Filter_1_Name="group-name",
                               Filter_1_Value_1=f"tutti-{uid}")  # fmt: skip
@@ -136,22 +136,24 @@ class Servers(AwsTest):
                      IpPermissions_1_ToPort="443", IpPermissions_1_IpProtocol="tcp",
                      IpPermissions_1_IpRanges_1_CidrIp="0.0.0.0/0")  # fmt: skip
         self.assertEqual(self.allowed(uid), set())
-        wait_for("the drift is reported", lambda: self.ready(SERVERS, "told")[:2] == ("False", "Drifted"), 60)
+        wait_for("the drift is reported",
+                 lambda: self.ready(SERVERS, "reported")[:2] == ("False", "Drifted"), 60)
         wait_for("the rule is back", lambda: self.allowed(uid) == {("443", "0.0.0.0/0")}, 60)
-        expected = {"Server/told": {"machine": (f"the instance {machine} is gone", "runs")}}
-        wait_for("all else is as wanted", lambda: self.cluster.drift() == expected)
+        actual = f"the instance {machine} no longer exists"
+        expected = {"Server/reported": {"machine": (actual, "runs")}}
+        wait_for("no other drift remains", lambda: self.cluster.drift() == expected)
         self.check_rule_drift_is_only_reported(uid, group)
         self.assertEqual(self.alive(reporting_uid), [])
-        self.remove(SERVERS, "told")
+        self.remove(SERVERS, "reported")
 
     def test_a_pool_heals_across_a_data_centre_and_a_cloud(self):
         with open(f"{self.dir}/power", "w", encoding="utf-8"):
             pass
         cloud = self.server("")["spec"]
-        spec = {"replicas": 2, "failureSeconds": 1, "server": {"provider": "hall"}}
+        spec = {"replicas": 2, "failureSeconds": 1, "server": {"provider": "datacenter"}}
         self.create(POOLS, {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
-                          "metadata": {"name": "web"},
-                          "spec": {**spec, "elsewhere": [cloud]}})  # fmt: skip
+                            "metadata": {"name": "web"},
+                            "spec": {**spec, "additionalLocations": [cloud]}})  # fmt: skip
         self.wait_ready(POOLS, "web")
         addresses = [m["address"] for m in self.get(POOLS, "web")["status"]["members"]]
         self.assertEqual(len(addresses), 2)
@@ -176,11 +178,12 @@ class Servers(AwsTest):
     def test_status_reports_errors(self):
         wrong = (
             ("no-subnet", {"subnetId": "subnet-0"}, "InvalidSubnetID"),
-            ("no-secret", {"credentialsSecretRef": {"name": "none"}}, "there is no Secret none"),
+            ("no-secret", {"credentialsSecretRef": {"name": "none"}}, "Secret none not found"),
         )
         for name, fields, words in wrong:
             self.create(SERVERS, self.server(name, **fields))
-            wait_for(f"{name} reports the error", lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
+            wait_for(f"{name} reports the error",
+                     lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
             self.assertEqual(self.ready(SERVERS, name)[:2], ("False", "CreateFailed"))
             self.remove(SERVERS, name)
         both = self.server("both")

@@ -114,9 +114,10 @@ class LoadBalancers(unittest.TestCase):
         spec = {"loadBalancer": balancer, "address": "127.0.0.1", "port": server.server_port,
                 **more}  # fmt: skip
         manifest = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
-                "metadata": {"name": name}, "spec": spec}  # fmt: skip
+                    "metadata": {"name": name}, "spec": spec}  # fmt: skip
         path = f"{GROUP}/namespaces/{namespace}/loadbalancerbackends"
-        self.cluster.call("POST", path, manifest, codes=(201, 409))  # 409: an earlier response was lost
+        # 409: an earlier response was lost
+        self.cluster.call("POST", path, manifest, codes=(201, 409))
 
     def serve(self, name):
         server = Web(name)
@@ -225,9 +226,9 @@ class LoadBalancers(unittest.TestCase):
         self.wait_reason("ignore", "OutOfService")
         wait_for("it is back", lambda: self.balancer.names() == {"repair"})
         self.wait_reason("repair", "Up")
-        taken_out = {"state": ("taken out", "gets requests")}
-        self.assertEqual(self.cluster.drift(), {"LoadBalancerBackend/report": taken_out,
-                                                "LoadBalancerBackend/ignore": taken_out})
+        disabled = {"state": ("disabled", "enabled")}
+        self.assertEqual(self.cluster.drift(), {"LoadBalancerBackend/report": disabled,
+                                                "LoadBalancerBackend/ignore": disabled})
         self.check_drift_with_limited_permissions()
         backend = self.cluster.call("GET", f"{PATH}/report")
         backend["spec"]["weight"] = 50
@@ -243,7 +244,7 @@ class LoadBalancers(unittest.TestCase):
         self.wait_reason("report", "Up")
         self.wait_reason("ignore", "Up")
         self.remove("repair", "report", "ignore")
-        self.assertIn("All is as wanted", self.cluster.ctl("drift"))
+        self.assertIn("No drift detected", self.cluster.ctl("drift"))
 
     def test_status_reports_errors(self):
         server = self.serve("x")
@@ -262,7 +263,7 @@ class LoadBalancers(unittest.TestCase):
             status = self.cluster.call("GET", f"{GROUP}/loadbalancers/silent")["status"]
             return status["conditions"][0]["message"]
 
-        wait_for("the error is reported", lambda: message() == "the load balancer does not answer")
+        wait_for("the error is reported", lambda: message() == "the load balancer does not respond")
         self.remove("no-balancer", "no-answer", "hangs")
 
 

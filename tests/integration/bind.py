@@ -145,7 +145,7 @@ class DnsProxy:
 
     def intercept(self, step, message):
         """Returns the message to forward; an empty one closes the connection."""
-        kind = "update" if len(message) > 4 and message[4] >> 3 & 15 == 5 else "look"
+        kind = "update" if len(message) > 4 and message[4] >> 3 & 15 == 5 else "query"
         with self.lock:
             stop = self.next
             if stop is None or stop.place != (step, kind):
@@ -188,7 +188,7 @@ class RecordTest(unittest.TestCase):
         if is_signed:
             spec["tsigSecretRef"] = {"name": "zone-key"}
         manifest = {"apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",
-                "metadata": {"name": name}, "spec": spec}  # fmt: skip
+                    "metadata": {"name": name}, "spec": spec}  # fmt: skip
         self.call("POST", PATH, manifest, code=201)
 
     def change(self, name, **spec):

@@ -13,17 +13,19 @@ import unittest
 from cluster import ROOT, SKIP
 from example import run_example
 
-INSTALL_MOTO = "source tools/lib.sh && source tools/packages.sh && source tools/moto.sh && moto_install"
+INSTALL_MOTO = (
+    "source tools/lib.sh && source tools/packages.sh && source tools/moto.sh && moto_install"
+)
 
 
 def skip_reason():
     """Returns the reason why the example cannot run on this host, or None."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return "network namespaces need root, ip, ssh and sshd"
-    moto = subprocess.run(["bash", "-c", INSTALL_MOTO], cwd=ROOT, env=dict(os.environ, TT_ROOT=ROOT),
-                          capture_output=True, check=False)  # fmt: skip
+    moto = subprocess.run(["bash", "-c", INSTALL_MOTO], cwd=ROOT, capture_output=True,
+                          env=dict(os.environ, TT_ROOT=ROOT), check=False)  # fmt: skip
     if moto.returncode != 0:
-        return "moto, the emulator of AWS, can neither be found nor installed"
+        return "cannot find or install moto, the AWS emulator"
     if not shutil.which("go") and not os.path.isdir(f"{ROOT}/.cache/terraform"):
         return "the provider is built with Go, which is not installed"
     return None

@@ -226,7 +226,7 @@ class Server:
         """Waits until the server serves a linearizable read, and so has caught up with a leader."""
 
         def ready():
-            assert self.alive(), f"{self.name} ended with {self.process.returncode}: {self.tail()}"
+            assert self.alive(), f"{self.name} exited with {self.process.returncode}: {self.tail()}"
             try:
                 with self.client(timeout_s=2) as client:
                     return client.call("GET", "/api/v1/namespaces/default").code == 200
@@ -256,7 +256,7 @@ class Server:
         """Suspends the server with SIGSTOP and waits until all its threads have stopped."""
         self.process.send_signal(signal.SIGSTOP)
         self.paused = True
-        wait_for(f"{self.name} stands still", self.is_suspended, 10, 0.001)
+        wait_for(f"{self.name} is suspended", self.is_suspended, 10, 0.001)
 
     def is_suspended(self):
         for path in glob.glob(f"/proc/{self.pid}/task/*/stat"):

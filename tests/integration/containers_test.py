@@ -288,7 +288,7 @@ class ContainersTest(unittest.TestCase):
         found = subprocess.run(["grep", "-rlsF", "hidden-", "--exclude=*.log", self.cluster.dir],
                                capture_output=True, text=True, check=False, timeout=60)  # fmt: skip
         leaks = [name for name in found.stdout.split() if not name.startswith(path[:-5])]
-        self.assertEqual(leaks, [], "a secret lies on the disk")
+        self.assertEqual(leaks, [], "a secret is stored on disk")
 
     def test_21_container_authenticates_as_its_service_account(self):
         token_dir = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -366,7 +366,7 @@ class ContainersTest(unittest.TestCase):
     # ---- logs ----
 
     def test_05_logs(self):
-        counter = self.wait_running("counter")
+        self.wait_running("counter")
         wait_for("some lines", lambda: self.ctl.ok("logs", "counter").count("\n") > 5)
         lines = self.ctl.ok("logs", "counter").splitlines()
         self.assertEqual(lines, [f"line {i + 1}" for i in range(len(lines))])
@@ -471,7 +471,7 @@ class ContainersTest(unittest.TestCase):
         self.assertEqual(marked["metadata"]["deletionGracePeriodSeconds"], 20)
         self.wait_deleted("polite")
         self.assertGreaterEqual(time.monotonic() - began, 2)
-        self.assertTrue(os.path.exists(f"{self.graceful_dir}/bye"), "it was not let finish")
+        self.assertTrue(os.path.exists(f"{self.graceful_dir}/bye"), "killed before it finished")
         self.wait_deleted("deaf")
         self.assertGreaterEqual(time.monotonic() - began, 2)
         self.assertLess(time.monotonic() - began, 20, "the whole grace was waited out")
@@ -672,7 +672,7 @@ class ContainersTest(unittest.TestCase):
         )  # fmt: skip
         ended = self.ended("parts")
         self.assertEqual((ended["exitCode"], ended["message"]), (3, "67108864 500 plain made\n"))
-        self.assertIn("leads out of its volume", self.waiting("thief"))
+        self.assertIn("escapes its volume", self.waiting("thief"))
         parts = self.pod("parts")
         for name in ("parts", "thief"):
             self.delete(f"{PODS}/{name}")
@@ -720,7 +720,7 @@ class ContainersTest(unittest.TestCase):
     def test_15_unsupported_fields_produce_a_warning(self):
         odd = pod("odd", container("exec sleep 1000"), schedulingGates=[{"name": "a/b"}])
         text = json.dumps(odd)
-        expected = "spec.schedulingGates: not supported yet: it is stored and has no effect"
+        expected = "spec.schedulingGates: not supported yet: the field is stored but has no effect"
         done = self.ctl.run("apply", "--dry-run=server", "-f", "-", stdin=text)
         self.assertEqual((done.returncode, done.stderr), (0, f"Warning: {expected}\n"))
         if shutil.which("kubectl"):

@@ -20,8 +20,8 @@ MERGE = {"Content-Type": "application/merge-patch+json"}
 
 
 def setUpModule():
-    module = sys.modules[__name__]
-    module.server = Server(SERVER).__enter__()
+    global server
+    server = Server(SERVER).__enter__()
     create("/api/v1/nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}})
     merge("/api/v1/nodes/n1/status", {"status": {
         "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
@@ -108,7 +108,7 @@ class Logs(CtlTest):
     def test_containers_are_chosen_or_named(self):
         done = self.run_ctl("logs", "web-2")
         self.assertIn("/web-2/c?", done.stdout)
-        self.assertIn("container c of: c side", done.stderr)
+        self.assertIn('Defaulted container "c" out of: c side', done.stderr)
         self.assertIn("/web-2/side?", self.ok("logs", "web-2", "-c", "side"))
         self.assertIn("/web-2/side?", self.ok("logs", "web-2", "side"))
         lines = self.ok("logs", "web-2", "--all-containers", "--prefix").splitlines()
@@ -123,7 +123,7 @@ class Logs(CtlTest):
         done = self.run_ctl("logs", "deployment/web", "-c", "c")
         self.assertEqual(len(done.stdout.splitlines()), 1)
         self.assertIn("/web-2/c?", done.stdout)  # the running pod
-        self.assertIn("pod/web-2 of the 2 of deployment.apps/web", done.stderr)
+        self.assertIn("pod/web-2, one of 2 pods of deployment.apps/web", done.stderr)
         for owner in ("deploy/web", "svc/web", "rs/expr"):
             self.assertEqual(len(self.ok("logs", owner, "--all-pods").splitlines()), 2, owner)
 
@@ -134,21 +134,21 @@ class Logs(CtlTest):
             ["[pod/web-1/c]", "[pod/web-2/c]", "[pod/web-2/side]"],
         )
         self.assertIn("tailLines=10", self.ok("logs", "-l", "app=web"))
-        self.fails(2, "3 logs to follow, but at most 2", "logs", "-l", "app=web", "-f",
-                   "--all-containers", "--max-log-requests", "2")  # fmt: skip
+        self.fails(2, "cannot follow 3 log streams, the limit is 2", "logs", "-l", "app=web",
+                   "-f", "--all-containers", "--max-log-requests", "2")  # fmt: skip
 
     def test_one_failure_does_not_hide_the_others(self):
-        pattern = "(?s)pod/missing, container c: .*no such container.*1 of 3 logs not shown"
+        pattern = "(?s)pod/missing, container c: .*no such container.*failed to read 1 of 3 logs"
         out = self.fails(5, pattern, "logs", "-l", "app in (web,broken)")
         self.assertEqual(len(out.splitlines()), 2)
         self.fails(5, "^tuttictl logs: no such container$", "logs", "missing")
 
     def test_missing_targets_are_reported(self):
         self.fails(5, 'pods "nope" not found', "logs", "nope")
-        self.fails(5, "no pods with app=none", "logs", "-l", "app=none")
-        self.fails(2, "say whose", "logs")
+        self.fails(5, "no pods match app=none", "logs", "-l", "app=none")
+        self.fails(2, "expected POD, TYPE/NAME or -l SELECTOR", "logs")
         self.fails(2, "node/n1 selects no pods", "logs", "node/n1")
-        self.fails(2, "--since=soon", "logs", "web-1", "--since", "soon")
+        self.fails(2, 'invalid --since "soon"', "logs", "web-1", "--since", "soon")
 
 
 class Syntax(CtlTest):
@@ -158,8 +158,9 @@ class Syntax(CtlTest):
         self.assertIn("pod/web-1", self.ok("get", "pods", "-o=name", before=("-ndefault",)))
         behind = ("--kubeconfig", server.path("admin.kubeconfig"), "--context", "none")
         self.fails(5, "none", "get", "pods", before=behind)
-        self.fails(2, 'unknown option "-o" before the command', "name", before=("-o",))
-        self.fails(2, "no command behind", before=("-n", "x"))
+        self.fails(2, 'unknown option "-o": only connection options may precede', "name",
+                   before=("-o",))
+        self.fails(2, "missing command after", before=("-n", "x"))
 
     def test_templates(self):
         self.assertEqual(
@@ -180,7 +181,7 @@ class Syntax(CtlTest):
         self.assertEqual(self.ok("get", "pods", "-l", "app=web", both), "web-1 web-2 Pod Pod")
         side = 'jsonpath={.items[?(@.metadata.name=="web-2")].spec.containers[1].name}'
         self.assertEqual(self.ok("get", "pods", "-o", side), "side")
-        self.fails(2, "without its end", "get", "pods", "-o", "jsonpath={.items")
+        self.fails(2, "unclosed brace", "get", "pods", "-o", "jsonpath={.items")
 
 
 class Describe(CtlTest):
@@ -208,11 +209,11 @@ class Wait(CtlTest):
     def test_field_value_is_not_mistaken_for_a_missing_object(self):
         create("/api/v1/namespaces/default/configmaps", {
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "odd"},
-            "data": {"k": "not there"},
+            "data": {"k": "not found"},
         })  # fmt: skip
-        out = self.ok("wait", "configmap/odd", "--for=jsonpath={.data.k}=not there")
+        out = self.ok("wait", "configmap/odd", "--for=jsonpath={.data.k}=not found")
         self.assertEqual(out, "configmap/odd condition met\n")
-        self.fails(5, "configmap/none is not there", "wait", "configmap/none",
+        self.fails(5, "configmap/none not found", "wait", "configmap/none",
                    "--for=jsonpath={.data.k}")  # fmt: skip
 
 
@@ -263,9 +264,9 @@ class Prune(CtlTest):
         self.assertEqual(out.splitlines()[:3], [f"configmap/{n} created" for n in "abc"])
         self.assertEqual(out.splitlines()[3:], ["serviceaccount/account pruned"])
         fewer = self.manifest("b")
-        for mode in ("client", "server"):
+        for mode, suffix in (("client", "dry run"), ("server", "server dry run")):
             out = self.ok(*apply, fewer, f"--dry-run={mode}")
-            self.assertIn(f"configmap/a pruned ({mode} dry run)\n", out)
+            self.assertIn(f"configmap/a pruned ({suffix})\n", out)
         self.assertLessEqual({"a", "b", "c", "other", "by-hand"}, self.names())
         out = self.ok(*apply, fewer)
         self.assertEqual(sorted(out.splitlines()[1:]), ["configmap/a pruned", "configmap/c pruned"])
@@ -281,16 +282,16 @@ class Prune(CtlTest):
         labels = {"set": "r"}
         self.ok(*apply, self.manifest("kept", labels=labels))
         bad = self.manifest("Not_A_Name", "new", labels=labels)
-        self.fails(2, "1 of 2 objects not applied, nothing pruned", *apply, bad)
+        self.fails(2, "failed to apply 1 of 2 objects; nothing was pruned", *apply, bad)
         self.assertLessEqual({"kept", "new"}, self.names())
 
     def test_labels_are_needed_and_must_select_the_manifests(self):
         path = self.manifest("never")
-        self.fails(2, "go together", "apply", "--prune", "-f", path)
-        self.fails(2, "go together", "apply", "-l", "set=p", "-f", path)
-        self.fails(2, "select something", "apply", "--prune", "-l", "", "-f", path)
+        self.fails(2, "must be used together", "apply", "--prune", "-f", path)
+        self.fails(2, "must be used together", "apply", "-l", "set=p", "-f", path)
+        self.fails(2, "non-empty selector", "apply", "--prune", "-l", "", "-f", path)
         self.fails(2, "unable to parse", "apply", "--prune", "-l", "a in b", "-f", path)
-        self.fails(2, "prune.json:1: its labels do not match -l set=x", "apply", "--prune",
+        self.fails(2, "prune.json:1: the labels do not match -l set=x", "apply", "--prune",
                    "-l", "set=x", "-f", path)  # fmt: skip
         self.assertNotIn("never", self.names())
 
@@ -299,12 +300,12 @@ class Rollouts(CtlTest):
     def test_scale(self):
         self.assertEqual(self.ok("scale", "deploy/web", "--replicas=3", "--current-replicas=2"),
                          "deployment.apps/web scaled\n")  # fmt: skip
-        self.fails(6, "has 3 replicas, not 2", "scale", "deploy/web", "--replicas=1",
+        self.fails(6, "has 3 replicas, expected 2", "scale", "deploy/web", "--replicas=1",
                    "--current-replicas=2")  # fmt: skip
         self.ok("scale", "deploy", "web", "--replicas", "2")
         replicas = ("get", "deploy/web", "-o=jsonpath={.spec.replicas}")
         self.assertEqual(self.ok(*replicas), "2")
-        self.fails(2, "--replicas COUNT is needed", "scale", "deploy/web")
+        self.fails(2, "--replicas COUNT is required", "scale", "deploy/web")
         self.fails(2, "cannot be scaled", "scale", "pod/web-1", "--replicas=1")
         self.fails(5, "not found", "scale", "deploy/none", "--replicas=1")
 
@@ -314,11 +315,12 @@ class Rollouts(CtlTest):
         annotations = deployment["spec"]["template"]["metadata"]["annotations"]
         self.assertIn("kubectl.kubernetes.io/restartedAt", annotations)
         merge(f"{DEPLOYMENTS}/web/status", {"status": {"observedGeneration": 1}})
-        self.assertIn("has not been seen", self.ok("rollout", "status", "deploy/web", "-w=false"))
+        out = self.ok("rollout", "status", "deploy/web", "-w=false")
+        self.assertIn("has not been observed", out)
         status = {"observedGeneration": deployment["metadata"]["generation"], "replicas": 3,
                   "updatedReplicas": 1, "readyReplicas": 3, "availableReplicas": 3}  # fmt: skip
         merge(f"{DEPLOYMENTS}/web/status", {"status": status})
-        self.fails(7, "1 of 2 pods are of the new template", "rollout", "status", "deploy/web",
+        self.fails(7, "1 of 2 pods are up to date", "rollout", "status", "deploy/web",
                    "--timeout=1s")  # fmt: skip
         watching = subprocess.Popen(
             [f"{programs()}/tuttictl", "rollout", "status", "deploy/web", "--timeout=20s"],
@@ -331,7 +333,7 @@ class Rollouts(CtlTest):
         out, _ = watching.communicate(timeout=20)
         self.assertIn("rolled out", out)
         self.assertEqual(watching.returncode, 0)
-        self.fails(5, "is not there", "rollout", "status", "deploy/none")
+        self.fails(5, "deployment.apps/none not found", "rollout", "status", "deploy/none")
         self.fails(2, "only Deployments", "rollout", "status", "pod/web-1")
 
     def check_set(self, kind, plural, status, expected):
@@ -365,7 +367,7 @@ class Rollouts(CtlTest):
         self.assertIn("kubectl.kubernetes.io/restartedAt", after["metadata"]["annotations"])
 
     def test_sets_roll_out_as_deployments_do(self):
-        self.check_set("StatefulSet", "statefulsets", {"replicas": 1}, "0 of 1 pods are of the new")
+        self.check_set("StatefulSet", "statefulsets", {"replicas": 1}, "0 of 1 pods are up to date")
         self.check_set("DaemonSet", "daemonsets", {
             "desiredNumberScheduled": 2, "updatedNumberScheduled": 2, "numberAvailable": 1,
             "currentNumberScheduled": 2, "numberMisscheduled": 0, "numberReady": 1,
@@ -387,7 +389,7 @@ class Revisions(CtlTest):
             "spec": {"selector": {"matchLabels": labels}, "template": template},
         })  # fmt: skip
         uid = server.call("GET", cls.path).json["metadata"]["uid"]
-        for number, owner in ((1, uid), (2, uid), (3, uid), (9, "somebody-else")):
+        for number, owner in ((1, uid), (2, uid), (3, uid), (9, "another-owner")):
             cls.create_replica_set(number, owner, {**labels, "pod-template-hash": f"h{number}"})
 
     @staticmethod
@@ -429,13 +431,14 @@ class Revisions(CtlTest):
         self.assertEqual(after["spec"]["template"]["spec"]["containers"][0]["image"], "x:2")
         self.assertEqual(after["spec"]["template"]["metadata"]["labels"], {"app": "rev"})
         self.assertEqual(after["spec"]["selector"], before["spec"]["selector"])
-        self.assertIn("unchanged: it is at revision 2", self.ok("rollout", "undo", "deploy/rev"))
+        out = self.ok("rollout", "undo", "deploy/rev")
+        self.assertIn("skipped rollback (current template already matches revision 2)", out)
         self.ok("rollout", "undo", "deploy/rev", "--to-revision=1")
         image = ("get", "deploy/rev", "-o=jsonpath={.spec.template.spec.containers[0].image}")
         self.assertEqual(self.ok(*image), "x:1")
-        self.fails(5, "has no revision 9 .next: tuttictl rollout history", "rollout", "undo",
+        self.fails(5, 'has no revision 9; run "tuttictl rollout history', "rollout", "undo",
                    "deploy/rev", "--to-revision=9")  # fmt: skip
-        self.fails(5, "no revision before this one", "rollout", "undo", "deploy/web")
+        self.fails(5, "no previous revision", "rollout", "undo", "deploy/web")
         merge(self.path, {"spec": {"paused": True}})
         self.fails(2, "is paused", "rollout", "undo", "deploy/rev")
         merge(self.path, {"spec": {"paused": False}})

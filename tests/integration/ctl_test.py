@@ -13,7 +13,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import SKIP, Cluster, Server, wait_for  # noqa: E402
+from cluster import ROOT, SKIP, Cluster, Server, wait_for  # noqa: E402
 
 PROMPT_S = 15  # half the request timeout, which a command that keeps retrying would reach
 MANIFEST = """\
@@ -125,7 +125,7 @@ def check_kubectl(ctl):
     """Checks that kubectl finds nothing to change in what tuttictl applied, and vice versa."""
     kubectl = shutil.which("kubectl")
     if kubectl is None:
-        print("skipped: kubectl is not there", flush=True)
+        print("skipped: kubectl is not installed", flush=True)
         return
     base = [kubectl, f"--kubeconfig={ctl.kubeconfig}", f"--cache-dir={ctl.kubeconfig}.cache"]
     theirs = MANIFEST.replace('  b: "2"\n', '  d: "4"\n').replace("replicas: 1", "replicas: 2")
@@ -165,7 +165,7 @@ def check_rollout(ctl, kubectl):
     assert done.returncode == 0, done.stderr
     wait_for("the second revision", lambda: revisions() == ["1", "2"])
     status = ctl.fails(7, "rollout", "status", "deploy/web", "-n", "shop", "--timeout=1s")
-    assert "next: tuttictl describe deployment.apps/web" in status, status
+    assert 'run "tuttictl describe deployment.apps/web"' in status, status
     done = kubectl("rollout", "undo", "deploy/web", "-n", "shop")
     assert done.returncode == 0, done.stderr
     wait_for("the rollback creates revision 3", lambda: revisions() == ["2", "3"])
@@ -176,7 +176,7 @@ def check_rollout(ctl, kubectl):
     ours = ctl.ok("-n", "shop", "rollout", "history", "deploy/web").splitlines()
     assert [line.split()[0] for line in ours[2:]] == ["3", "4"], ours
     ctl.ok("-n", "shop", "rollout", "undo", "deploy/web", "--to-revision=3")
-    wait_for("back again", lambda: revisions() == ["4", "5"])
+    wait_for("the rollback creates revision 5", lambda: revisions() == ["4", "5"])
     ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=3", "--current-replicas=2")
     ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=2")
 
@@ -233,7 +233,7 @@ def check_waiting(ctl):
     """Checks that `wait` sees a change promptly and reports what is missing on timeout."""
     ctl.ok("wait", "cm/one", "-n", "shop", "--for=jsonpath={.data.a}=1")
     err = ctl.fails(7, "wait", "cm/one", "-n", "shop", "--for=jsonpath={.data.z}", "--timeout=1s")
-    assert "is not set" in err, err
+    assert "(current state: not set)" in err, err
     ctl.fails(5, "wait", "cm/none", "--for=condition=Ready")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waiter = pool.submit(ctl.ok, "wait", "cm/two", "-n", "shop", "--for=delete")
@@ -250,7 +250,7 @@ def check_cluster(ctl, cluster):
     assert status["leader"] in cluster.servers and status["revision"] > 0, status
     assert {"name", "id", "role", "state", "lastIndex"} <= set(status["members"][0]), status
     other = next(name for name in cluster.servers if name != status["leader"])
-    assert f"{other} leads now" in ctl.ok("cluster", "transfer-leader", other)
+    assert f"leadership transferred to {other}" in ctl.ok("cluster", "transfer-leader", other)
     # Each server refreshes its status ten times a second, and any of them may respond.
     wait_for(f"{other} in the status", lambda: ctl.json("cluster", "status")["leader"] == other)
     ctl.ok("cluster", "snapshot")
@@ -270,25 +270,26 @@ def check_help(ctl):
         assert ctl.ok(name) == ctl.ok(name, "--help")
         assert f'"{name} nonsense"' in ctl.fails(2, name, "nonsense")
     ctl.fails(2, "pk")
-    with open(f"{os.path.dirname(os.path.abspath(__file__))}/../../docs/guides/tuttictl.md") as handle:
+    with open(f"{ROOT}/docs/guides/tuttictl.md", encoding="utf-8") as handle:
         documented = handle.read().partition("## Commands")[2].partition("## Output")[0]
-    undocumented = [name for name in names if set(name.split()) - set(re.findall(r"[a-z-]+", documented))]
+    words = set(re.findall(r"[a-z-]+", documented))
+    undocumented = [name for name in names if set(name.split()) - words]
     assert not undocumented, f"docs/guides/tuttictl.md does not name {undocumented}"
 
 
 def check_gate(ctl, cluster):
     """Checks that `cluster check` lets one server stop at a time, if the others are healthy."""
-    assert "all 3 voters are in order" in ctl.ok("cluster", "check", "--wait", "10")
+    assert "all 3 voters are healthy" in ctl.ok("cluster", "check", "--wait", "10")
     names = [server.name for server in cluster.first]
     for name in names:
-        assert f"{name} may stop now" in ctl.ok("cluster", "check", "--without", name)
+        assert f"{name} can be stopped" in ctl.ok("cluster", "check", "--without", name)
     ctl.fails(5, "cluster", "check", "--without", "s9")
     leader = ctl.json("cluster", "status")["leader"]
     down, other = [name for name in names if name != leader]
     cluster.servers[down].stop()
-    wait_for("it is missed", lambda: ctl.run("cluster", "check").returncode == 7)
+    wait_for("the check fails", lambda: ctl.run("cluster", "check").returncode == 7)
     assert f"{down} is not reachable" in ctl.fails(7, "cluster", "check", "--without", other)
-    assert f"{down} may stop now" in ctl.ok("cluster", "check", "--without", down)
+    assert f"{down} can be stopped" in ctl.ok("cluster", "check", "--without", down)
     cluster.servers[down].start()
     ctl.ok("cluster", "check", "--wait", "30")
 
@@ -303,7 +304,7 @@ def check_removal(ctl, cluster):
     """Checks that one command promptly removes the leader, which cannot see the result itself."""
     leader = ctl.json("cluster", "status")["leader"]
     began = time.monotonic()
-    assert f"{leader} is no member any more" in ctl.ok("cluster", "remove", leader)
+    assert f"{leader} removed from the cluster" in ctl.ok("cluster", "remove", leader)
     assert time.monotonic() - began < PROMPT_S
 
     def shown():
@@ -316,7 +317,8 @@ def check_removal(ctl, cluster):
     server = cluster.servers[leader]
     server.stop()
     shutil.rmtree(server.data_dir)
-    assert "that is no" in ctl.fails(2, "cluster", "add", leader, "--peer-address", "s4/x:1")
+    err = ctl.fails(2, "cluster", "add", leader, "--peer-address", "s4/x:1")
+    assert "invalid host name" in err, err
     reissue(cluster, leader)
     ctl.ok("cluster", "add", leader, "--peer-address", server.peer_address)
     others = [s for name, s in cluster.servers.items() if name != leader]
@@ -342,7 +344,7 @@ def check_identities(ctl, cluster):
     mallory.ok("get", "ns")
     ctl.ok("pki", "revoke", f"{cluster.pki}/mallory.crt")
     quick = ["get", "ns"]
-    wait_for("mallory is out", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
+    wait_for("mallory is rejected", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
     check_rejected_credentials(mallory, quick)
     # A new certificate for the user is valid until the user is revoked by name.
     cluster.issue("user", "mallory", "--groups", "tutti:admins")
@@ -350,7 +352,7 @@ def check_identities(ctl, cluster):
     assert "spiffe://tutti-test/user/mallory" in ctl.ok(
         "pki", "revoke", f"{cluster.pki}/mallory.crt")
     ctl.ok("pki", "revoke", "user/mallory")
-    wait_for("mallory is out again", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
+    wait_for("mallory is rejected again", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
     ctl.fails(2, "pki", "revoke", "mallory/user")
     # A certificate from another CA is rejected too.
     cluster.ctl("pki", "init", "--dir", f"{cluster.dir}/foreign", "--cluster", "tutti-test")
@@ -366,7 +368,7 @@ def check_rejected_credentials(ctl, words):
     done = ctl.run(*words)
     assert time.monotonic() - began < PROMPT_S, done.stderr
     assert done.returncode == 4, done.stderr
-    for text in ("does not accept these credentials", "alert", "tuttictl pki"):
+    for text in ("rejected the credentials", "alert", "tuttictl pki"):
         assert text in done.stderr, done.stderr
 
 
@@ -388,7 +390,7 @@ def check_restore(ctl, cluster):
     ctl.ok("apply", "-f", "-", stdin=MANIFEST)
     written = ctl.ok("cluster", "backup", path)
     verified = ctl.ok("cluster", "verify", path)
-    assert verified.count("revision") == 1 and "complete and undamaged" in verified, verified
+    assert verified.count("revision") == 1 and ": verified; " in verified, verified
     assert verified.split("; ")[1] == written.split("; ")[1], (written, verified)
     with open(path, "rb") as handle:
         whole = handle.read()
@@ -468,7 +470,7 @@ def check_recover(cluster):
 
 def main():
     if shutil.which("setpriv") is None:
-        print("skipped: setpriv is not there")
+        print("skipped: setpriv is not installed")
         return SKIP
     with Cluster() as cluster:
         ctl = Ctl(cluster, cluster.first)
@@ -476,8 +478,8 @@ def main():
             ("help", lambda: check_help(ctl)),
             ("apply", lambda: check_apply(ctl)),
             ("kubectl", lambda: check_kubectl(ctl)),
-            ("refusals", lambda: check_invalid_input(ctl, cluster.dir)),
-            ("looking", lambda: check_reading(ctl)),
+            ("invalid input", lambda: check_invalid_input(ctl, cluster.dir)),
+            ("reading", lambda: check_reading(ctl)),
             ("waiting", lambda: check_waiting(ctl)),
             ("cluster", lambda: check_cluster(ctl, cluster)),
             ("gate", lambda: check_gate(ctl, cluster)),

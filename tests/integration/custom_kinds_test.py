@@ -105,7 +105,7 @@ class CustomKinds(unittest.TestCase):
         server.kill()
         server.start()
         with server.client(timeout_s=30) as client:
-            response = wait_for("an answer", lambda: self.try_get(client, f"{PATH}/a"))
+            response = wait_for("a response", lambda: self.try_get(client, f"{PATH}/a"))
         self.assertEqual(response.code, 200, response.text)
 
     @staticmethod
@@ -121,7 +121,7 @@ class CustomKinds(unittest.TestCase):
                          '{"metadata":{"finalizers":["example.com/hold"]}}')  # fmt: skip
         self.run_kubectl(first, "delete", "crd", NAME, "--wait=false")
         with self.cluster.client(second) as client:
-            wait_for("the free one is gone",
+            wait_for("the object without a finalizer is deleted",
                      lambda: client.call("GET", f"{PATH}/early").code == 404)  # fmt: skip
             self.assertEqual(client.call("POST", PATH, crontab("late")).code, 405)
             self.assertEqual(client.call("GET", f"{PATH}/a").code, 200)
@@ -129,11 +129,11 @@ class CustomKinds(unittest.TestCase):
                          '{"metadata":{"finalizers":null}}')  # fmt: skip
         self.run_kubectl(first, "wait", "--for=delete", f"crd/{NAME}", "--timeout=20s")
         with self.cluster.client(second) as client:  # sees the change slightly later (ADR 0108)
-            wait_for("the kind is gone", lambda: client.call("GET", PATH).code == 404)
+            wait_for("the kind is no longer served", lambda: client.call("GET", PATH).code == 404)
 
 
 if __name__ == "__main__":
     if shutil.which("kubectl") is None:
-        print("skipped: there is no kubectl")
+        print("skipped: kubectl is not installed")
         sys.exit(SKIP)
     run_tests(__doc__.splitlines()[0])

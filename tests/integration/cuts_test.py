@@ -109,7 +109,7 @@ class Site:
     def shorten(self):
         """Gives the site a short-lived certificate and reconnects with it."""
         self.notices = self.link.log().count(NOTICE)
-        shorten(self.link.home, "site", self.name, "clientAuth", life=LIFE_S, pki=self.link.pki)
+        shorten(self.link.hub, "site", self.name, "clientAuth", life=LIFE_S, pki=self.link.pki)
         self.link.stop()
         self.link.start()
 
@@ -136,13 +136,13 @@ class Partitions(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.lan = cls.enterClassContext(lan.Lan())
-        cls.place = cls.lan.add("home")
-        cls.home = cls.enterClassContext(Cluster(1, place=cls.place, address=cls.place.address))
+        cls.place = cls.lan.add("hub-host")
+        cls.hub = cls.enterClassContext(Cluster(1, place=cls.place, address=cls.place.address))
         port = free_ports(1)[0]
         relay = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", *cls.place.enter, sys.executable,
              f"{ROOT}/tests/integration/delay.py", str(port),
-             str(cls.home.servers["s1"].api_port), str(DELAY_MS)],
+             str(cls.hub.servers["s1"].api_port), str(DELAY_MS)],
             stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
         cls.addClassCleanup(relay.communicate)
@@ -158,7 +158,7 @@ class Partitions(unittest.TestCase):
         cls.enterClassContext(Nodes(cluster, 1))
         cluster.issue("user", "site")
         cluster.ctl("apply", "-f", f"{ROOT}/docs/examples/sites/rbac.yaml")
-        link = Link(name, cls.home, cluster, cls.url, "site")
+        link = Link(name, cls.hub, cluster, cls.url, "site")
         cls.addClassCleanup(link.stop)
         link.join()
         link.start()
@@ -169,18 +169,18 @@ class Partitions(unittest.TestCase):
 
     def place_all(self):
         for name in ("conf", "named"):
-            self.home.call("POST", MAPS, {"metadata": {"name": name}, "data": {"mark": "0"}},
+            self.hub.call("POST", MAPS, {"metadata": {"name": name}, "data": {"mark": "0"}},
                            codes=(201,))  # fmt: skip
         for name in ("web", "end-1", "end-2", "end-3"):
-            self.home.call("POST", DEPLOYMENTS, deployment(name), codes=(201,))
+            self.hub.call("POST", DEPLOYMENTS, deployment(name), codes=(201,))
         for kind, more in (("pods", {"replicas": 2, "local": ["spec.replicas"]}), ("none", {})):
             spec = {"selector": {"matchLabels": {"kind": kind}}, "sites": {}, **more}
-            self.home.call("POST", PLACEMENTS, {"metadata": {"name": kind}, "spec": spec},
+            self.hub.call("POST", PLACEMENTS, {"metadata": {"name": kind}, "spec": spec},
                            codes=(201,))  # fmt: skip
 
     def is_placed(self):
         """Reports whether the hub sees every Placement as placed on all sites."""
-        for placement in self.home.call("GET", PLACEMENTS)["items"]:
+        for placement in self.hub.call("GET", PLACEMENTS)["items"]:
             ready = placement["status"].get("conditions", [{}])[0]
             if ready.get("reason") != "Placed" or placement["status"]["sites"] != len(self.sites):
                 return False
@@ -190,17 +190,17 @@ class Partitions(unittest.TestCase):
         """Makes the hub's changes during a partition."""
         self.mark(str(turn))
         patch = {"metadata": {"labels": {"turn": str(turn)}}}
-        self.home.call("PATCH", f"{DEPLOYMENTS}/web", patch, MERGE)
-        self.home.call("DELETE", f"{DEPLOYMENTS}/end-{turn}")
+        self.hub.call("PATCH", f"{DEPLOYMENTS}/web", patch, MERGE)
+        self.hub.call("DELETE", f"{DEPLOYMENTS}/end-{turn}")
         if turn == 1:
-            self.home.call("DELETE", f"{MAPS}/named")  # must not propagate to the sites
+            self.hub.call("DELETE", f"{MAPS}/named")  # must not propagate to the sites
 
     def mark(self, value):
-        self.home.call("PATCH", f"{MAPS}/conf", {"data": {"mark": value}}, MERGE)
+        self.hub.call("PATCH", f"{MAPS}/conf", {"data": {"mark": value}}, MERGE)
 
     def is_compacted(self, revision):
         """Reports whether the hub has compacted `revision`."""
-        with self.home.client() as client:
+        with self.hub.client() as client:
             connection = client.open()
             connection.request("GET", f"{MAPS}?watch=true&resourceVersion={revision}")
             code = connection.getresponse().status
@@ -209,17 +209,17 @@ class Partitions(unittest.TestCase):
 
     def outlive_history(self):
         """Writes until the hub compacts its history; concurrently, since each write syncs."""
-        revision = self.home.call("GET", MAPS)["metadata"]["resourceVersion"]
+        revision = self.hub.call("GET", MAPS)["metadata"]["resourceVersion"]
         maps = "/api/v1/namespaces/kube-public/configmaps"
         numbers = itertools.count()
 
         def create(name):
             old = {"metadata": {"name": name}, "data": {"text": "x" * WRITE_SIZE}}
-            self.home.call("POST", maps, old, codes=(201, 409))
+            self.hub.call("POST", maps, old, codes=(201, 409))
 
         def change(name):
             patch = {"metadata": {"labels": {"revision": f"{revision}-{next(numbers)}"}}}
-            self.home.call("PATCH", f"{maps}/{name}", patch, {**MERGE, **BRIEF})
+            self.hub.call("PATCH", f"{maps}/{name}", patch, {**MERGE, **BRIEF})
 
         def change_all():
             list(pool.map(change, names))
@@ -228,11 +228,11 @@ class Partitions(unittest.TestCase):
         names = [f"old-{i}" for i in range(WRITERS)]
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(create, names))
-            wait("home has forgotten", change_all)
+            wait("the hub has compacted its history", change_all)
 
     def heal(self, place):
         """Heals a partition and records the hub's revision, from which its history is checked."""
-        self.healed = self.home.call("GET", MAPS)["metadata"]["resourceVersion"]
+        self.healed = self.hub.call("GET", MAPS)["metadata"]["resourceVersion"]
         place.heal()
 
     def change_both_sides(self, turn):
@@ -240,17 +240,17 @@ class Partitions(unittest.TestCase):
         self.change_hub(turn)
         for site in self.sites.values():
             site.change(turn)
-        wait("the sites go on", lambda: self.all_sites(Site.runs))
+        wait("the sites keep running", lambda: self.all_sites(Site.runs))
         for site in self.sites.values():
             site.remember()
 
     def check_convergence(self, turn):
         """Checks convergence after all partitions have healed."""
-        wait("home's changes have come", lambda: self.all_sites(lambda s: s.has(str(turn))))
-        wait("home knows it", self.is_placed)
+        wait("the hub's changes arrive", lambda: self.all_sites(lambda s: s.has(str(turn))))
+        wait("the hub reports the placements", self.is_placed)
         later = f"{turn}, later"
         self.mark(later)  # by then, any flapping would have happened
-        wait("the next change has come", lambda: self.all_sites(lambda s: s.has(later)))
+        wait("the next change arrives", lambda: self.all_sites(lambda s: s.has(later)))
         for site in self.sites.values():
             with self.subTest(site=site.name):
                 self.assertEqual(site.pods(), site.before["pods"], "no pod was touched")
@@ -262,10 +262,10 @@ class Partitions(unittest.TestCase):
                 site.get(f"{MAPS}/own-{turn}")
                 revision = site.before["revision"]
                 self.check_history(site.cluster, DEPLOYMENTS, revision, f"end-{turn}")
-                result = self.check_history(site.cluster, MAPS, revision, None)
-                self.assertIn(f'"{turn}, later"', result["conf", "/data/mark"], "the history was checked")
-                result = f"/apis/site.tutti.dev/v1/namespaces/site-{site.name}/deliveries"
-                self.check_history(self.home, result, self.healed, f"default.deployments.end-{turn}")
+                values = self.check_history(site.cluster, MAPS, revision, None)
+                self.assertIn(f'"{later}"', values["conf", "/data/mark"], "the history was checked")
+                path = f"/apis/site.tutti.dev/v1/namespaces/site-{site.name}/deliveries"
+                self.check_history(self.hub, path, self.healed, f"default.deployments.end-{turn}")
 
     def check_history(self, cluster, path, revision, deleted):
         """Asserts that only `deleted` was deleted and that no field returned to an earlier value.
@@ -293,7 +293,7 @@ class Partitions(unittest.TestCase):
         wait("all is placed", self.is_placed)
         brief, outdated = self.sites["brief"], self.sites["outdated"]
 
-        with self.subTest("each site is cut off"):
+        with self.subTest("each site is partitioned"):
             outdated.shorten()
             for router in self.routers.values():
                 router.cut()
@@ -304,12 +304,12 @@ class Partitions(unittest.TestCase):
             wait("the first one is back", functools.partial(brief.has, "1"))
             self.outlive_history()
             self.heal(self.routers["long"])
-            wait("the certificate has ended", outdated.is_expired)
+            wait("the certificate has expired", outdated.is_expired)
             self.routers["outdated"].heal()
             outdated.link.join()  # the remedy in its log is sufficient
             self.check_convergence(1)
 
-        with self.subTest("home is cut off, for a moment"):
+        with self.subTest("the hub is partitioned briefly"):
             self.place.cut()
             began = time.monotonic()
             self.change_both_sides(2)
@@ -317,12 +317,12 @@ class Partitions(unittest.TestCase):
             self.heal(self.place)
             self.check_convergence(2)
 
-        with self.subTest("home is cut off for long"):
+        with self.subTest("the hub is partitioned for a long time"):
             outdated.shorten()
             self.place.cut()
             self.change_both_sides(3)
             self.outlive_history()
-            wait("the certificate has ended", outdated.is_expired)
+            wait("the certificate has expired", outdated.is_expired)
             self.heal(self.place)
             outdated.link.join()
             self.check_convergence(3)

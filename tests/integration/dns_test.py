@@ -43,15 +43,15 @@ class RecordSets(RecordTest):
                       self.kubectl("apply", "-f", "-", stdin=objects))  # fmt: skip
         self.wait_values("www", "10.0.0.1", "10.0.0.2")
         self.kubectl("wait", "dnsrecordset/www", "--for=condition=Ready", "--timeout=30s")
-        self.create("told", self.server, "10.0.0.3")
-        self.change("told", driftPolicy="Report")
-        self.wait_applied("told", "10.0.0.3")
-        self.bind.update(f"update delete told.{ZONE} A\nupdate add told.{ZONE} 300 A 10.6.6.6")
+        self.create("report", self.server, "10.0.0.3")
+        self.change("report", driftPolicy="Report")
+        self.wait_applied("report", "10.0.0.3")
+        self.bind.update(f"update delete report.{ZONE} A\nupdate add report.{ZONE} 300 A 10.6.6.6")
         self.bind.update(f"update delete www.{ZONE} A\nupdate add www.{ZONE} 60 A 10.6.6.6")
         self.wait_values("www", "10.0.0.1", "10.0.0.2")
-        self.wait_reason("told", "Drifted")
+        self.wait_reason("report", "Drifted")
         wait_for("the drift is reported", lambda: self.cluster.drift() == {
-            "DNSRecordSet/told": {"values": ('["10.6.6.6"]', '["10.0.0.3"]')}})  # fmt: skip
+            "DNSRecordSet/report": {"values": ('["10.6.6.6"]', '["10.0.0.3"]')}})  # fmt: skip
         self.kubectl("apply", "-f", "-", stdin=objects.replace(", 10.0.0.2]", "]"))
         self.wait_values("www", "10.0.0.1")
         self.kubectl("delete", "dnsrecordset/www")

@@ -13,8 +13,8 @@ import sys
 import threading
 import time
 
-from bind import PATH, ZONE, RecordTest, DnsProxy
-from cluster import SKIP, Settings, run_tests, wait_for
+from bind import PATH, ZONE, DnsProxy, RecordTest
+from cluster import SKIP, Settings, run_tests
 
 KILLS = 3
 PAUSE_S = 10
@@ -82,7 +82,7 @@ class Leaders(RecordTest):
         done = self.proxy.stop("done", "update")
         self.change("commit", values=["10.0.1.1"])
         done.wait()
-        refresh = self.proxy.stop("arrived", "look")  # sent once the result is committed
+        refresh = self.proxy.stop("arrived", "query")  # sent once the result is committed
         done.release()
         refresh.wait()
         leader.kill()
@@ -167,7 +167,7 @@ class Targets(RecordTest):
     def test_server_failures_are_reported_and_block_nothing(self):
         unresponsive = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         with DnsProxy(self.bind.port) as proxy:
-            refresh = proxy.stop("done", "look")
+            refresh = proxy.stop("done", "query")
             self.create("hangs", "127.0.0.1:%d" % unresponsive.getsockname()[1], "10.0.0.1")
             self.create("mad", proxy.server, "10.0.0.1")
             refresh.wait()

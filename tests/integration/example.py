@@ -21,6 +21,6 @@ def run_example(name):
         except subprocess.TimeoutExpired:
             os.killpg(example.pid, signal.SIGTERM)  # lets it clean up
             output, _ = example.communicate()
-            raise AssertionError(f"it takes more than {HANG_S} s:\n{output}") from None
+            raise AssertionError(f"{name} timed out after {HANG_S} s:\n{output}") from None
     assert example.returncode == 0, output
     return output

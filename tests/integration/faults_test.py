@@ -100,7 +100,8 @@ class Killed(FaultTest):
             alone, *others = cluster.servers.values()
             for server in others:
                 server.kill()
-            wait_for("its log", lambda: "no server leads" in alone.log())
+            wait_for("the lost quorum is logged",
+                     lambda: "no leader, so writes fail" in alone.log())
             done = subprocess.run(
                 [f"{cluster.build}/tuttictl", "get", "nodes", "--request-timeout=1",
                  f"--kubeconfig={cluster.dir}/admin.kubeconfig"],
@@ -110,7 +111,8 @@ class Killed(FaultTest):
             self.assertIn("tuttictl doctor", done.stderr)
             for server in others:
                 server.start()
-            wait_for("its log again", lambda: "a server leads again" in alone.log())
+            wait_for("the new leader is logged",
+                     lambda: "the cluster has a leader again" in alone.log())
 
 
 class Paused(FaultTest):
@@ -126,7 +128,8 @@ class Paused(FaultTest):
             gate = threading.Barrier(9)
             responses = []
             readers = [
-                threading.Thread(target=self.late_read, args=(old, gate, responses)) for _ in range(8)
+                threading.Thread(target=self.late_read, args=(old, gate, responses))
+                for _ in range(8)
             ]
             for reader in readers:
                 reader.start()
@@ -180,10 +183,10 @@ class BrokenDisk(FaultTest):
             self.assertEqual(victim.stop(), CLEAN)
             victim.start(["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={call}",
                           "-e", f"inject={call}:error={error}:when={after}+"])  # fmt: skip
-            wait_for("it ends by itself", lambda: load.errors or not victim.alive(), 90)
+            wait_for("the server exits", lambda: load.errors or not victim.alive(), 90)
             self.assertEqual(victim.wait_exit(), FATAL, victim.tail())
             last = [line for line in victim.log().splitlines() if '"error"' in line][-1]
-            self.assertIn("the member cannot go on", last)
+            self.assertIn("fatal member error", last)
             self.assertIn(os.strerror(getattr(errno, error)), last)
             self.progress(load)
             victim.start(wait=True)
@@ -263,20 +266,20 @@ class FullDisk(FaultTest):
                     "generateName": "new-"}})  # fmt: skip
                 return response if response.code == 507 else None
 
-            response = wait_for("creates are refused", rejected)
+            response = wait_for("creates are rejected", rejected)
             self.assertEqual(response.json["reason"], "InsufficientStorage")
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/kept").code, 200)
             self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/gone").code, 200)
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/gone").code, 404)
             self.leave_free(0)
-            wait_for("deletes are refused as well", lambda: self.call(
+            wait_for("deletes are rejected as well", lambda: self.call(
                 cluster, "DELETE", f"{PATH}/{victims.pop()}").code == 507, 40, 0.2)  # fmt: skip
             for server in cluster.servers.values():
                 self.assertTrue(server.alive(), server.tail())
                 with server.client() as client:
                     self.assertEqual(client.call("GET", f"{PATH}/kept").code, 200)
             os.unlink(f"{disk}/ballast")
-            wait_for("creates are taken again", lambda: self.call(
+            wait_for("creates are accepted again", lambda: self.call(
                 cluster, "POST", PATH, configmap("again", "1")).code == 201)  # fmt: skip
             self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/other").code, 200)
             cluster.wait_equal()
@@ -307,7 +310,7 @@ class FullDisk(FaultTest):
             self.assertTrue(written())
             self.transfer_to(cluster, constrained)
             self.leave_free(100)
-            wait_for("another one leads", lambda: cluster.leader().name != constrained.name)
+            wait_for("another server leads", lambda: cluster.leader().name != constrained.name)
             for free_mib in (100, 0):
                 self.leave_free(free_mib)
                 for _ in range(30):
@@ -347,7 +350,8 @@ class RestoredCopy(FaultTest):
             victim.start()
             others[0].start()
             self.assertNotIn(victim.wait_exit(), (CLEAN, None), victim.tail())
-            self.assertRegex(victim.log(), "is an older copy: .* add it anew .docs/ops/recovery.md")
+            self.assertRegex(victim.log(),
+                             "stale data directory: .* re-add it .docs/ops/recovery.md")
             others[1].start()
             for server in others:
                 server.wait_ready()
@@ -372,9 +376,9 @@ class Corruption(FaultTest):
             load.allowed = [n for n in cluster.servers if n != victim.name]
             for attempt in range(2):  # as a supervisor would restart it
                 victim.start()
-                wait_for("it refuses", lambda: not victim.alive())
+                wait_for("the server exits", lambda: not victim.alive())
                 self.assertNotEqual(victim.wait_exit(), CLEAN)
-            self.assertIn("damaged", victim.tail(4))
+            self.assertIn("is corrupt", victim.tail(4))
             self.assertTrue(os.path.exists(f"{victim.data_dir}/quarantine-1/reason"))
             self.assertFalse(os.path.exists(f"{victim.data_dir}/quarantine-2"))
             self.progress(load)

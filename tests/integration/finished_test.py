@@ -58,11 +58,11 @@ class FinishedTest(unittest.TestCase):
         def is_evicted():
             return anonymous_bytes(self.server) < before + COUNT * EACH_MAX
 
-        wait_for("they lie on the disk", is_evicted)
+        wait_for("executions are evicted", is_evicted)
         self.read_all()
         self.server.kill()
         self.server.start(wait=True)
-        wait_for("they lie there again", is_evicted)
+        wait_for("executions are evicted after the restart", is_evicted)
         self.read_all()
 
 

@@ -78,7 +78,7 @@ class Names(SecurityTest):
         self.cluster.issue("agent", "Quiet")
         self.assertEqual(self.code("Quiet", "GET", "/version", server="s2"), 200)
         self.cluster.wait_equal()
-        wait_for("it is on record", lambda: self.join("agent", "Quiet").code == 409, 10)
+        wait_for("the name is reserved", lambda: self.join("agent", "Quiet").code == 409, 10)
         self.refused("agent", "quiet")
 
     def test_a_deleted_node_name_stays_reserved(self):
@@ -86,7 +86,7 @@ class Names(SecurityTest):
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "gone"}}
         self.must("gone", "POST", NODES, node)
         self.must("admin", "DELETE", f"{NODES}/gone")
-        wait_for("it is on record", lambda: self.join("agent", "gone").code == 409, 10)
+        wait_for("the name is reserved", lambda: self.join("agent", "gone").code == 409, 10)
 
     def test_a_revoked_name_needs_a_named_token(self):
         revoked = "/tutti/v1/certificates/revoked"
@@ -139,7 +139,7 @@ class Clocks(SecurityTest):
         for name in ("early", "control"):
             self.issue_with_a_fast_clock(name)
         output = admin.ok("pki", "revoke", "user/early")
-        wait_for("the certificates count", lambda: self.is_accepted("control"), 30)
+        wait_for("the certificates are valid", lambda: self.is_accepted("control"), 30)
         for server in self.cluster.servers:
             self.assertFalse(self.is_accepted("early", server), server)
         issue = ("pki", "issue", "--dir", self.cluster.pki, "user", "early",
@@ -150,7 +150,7 @@ class Clocks(SecurityTest):
         self.cluster.ctl(*issue, "--as-of", output.split("--as-of ")[1].split()[0])
         self.assertTrue(self.is_accepted("early"))
         admin.ok("pki", "revoke", "user/early")
-        wait_for("it is out again", lambda: not self.is_accepted("early"), REVOKE_S)
+        wait_for("the user is rejected again", lambda: not self.is_accepted("early"), REVOKE_S)
         admin.ok(*issue)
         for server in self.cluster.servers:
             self.assertTrue(self.is_accepted("early", server), server)
@@ -209,21 +209,21 @@ class Agents(SecurityTest):
         self.cluster.issue("server", "here")
         agent.start()
         self.addCleanup(lambda: agent.process.poll() is not None or agent.stop())
-        wait_for("its port answers servers", lambda: agent.code("gone") == 404, 30)
+        wait_for("the agent responds", lambda: agent.code("gone") == 404, 30)
         self.assertEqual(agent.code("admin"), 403)
         with Client(agent.port, self.cluster.context("gone")) as client:
             self.assertEqual(client.call("GET", "/x").code, 404)
             body = {"identity": "server/gone"}
             self.must("admin", "POST", "/tutti/v1/certificates/revoked", body)
-            wait_for("it is out", lambda: agent.code("gone") == 0, REVOKE_S)
-            wait_for("what was open is cut, too", lambda: self.is_cut(client), REVOKE_S)
+            wait_for("the server is rejected", lambda: agent.code("gone") == 0, REVOKE_S)
+            wait_for("the open connection is closed", lambda: self.is_cut(client), REVOKE_S)
         self.assertEqual(agent.code("here"), 404)
         agent.stop()
         for server in self.cluster.running():
             server.pause()
         try:
             agent.start()
-            wait_for("its port answers servers again", lambda: agent.code("here") == 404, 30)
+            wait_for("the agent responds again", lambda: agent.code("here") == 404, 30)
             self.assertEqual(agent.code("gone"), 0)
         finally:
             for server in self.cluster.servers.values():
@@ -236,9 +236,10 @@ class Agents(SecurityTest):
         shorten(self.cluster, "agent", "n6", usage, begins=-20, life=-1)
         agent.start()
         self.addCleanup(lambda: agent.process.poll() is not None or agent.stop())
-        wait_for("it logs the remedy", lambda: "tuttictl pki token agent --name n6" in agent.log(), 30)
-        self.assertIn("this node's certificate ended at", agent.log())
-        self.assertNotIn("tried again", agent.log())
+        remedy = "tuttictl pki token agent --name n6"
+        wait_for("the agent logs the remedy", lambda: remedy in agent.log(), 30)
+        self.assertIn("this node's certificate expired at", agent.log())
+        self.assertNotIn("failed to renew the certificate", agent.log())
         agent.stop()
         body = {"role": "agent", "name": "n6"}
         token = self.must("admin", "POST", "/tutti/v1/tokens", body).json["token"]
@@ -246,13 +247,14 @@ class Agents(SecurityTest):
         with open(token_file, "w", encoding="ascii") as handle:
             handle.write(token + "\n")
         agent.start("--token-file", token_file)
-        wait_for("it is back", lambda: self.code("admin", "GET", f"{NODES}/n6") == 200, 30)
+        wait_for("the node is registered",
+                 lambda: self.code("admin", "GET", f"{NODES}/n6") == 200, 30)
         agent.stop()
-        started = agent.log().count("the agent runs")
+        started = agent.log().count("agent started")
         agent.start("--token-file", token_file)  # as its systemd unit does; no join is needed
-        wait_for("it runs", lambda: agent.log().count("the agent runs") > started, 30)
+        wait_for("the agent starts", lambda: agent.log().count("agent started") > started, 30)
         self.assertEqual(agent.log().count("joined the cluster"), 1)
-        self.assertNotIn("got no new one", agent.log())
+        self.assertNotIn("failed to obtain a new one", agent.log())
 
 
 if __name__ == "__main__":

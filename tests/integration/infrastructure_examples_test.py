@@ -37,17 +37,18 @@ class InfrastructureExamples(unittest.TestCase):
         return output
 
     def test_stack_is_created_in_dependency_order_and_deleted_in_reverse(self):
-        up, _, rest = self.run_example("stack").partition("down, in reverse")
-        down, _, end = rest.partition("nothing is left of it")
+        output = self.run_example("stack")
+        up, _, rest = output.partition("deleting the Stack in reverse order")
+        down, _, end = rest.partition("no resources of the Stack remain")
         ready = times_of(timeline(up), r"(\w+) Ready *")
         # The firewall rule is ready at once and progresses again when the machine appears, so the
         # example's polling can miss the first time that it is ready.
         self.assertIn("network", ready)
         self.assertEqual(sorted(CHAIN[1:], key=ready.get), [*CHAIN[1:]])
         self.assertIn("The shop is open", up)
-        waiting = times_of(timeline(down), r"(\w+) Deleting waits for .*")
+        waiting = times_of(timeline(down), r"(\w+) Deleting waiting for \d+ dependents")
         deleting = times_of(timeline(down), r"(\w+) Deleting *")
-        self.assertIn("network", waiting, "it goes last")
+        self.assertIn("network", waiting, "the firewall rule is deleted last")
         seen = [part for part in reversed(CHAIN) if part in deleting]
         self.assertEqual(sorted(seen, key=deleting.get), seen)
         self.assertEqual(re.findall(r"(?m)^\S+/\S+", end), ["configmap/kube-root-ca.crt"])
@@ -56,14 +57,14 @@ class InfrastructureExamples(unittest.TestCase):
         output = self.run_example("self-healing-web")
         old = re.search(r"(\S+) fails: ", output)[1]
         before, _, rest = output.partition(f"{old} fails: ")
-        healing, _, end = rest.partition("requests meanwhile: ")
+        healing, _, end = rest.partition("requests during the replacement: ")
         serving = times_of(timeline(healing), r"(web-\w+)  \S+  Serving .*")
         (new,) = serving.keys() - times_of(timeline(before), r"(web-\w+)  .*").keys()
         gone_s = min(at for at, what in timeline(healing) if re.match("Servers ", what)
                      and old not in what)  # fmt: skip
         self.assertLessEqual(serving[new], gone_s)
-        answered, failed = map(int, re.match(r"(\d+) answered, (\d+) failed", end).groups())
-        self.assertGreater(answered, 0)
+        succeeded, failed = map(int, re.match(r"(\d+) succeeded, (\d+) failed", end).groups())
+        self.assertGreater(succeeded, 0)
         self.assertEqual(failed, 0)
         address = dict(re.findall(r"(web-\w+)  (\S+)  Serving", output))
         named = re.findall(r"(?m)^[0-9.]+$", end)

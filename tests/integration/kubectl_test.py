@@ -40,14 +40,14 @@ spec:
 
 
 def setUpModule():
-    module = sys.modules[__name__]
-    module.scratch = tempfile.mkdtemp(prefix="tutti-kubectl-")
+    global scratch, server, kubeconfig
+    scratch = tempfile.mkdtemp(prefix="tutti-kubectl-")
     if SERVER:
-        module.server = Server(SERVER).__enter__()
-        module.kubeconfig = module.server.path("admin.kubeconfig")
+        server = Server(SERVER).__enter__()
+        kubeconfig = server.path("admin.kubeconfig")
     else:
-        module.server = None
-        module.kubeconfig = os.environ["KUBECONFIG"]
+        server = None
+        kubeconfig = os.environ["KUBECONFIG"]
     run("create", "namespace", NAMESPACE)
 
 
@@ -56,7 +56,7 @@ def tearDownModule():
         code = server.stop()
         log = server.log()
         server.__exit__()
-        assert code == 0, f"api_testd ended with {code}: {log}"
+        assert code == 0, f"api_testd exited with {code}: {log}"
     else:
         run("delete", "namespace", NAMESPACE, "--wait=true", "--timeout=60s")
     shutil.rmtree(scratch, ignore_errors=True)

@@ -82,7 +82,7 @@ def skip_reason():
     """Returns the reason why this kernel cannot run the tests, or ""."""
     done = subprocess.run(["unshare", "--net", "sh", "-ec", PROBE], capture_output=True, text=True,
                           check=False, timeout=20)  # fmt: skip
-    return f"the kernel lacks a part: {done.stderr.strip()}" if done.returncode else ""
+    return f"the kernel lacks a required feature: {done.stderr.strip()}" if done.returncode else ""
 
 
 def enter():

@@ -30,8 +30,9 @@ PROGRAMS = ("libvirtd", "virsh", "qemu-system-x86_64", "qemu-img", "dnsmasq", "g
 GUEST = """cd "$1" && TT_ROOT=$1 && source tools/lib.sh && source tools/packages.sh &&
 source tools/guest.sh && guest_make "$2" """
 CLONE_NEWNS = 0x20000
-KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ somebody"
-PRIVATE_DIRS = ("/run", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt", "/var/cache/libvirt")
+KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ alice"
+PRIVATE_DIRS = ("/run", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt",
+                "/var/cache/libvirt")  # fmt: skip
 QEMU = """user = "root"
 group = "root"
 security_driver = "none"
@@ -189,7 +190,8 @@ class Definitions(unittest.TestCase):
 
     def test_only_configured_sizes_are_allowed(self):
         self.desired["settings"]["size"] = "huge"
-        with self.assertRaisesRegex(SystemExit, "settings.size is 'huge', and can be: small"):
+        message = "settings.size is 'huge', but must be one of: small"
+        with self.assertRaisesRegex(SystemExit, message):
             self.define(CONFIG)
 
 
@@ -204,7 +206,7 @@ class Guests(unittest.TestCase):
         built = subprocess.run(["bash", "-c", GUEST, "bash", ROOT, cls.dir], capture_output=True,
                               text=True, check=False)  # fmt: skip
         if built.returncode != 0:
-            raise unittest.SkipTest(f"no guest can be made: {built.stderr.strip()}")
+            raise unittest.SkipTest(f"cannot build the guest image: {built.stderr.strip()}")
         enter()
         cls.hypervisor = cls.enterClassContext(Hypervisor(cls.dir))
         os.mkdir(f"{cls.dir}/providers")

@@ -48,12 +48,14 @@ class Register(unittest.TestCase):
 
     def test_reads_during_a_write_may_see_either(self):
         write = op("cas", 2, 6, "b", expected="a")
-        self.assert_valid(op("create", 0, 1, "a"), write, op("read", 3, 4, "a"), op("read", 4.5, 5, "b"))
-        self.assert_invalid(op("create", 0, 1, "a"), write, op("read", 3, 4, "b"), op("read", 4.5, 5, "a"))
+        first = op("create", 0, 1, "a")
+        self.assert_valid(first, write, op("read", 3, 4, "a"), op("read", 4.5, 5, "b"))
+        self.assert_invalid(first, write, op("read", 3, 4, "b"), op("read", 4.5, 5, "a"))
 
     def test_unknown_write_may_happen_late_or_never(self):
         first = op("create", 0, 1, "a")
-        self.assert_valid(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"), op("read", 5, 6, "b"))
+        self.assert_valid(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"),
+                          op("read", 5, 6, "b"))
         self.assert_valid(first, lost("cas", 2, "b", "a"), op("read", 3, 4, "a"))
 
     def test_unknown_write_happens_once(self):

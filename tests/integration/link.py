@@ -14,12 +14,12 @@ def url(cluster):
 class Link:
     """A site agent process and its credentials."""
 
-    def __init__(self, name, home, here, hub_url=None, user="admin"):
+    def __init__(self, name, hub, here, hub_url=None, user="admin"):
         """`hub_url` is how the site reaches the hub if they are on different machines. `user` is
         the local user that the agent acts as.
         """
         self.name = name
-        self.home = home
+        self.hub = hub
         self.here = here
         self.hub_url = hub_url
         self.user = user
@@ -28,17 +28,17 @@ class Link:
         self.process = None
 
     def join(self):
-        token = self.home.ctl("site", "invite", self.name)
+        token = self.hub.ctl("site", "invite", self.name)
         with open(f"{self.here.dir}/token", "w", encoding="ascii") as file:
             file.write(token)
-        self.here.ctl("site", "join", "--server", self.hub_url or url(self.home), "--name",
+        self.here.ctl("site", "join", "--server", self.hub_url or url(self.hub), "--name",
                       self.name, "--token-file", file.name, "--out", self.pki)  # fmt: skip
 
     def start(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *self.here.enter, f"{self.here.build}/tuttid",
-                 "site", "--name", self.name, "--hub", self.hub_url or url(self.home),
+                 "site", "--name", self.name, "--hub", self.hub_url or url(self.hub),
                  "--hub-pki", self.pki, "--server", url(self.here), "--user", self.user, "--pki",
                  self.here.pki],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
@@ -58,7 +58,7 @@ class Link:
         """Returns a client of the hub that uses the site's certificate."""
         context = ssl.create_default_context(cafile=f"{self.pki}/ca.crt")
         context.load_cert_chain(f"{self.pki}/{self.name}.crt", f"{self.pki}/{self.name}.key")
-        return Client(self.home.servers["s1"].api_port, context)
+        return Client(self.hub.servers["s1"].api_port, context)
 
     def call(self, method, path):
         with self.client() as client:
@@ -69,7 +69,7 @@ class Link:
             self.process.send_signal(signal.SIGTERM)
             code = self.process.wait(10)
             self.process = None
-            assert code == 0, f"the link ended with {code}: {self.log()}"
+            assert code == 0, f"the site agent exited with {code}: {self.log()}"
 
     def log(self):
         with open(self.log_path, encoding="utf-8") as file:
@@ -79,8 +79,8 @@ class Link:
 class FakeLink:
     """A fake site agent, with which a test reads the hub's requests and chooses the responses."""
 
-    def __init__(self, name, home, here):
-        self.link = Link(name, home, here)
+    def __init__(self, name, hub, here):
+        self.link = Link(name, hub, here)
         self.path = f"/apis/site.tutti.dev/v1/sites/{name}/link"
         self.connection = self.lines = self.body_client = None
 
@@ -90,7 +90,7 @@ class FakeLink:
 
     def __exit__(self, *_):
         self.close()
-        self.link.home.ctl("delete", f"site/{self.link.name}")
+        self.link.hub.ctl("delete", f"site/{self.link.name}")
 
     def open(self, query):
         """Opens the stream. The hub has registered it once the first line arrives."""
@@ -109,11 +109,11 @@ class FakeLink:
             if self.body_client:
                 self.body_client.close()
                 self.body_client = None
-            wait_for("the line is gone", lambda: self.probe_hub() == 503)
+            wait_for("the stream is closed", lambda: self.probe_hub() == 503)
 
     def probe_hub(self):
         path = self.path.replace("/link", "/proxy/version")
-        with self.link.home.client() as client:
+        with self.link.hub.client() as client:
             return client.call("GET", path).code
 
     def next_request(self):
@@ -136,4 +136,4 @@ class FakeLink:
             client.close()
             return None
 
-        return wait_for("home gives the change", try_fetch, step_s=0).text
+        return wait_for("the hub returns the request body", try_fetch, step_s=0).text

@@ -44,8 +44,9 @@ class MembershipTest(unittest.TestCase):
         """Makes a membership change that must succeed, retrying if the response asks for that."""
         for _ in range(3):
             with cluster.client(via or cluster.leader().name, timeout_s=CHANGE_S) as client:
-                response = client.call("POST", f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s", body)
-            if response.code != 503 or "ask again" not in response.text:
+                path = f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s"
+                response = client.call("POST", path, body)
+            if response.code != 503 or "transferred leadership: retry" not in response.text:
                 break
         self.assertEqual(response.code, 200, f"{what} {body}: {response.text}")
 
@@ -71,7 +72,7 @@ class MembershipTest(unittest.TestCase):
 
     def remove(self, cluster, name):
         self.change(cluster, "remove", {"name": name})
-        wait_for(f"{name} is no member", lambda: name not in self.members(cluster))
+        wait_for(f"{name} is not a member", lambda: name not in self.members(cluster))
         server = cluster.servers.pop(name)
         return server
 
@@ -210,7 +211,7 @@ class Removed(MembershipTest):
             early = next(s for s in cluster.running() if s not in (leader, late))
             load.allowed = [n for n in cluster.servers if n not in ("s4", early.name)]
             self.remove(cluster, early.name)
-            wait_for("it knows", lambda: self.reports_removal(early))
+            wait_for("the removal is reported", lambda: self.reports_removal(early))
             self.assertEqual(early.status()["state"], "removed")
             self.assertGreater(early.status()["removedIndex"], 1)
             self.assertEqual(early.log().count("this server was removed from the cluster"), 1)
@@ -219,7 +220,7 @@ class Removed(MembershipTest):
             self.assertEqual(response.code, 503)
             self.assertIn("removed from the cluster", response.text)
             shown = Ctl(cluster, [early]).ok("cluster", "status")
-            self.assertIn(f"{early.name} was removed from this cluster", shown)
+            self.assertIn(f"{early.name} was removed from the cluster at index", shown)
             # Remove the other server while it is down, then restart the remaining members, so that
             # they no longer remember it.
             late.kill()
@@ -228,7 +229,7 @@ class Removed(MembershipTest):
                 server.kill()
                 server.start(wait=True)
             late.start()
-            wait_for("it knows, too", lambda: self.reports_removal(late))
+            wait_for("the second removal is reported", lambda: self.reports_removal(late))
             refusals = self.refusals(cluster)
             self.assertGreater(refusals, 0)
             self.progress(load, 400)
@@ -388,7 +389,7 @@ class Snapshots(MembershipTest):
             load.start()
             self.fill(cluster, 20, "more")
             joined = self.join(cluster, "s4")
-            self.assertIn('"msg":"installs a snapshot"', joined.log())
+            self.assertIn('"msg":"installing a snapshot"', joined.log())
             load.allowed = list(cluster.servers)
             self.progress(load)
             joined.kill()

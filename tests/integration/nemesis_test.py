@@ -124,7 +124,7 @@ class NemesisTest(unittest.TestCase):
                     self.assert_all_alive(cluster)
                 nemesis.end()
                 base = load.acknowledged()
-                wait_for("writes go on", lambda: load.errors or load.acknowledged() > base + 50)
+                wait_for("writes resume", lambda: load.errors or load.acknowledged() > base + 50)
                 load.stop()
                 load.verify()
             finally:
@@ -133,7 +133,7 @@ class NemesisTest(unittest.TestCase):
 
     def assert_all_alive(self, cluster):
         for server in cluster.servers.values():
-            self.assertTrue(server.alive(), f"{server.name} ended by itself: {server.tail()}")
+            self.assertTrue(server.alive(), f"{server.name} exited unexpectedly: {server.tail()}")
 
 
 if __name__ == "__main__":

@@ -244,8 +244,8 @@ class NetworkTest(unittest.TestCase):
         found = wait_for("all addresses are taken", addresses, 40, 0.1)
         self.assertEqual(len(set(found)), SMALL_CAPACITY + 1)
         left = names[found.index(None)]
-        wait_for("an Event reports it", lambda: "all addresses of the node's range" in self.ctl.ok(
-            "events", f"pod/{left}"), 20, 0.2)  # fmt: skip
+        wait_for("an Event reports it", lambda: "no free address in the node's pod CIDR" in
+                 self.ctl.ok("events", f"pod/{left}"), 20, 0.2)  # fmt: skip
         self.delete(names[found.index(None) - 1])
         self.wait_ready(left)
 
@@ -338,11 +338,12 @@ class NetworkTest(unittest.TestCase):
                      a in self.lookup(f"{n}.cluster.local"), 30, 0.2)  # fmt: skip
         self.assertIn(f"PING alias ({service})", self.inside(
             "client", "sh", "-c", "ping -c 1 -W 1 alias || true"))  # through the search path
-        self.assertIn("NXDOMAIN", self.lookup("nobody.default.svc.cluster.local"))
+        self.assertIn("NXDOMAIN", self.lookup("absent.default.svc.cluster.local"))
         self.assertEqual(self.fetch("client", service), "web")
         resolv_conf = self.inside("client", "cat", "/etc/resolv.conf")
         self.assertIn("nameserver 10.96.0.10\n", resolv_conf)
-        self.assertRegex(resolv_conf, "search default.svc.cluster.local svc.cluster.local cluster.local")
+        self.assertRegex(resolv_conf,
+                         "search default.svc.cluster.local svc.cluster.local cluster.local")
 
     def lookup(self, name):
         """Returns the output of nslookup in the client pod, even if the name does not exist."""
@@ -358,7 +359,7 @@ class NetworkTest(unittest.TestCase):
             servers = [line.split()[1] for line in handle if line.startswith("nameserver")]
         address = next((s for s in servers if s.count(".") == 3), "127.")
         if address.startswith("127."):
-            self.skipTest("this machine asks itself for names")
+            self.skipTest("the host uses a loopback resolver")
         lan.sh(f"ip address add {address}/32 dev lo")
         with NameServer(address):
             self.assertIn(NameServer.ANSWER, self.lookup("elsewhere.example"))
@@ -383,8 +384,8 @@ class NetworkTest(unittest.TestCase):
         web = self.wait_ready("web")["status"]["podIP"]
         self.wait_ready("client")
         self.assertTrue(self.reaches("client", web))
-        script_part = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
-        self.inside("client", "sh", "-c", f"({script_part}) | nc {web} 80 >/tmp/answer 2>&1 &")
+        request = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
+        self.inside("client", "sh", "-c", f"({request}) | nc {web} 80 >/tmp/answer 2>&1 &")
         wait_for("a connection is open", lambda: f"{web}:80" in self.inside(
             "client", "netstat", "-tn"), 10, 0.1)  # fmt: skip
         friends = {"from": [{"podSelector": {"matchLabels": {"app": "friend"}}}],
@@ -442,28 +443,28 @@ class NetworkTest(unittest.TestCase):
         self.delete("jail", "friend")
 
     def test_18_containers_get_service_environment_variables(self):
-        unlinked = pod("silent", "n1", "exec sleep 1000")
+        unlinked = pod("unlinked", "n1", "exec sleep 1000")
         unlinked["spec"]["enableServiceLinks"] = False
-        self.apply(pod("told", "n1", "exec sleep 1000"), unlinked)
-        self.wait_ready("told")
+        self.apply(pod("linked", "n1", "exec sleep 1000"), unlinked)
+        self.wait_ready("linked")
         address = self.get("/api/v1/namespaces/default/services/www")["spec"]["clusterIP"]
-        lines = self.inside("told", "env").splitlines()
+        lines = self.inside("linked", "env").splitlines()
         for line in (f"WWW_SERVICE_HOST={address}", "WWW_SERVICE_PORT=80",
                      f"WWW_PORT_80_TCP=tcp://{address}:80", "KUBERNETES_SERVICE_HOST=10.96.0.1"):
             self.assertIn(line, lines)
-        self.wait_ready("silent")
-        text = self.inside("silent", "env")
+        self.wait_ready("unlinked")
+        text = self.inside("unlinked", "env")
         self.assertIn("KUBERNETES_PORT_443_TCP_ADDR=10.96.0.1\n", text)
         self.assertNotIn("WWW_", text)
-        self.delete("told", "silent")
+        self.delete("linked", "unlinked")
 
     def test_19_pod_is_terminated_only_after_routing_to_it_stops(self):
         out = f"{self.cluster.dir}/out"
         os.mkdir(out)
-        script_part = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1; mv /out/new /out/answer;"
-               "exit 0")  # fmt: skip
+        on_term = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1;"
+                   "mv /out/new /out/answer; exit 0")  # fmt: skip
         serve = ("mkdir -p /www; hostname > /www/index.html; httpd -p 80 -h /www;"
-                 f"trap '{script_part}' TERM; while true; do sleep 0.1; done")  # fmt: skip
+                 f"trap '{on_term}' TERM; while true; do sleep 0.1; done")  # fmt: skip
         last = pod("last", "n1", serve, volumeMounts=[{"name": "out", "mountPath": "/out"}],
                    readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1})  # fmt: skip
         last["spec"] |= {"terminationGracePeriodSeconds": 30,
@@ -513,7 +514,7 @@ class NetworkTest(unittest.TestCase):
                                  {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual(answer.code, 200, answer.text)
         n2 = self.nodes["n2"]
-        wait_for("the others notice", lambda: "what another one has" in n2.log())
+        wait_for("n2 logs the conflict", lambda: "conflicts with another node" in n2.log())
         self.assertNotIn("10.200.0.77", lan.sh("bridge fdb; nft list ruleset", n2.enter))
         self.assertIn(stolen, lan.sh("ip route", n2.enter))
 

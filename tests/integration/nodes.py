@@ -34,7 +34,7 @@ containerd_unmount "$2"
 case $word in
 keep) ;;
 clean) rm -rf --one-file-system "$2"/n[0-9]* ;;
-*) rm -rf --one-file-system "$2" ;; # the test was killed: nobody else does it
+*) rm -rf --one-file-system "$2" ;; # the test was killed and cannot clean up
 esac
 """
 START = """
@@ -181,7 +181,7 @@ class Node:
     def kill_containerd(self):
         pid = self.containerd_pid()
         os.kill(pid, signal.SIGKILL)
-        wait_for("containerd has ended", lambda: not self.is_running(pid), 10)
+        wait_for("containerd has exited", lambda: not self.is_running(pid), 10)
 
     @staticmethod
     def is_running(pid):
@@ -240,7 +240,7 @@ class Nodes(dict):
                 print(f"--- end of the log of {node.name}", *lines, sep="\n")
         ended = {node.name: node.agent.stop() for node in self.values() if node.agent.alive()}
         self.stop()
-        assert kind is not None or not any(ended.values()), f"agents ended with {ended}"
+        assert kind is not None or not any(ended.values()), f"agents exited with {ended}"
         left = processes_below(self.cluster.dir) + mounts_below(self.cluster.dir)
         left = [what for what in left if "tuttid server" not in what.replace("\0", " ")]
         assert kind is not None or not left, f"left behind: {left}"

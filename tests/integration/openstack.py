@@ -54,8 +54,9 @@ class OpenStack:
         self.created_count += 1
         identity = str(uuid.uuid4())
         now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+        mac = f"fa:16:3e:00:00:{self.created_count:02x}"
         address = {"addr": f"10.0.0.{self.created_count}", "version": 4, "OS-EXT-IPS:type": "fixed",
-                   "OS-EXT-IPS-MAC:mac_addr": f"fa:16:3e:00:00:{self.created_count:02x}"}  # fmt: skip
+                   "OS-EXT-IPS-MAC:mac_addr": mac}  # fmt: skip
         self.servers[identity] = {
             "id": identity, "name": spec["name"], "status": "ACTIVE", "created": now,
             "updated": now, "flavor": {"id": spec["flavorRef"]}, "image": {"id": spec["imageRef"]},
@@ -67,7 +68,7 @@ class OpenStack:
 
     def server(self, method, identity, body):
         if identity not in self.servers:
-            return 404, {"itemNotFound": {"code": 404, "message": "there is none"}}
+            return 404, {"itemNotFound": {"code": 404, "message": "instance not found"}}
         if method == "DELETE":
             del self.servers[identity]
             return 204, None

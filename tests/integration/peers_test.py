@@ -57,7 +57,8 @@ def field(number, value):
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-FALSE_WATERMARK = field(23, FAR_TERM)  # claims more entries for the receiver than it has, which would stop it
+# Claims more entries for the receiver than it has, which would stop it.
+FALSE_WATERMARK = field(23, FAR_TERM)
 
 
 class Peer:
@@ -166,8 +167,8 @@ class PeersTest(unittest.TestCase):
                 peer.forward(term, "forged")
         with leader.client() as client:  # queued behind those messages on the leader
             item = configmap(f"after-{self.rng.randrange(1 << 32)}", "1")
-            hello_reply = client.call("POST", PATH, item)
-        self.assertEqual(hello_reply.code, 201, hello_reply.text)
+            response = client.call("POST", PATH, item)
+        self.assertEqual(response.code, 201, response.text)
         self.assertFalse(self.exists("forged"))
         self.assertLess(leader.status()["term"], FAR_TERM)
         self.assertNotEqual(self.id_of(victim.name), 0)
@@ -175,7 +176,7 @@ class PeersTest(unittest.TestCase):
 
 class NonMembers(PeersTest):
     def test_certificate_alone_does_not_grant_membership(self):
-        outsider = self.certificate("server", "stranger")
+        outsider = self.certificate("server", "outsider")
         member_id = self.id_of("s2")
         for certificate, claimed in (
             (outsider, UNKNOWN_ID), (outsider, member_id), (f"{self.cluster.pki}/s1", member_id),
@@ -233,7 +234,7 @@ class NonMembers(PeersTest):
         attacker = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         self.addCleanup(attacker.communicate)
         self.addCleanup(attacker.kill)
-        self.assertEqual(attacker.stdout.readline(), "the first blow\n")
+        self.assertEqual(attacker.stdout.readline(), "first hit\n")
 
     def test_restarted_member_connects_during_a_flood(self):
         other, restarted = [s for s in self.cluster.first if s is not self.cluster.leader()]
@@ -254,7 +255,7 @@ class NonMembers(PeersTest):
                     response = client.call("POST", "/tutti/v1/cluster/members",
                                          {"name": "s4", "peerAddress": address})  # fmt: skip
                 self.assertEqual(response.code, 400, response.text)
-                self.assertIn("give HOST:PORT", response.text)
+                self.assertIn("use HOST:PORT", response.text)
 
 
 class Offline(PeersTest):
@@ -279,7 +280,7 @@ class Offline(PeersTest):
         for number, server in enumerate(replaced):
             newer.append(self.join(f"s{4 + number}"))
             response = self.change("remove", server.name)
-            if response.code == 503 and "ask again" in response.text:  # it was the leader
+            if response.code == 503 and "transferred leadership: retry" in response.text:
                 self.must("remove", server.name)
             server.kill()
         away.membership = ["--join", f"https://127.0.0.1:{newer[0].api_port}"]

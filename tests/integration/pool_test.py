@@ -95,7 +95,7 @@ STATES = [
     "Failed, then Installing",
     "Failed, then Joining",
     "Failed, then Serving",  # the DNS update is sent
-    "Leaving: its connections end, then Serving",
+    "Leaving: draining connections, then Serving",
     "Leaving: its machine is being deleted, then Serving",
 ]
 
@@ -291,8 +291,8 @@ class Pools(unittest.TestCase):
         self.cluster.call("PATCH", path,
                           [{"op": "add", "path": "/metadata/finalizers/-", "value": HOLD}],
                           {"Content-Type": "application/json-patch+json"})  # fmt: skip
-        self.addCleanup(wait_for, "it is let go", remove_finalizer)
-        return lambda: wait_for("it is let go", remove_finalizer)
+        self.addCleanup(wait_for, "the finalizer is removed", remove_finalizer)
+        return lambda: wait_for("the finalizer is removed", remove_finalizer)
 
     def lines(self, name):
         """Returns the words of a file that the machines write."""
@@ -388,7 +388,8 @@ class Pools(unittest.TestCase):
                   *((one.log_path, '"level"', one.log()) for one in self.cluster.servers.values())]
         for place, sign, text in places:
             self.assertTrue(sign in text, f"{place}: no {sign}")
-            self.assertFalse(any(fragment in text for fragment in fragments), f"{place}: a credential")
+            has_leaked = any(fragment in text for fragment in fragments)
+            self.assertFalse(has_leaked, f"{place} contains a credential")
 
     def kill_leader_at(self, replacement, step, timeout_s=STEP_S):
         """Kills the leader during a blocked step and checks that the next one sees the same state.
@@ -460,7 +461,7 @@ class Pools(unittest.TestCase):
                        for one in self.cluster.call("GET", SOFTWARE)["items"])  # fmt: skip
 
         self.patch(f"{POOLS}/web", spec={"software": {"timeoutSeconds": timeout_s}})
-        reach("the software is looked after", are_renewed, ANSIBLE_S)
+        reach("the software is refreshed", are_renewed, ANSIBLE_S)
         return self.cluster.call("GET", f"{SOFTWARE}/{name}")["status"]
 
     def test_software_runs_again_only_when_a_file_of_its_role_has_changed(self):
@@ -491,7 +492,7 @@ class Pools(unittest.TestCase):
         succeeded = self.load_client.succeeded
         reach("the other answers them", lambda: self.load_client.succeeded > succeeded + 100)
         leaving = [one["message"] for one in self.members().values() if one["step"] == "Leaving"]
-        self.assertEqual(leaving, ["its connections end"])
+        self.assertEqual(leaving, ["draining connections"])
         unblock()
         self.assertEqual([one.result() for one in pending],
                          [(200, name) for name in self.lines("slow")])  # fmt: skip

@@ -1,4 +1,5 @@
 """Tests the packaged shell completions and manual pages in the shells and in man."""
+import os
 import shutil
 import subprocess
 import sys

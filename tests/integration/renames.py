@@ -233,9 +233,9 @@ def check_former_input(cluster):
     assert "unchanged" in apply(cluster, shop("blue"))
     balancer = path_of("LoadBalancer", "front")
     with cluster.client() as client:
-        answer = client.call("PATCH", f"{balancer}?fieldManager=test&fieldValidation=Strict",
-                             BALANCER, APPLY)  # fmt: skip
-    assert answer.code == 200 and "deprecated" in answer.headers["Warning"], answer.text
+        response = client.call("PATCH", f"{balancer}?fieldManager=test&fieldValidation=Strict",
+                               BALANCER, APPLY)  # fmt: skip
+    assert response.code == 200 and "deprecated" in response.headers["Warning"], response.text
     cluster.call("PATCH", balancer, [{"op": "replace", "path": "/spec/section", "value": "web"}],
                  {"Content-Type": "application/json-patch+json"})  # fmt: skip
     # The patch that kubectl apply sends when a manifest switches to the current name.

@@ -20,7 +20,8 @@ from workload import PATH, configmap
 
 LIFE_S = 12  # renewed with a third left, which must exceed any pause of a busy host
 RENEWALS = 3  # per certificate
-RENEWED = "certificate was renewed"
+AGENT_RENEWED = "the certificate was renewed"
+SERVER_RENEWED = "renewed the server certificate"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 
@@ -235,14 +236,14 @@ class Rotation(unittest.TestCase):
 
         def renewals():
             """Returns the lowest renewal count of any certificate."""
-            return min(user.count, self.log_of_agent().count(RENEWED),
-                       *(s.log().count(RENEWED) for s in cluster.servers.values()),
+            return min(user.count, self.log_of_agent().count(AGENT_RENEWED),
+                       *(s.log().count(SERVER_RENEWED) for s in cluster.servers.values()),
                        *(len(c.ends) - 1 for c in callers))  # fmt: skip
 
-        wait_for("lives go by", lambda: renewals() >= RENEWALS or any(a.errors for a in actors),
+        wait_for("all renewals", lambda: renewals() >= RENEWALS or any(a.errors for a in actors),
                  (RENEWALS + 2) * LIFE_S, 0.5)  # fmt: skip
         renewed = self.lease(cluster)
-        wait_for("the agent goes on", lambda: self.lease(cluster) != renewed, step_s=0.2)
+        wait_for("a renewed node lease", lambda: self.lease(cluster) != renewed, step_s=0.2)
         for actor in [*writers, *callers, user, *followers]:
             actor.stop()
         for actor in actors:

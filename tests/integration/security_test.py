@@ -83,7 +83,7 @@ class SecurityTest(unittest.TestCase):
         cls.rng = random.Random(Settings.seed)
         cls.cluster = Cluster().__enter__()
         for role, name, *options in (
-            ("user", "nobody"), ("user", "reader", "--groups", "tutti:readers"),
+            ("user", "unbound"), ("user", "reader", "--groups", "tutti:readers"),
             ("user", "leaver", "--groups", "tutti:readers"),
             ("agent", "n1"), ("agent", "n2"),
         ):  # fmt: skip
@@ -157,7 +157,7 @@ class Identities(SecurityTest):
         for method, path in (("GET", PATH), ("GET", SECRETS), ("GET", "/tutti/v1/cluster"),
                              ("POST", "/tutti/v1/tokens"), ("POST", "/tutti/v1/cluster/remove"),
                              ("GET", "/tutti/v1/cluster/backup")):  # fmt: skip
-            self.assertEqual(self.code("nobody", method, path), 403, path)
+            self.assertEqual(self.code("unbound", method, path), 403, path)
 
     def test_reader_reads_but_no_secrets_and_writes_nothing(self):
         self.must("admin", "POST", SECRETS, secret("hidden", a="b"))
@@ -198,7 +198,7 @@ class Agents(SecurityTest):
         self.must("admin", "DELETE", f"{PODS}/beside?gracePeriodSeconds=0")
         self.must("admin", "PUT", f"{SECRETS}/of-n1", secret("of-n1", a="changed"))
         for watch in watches:
-            wait_for("it goes on", lambda w=watch: w.ended or w.lines > 0)
+            wait_for("the next event", lambda w=watch: w.ended or w.lines > 0)
             self.assertFalse(watch.ended, watch.server)
         self.must("admin", "DELETE", f"{PODS}/on-n1?gracePeriodSeconds=0")
         for server in self.cluster.servers:
@@ -353,7 +353,7 @@ class Agents(SecurityTest):
 
 class EncryptedMetadata(SecurityTest):
     def gone(self, path):
-        wait_for(f"{path} is gone", lambda: self.code("admin", "GET", path) == 404)
+        wait_for(f"{path} is deleted", lambda: self.code("admin", "GET", path) == 404)
 
     def test_secrets_have_owners_and_finalizers(self):
         """Garbage collection and finalizers also work for encrypted objects."""
@@ -450,7 +450,7 @@ class Revocation(SecurityTest):
                 except (OSError, http.client.HTTPException):
                     pass
             server.wait_ready()
-        print(f"  {tries} tries, answers {sorted(set(codes))}", flush=True)
+        print(f"  {tries} attempts, status codes {sorted(set(codes))}", flush=True)
         self.assertNotIn(200, codes)
 
 
@@ -613,7 +613,7 @@ class Canaries(SecurityTest):
         self.cluster.wait_equal()
         for server in self.cluster.servers:
             self.must("admin", "POST", "/tutti/v1/cluster/snapshot", server=server)
-        self.assertGreaterEqual(len(self.files_containing(plain)), 3, "the search misses what is there")
+        self.assertGreaterEqual(len(self.files_containing(plain)), 3, "the search misses data")
         with open(f"{self.cluster.pki}/ca.key", encoding="ascii") as handle:
             key = handle.read().splitlines()[1]
         with open(f"{self.cluster.pki}/seal.key", "rb") as handle:

@@ -21,7 +21,8 @@ class ServersExample(unittest.TestCase):
         reasons = re.findall(r"(?m)^\S+ +(?:Normal|Warning) +(\w+) +Server/web-1 ", after)
         self.assertIn("Created", reasons)
         self.assertIn("Repaired", reasons)
-        self.assertTrue(output.rstrip().endswith("server.infra.tutti.dev/web-1 deleted from default"))
+        self.assertEqual(output.rstrip().splitlines()[-1],
+                         "server.infra.tutti.dev/web-1 deleted from default")  # fmt: skip
 
 
 if __name__ == "__main__":

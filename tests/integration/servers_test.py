@@ -31,11 +31,11 @@ KILLS = 3
 # A machine is a file named by the Server's UID. A duplicate machine would add a second line.
 FILES = """#!/usr/bin/python3
 import json, os, sys, time
-wish = json.load(sys.stdin)
-path = os.path.join(os.path.dirname(os.path.realpath(__file__)), "machines", wish["uid"])
-if wish.get("settings", {}).get("broken") and not os.path.exists(path + ".mended"):
+desired = json.load(sys.stdin)
+path = os.path.join(os.path.dirname(os.path.realpath(__file__)), "machines", desired["uid"])
+if desired.get("settings", {}).get("broken") and not os.path.exists(path + ".repaired"):
     sys.exit("some noise\\nno such image")
-address = wish.get("settings", {}).get("address", "192.0.2.7")
+address = desired.get("settings", {}).get("address", "192.0.2.7")
 if sys.argv[1] == "refresh":
     is_there = os.path.exists(path)
     print(json.dumps({"address": address} if is_there else {"down": "its file is gone"}))
@@ -49,8 +49,8 @@ else:
     is_new = not os.path.exists(path)
     if is_new:
         with open(path, "a") as file:
-            file.write(wish["name"] + "\\n")
-        if wish.get("settings", {}).get("hangs"):
+            file.write(desired["name"] + "\\n")
+        if desired.get("settings", {}).get("hangs"):
             print("waiting for the hypervisor", file=sys.stderr, flush=True)
             os.execv("/bin/sh", ["sh", "-c", "sleep 3601 & sleep 3602"])
     time.sleep(0.1)
@@ -60,27 +60,27 @@ else:
 # Installs by appending a line to the machine's file. Concurrent runs write the line "both".
 INSTALLER = """#!/usr/bin/python3
 import json, os, sys, time
-wish = json.load(sys.stdin)
+desired = json.load(sys.stdin)
 here = os.path.dirname(os.path.realpath(__file__))
-path = f"{here}/installed-{wish['server']['name']}"
+path = f"{here}/installed-{desired['server']['name']}"
 with open(os.environ["HOME"] + "/key") as key:
-    told = [wish["playbook"], wish.get("variables", {}).get("version", ""), key.read()]
-if wish.get("installed") != "/".join(told):
-    if told[1] == "fails":
+    inputs = [desired["playbook"], desired.get("variables", {}).get("version", ""), key.read()]
+if desired.get("installed") != "/".join(inputs):
+    if inputs[1] == "fails":
         print(json.dumps({"output": "TASK [pay]\\nfatal: no money\\n"}))
         sys.exit("pay: no money")
     busy = os.path.exists(path + ".busy")
-    if told[1] == "hangs once" and not os.path.exists(path + ".hung"):
+    if inputs[1] == "hangs once" and not os.path.exists(path + ".hung"):
         open(path + ".hung", "w").close()
         time.sleep(3600)
     with open(path + ".busy", "w"):
-        time.sleep(3600 if told[1] == "hangs" else 0.2)
+        time.sleep(3600 if inputs[1] == "hangs" else 0.2)
     os.unlink(path + ".busy")
     with open(path, "a") as file:
-        print("both" if busy else "/".join(told), file=file)
-    print(json.dumps({"hash": "/".join(told), "message": "1 thing"}))
+        print("both" if busy else "/".join(inputs), file=file)
+    print(json.dumps({"hash": "/".join(inputs), "message": "1 thing"}))
 else:
-    print(json.dumps({"hash": "/".join(told)}))
+    print(json.dumps({"hash": "/".join(inputs)}))
 """
 
 
@@ -110,22 +110,22 @@ def can_create_namespaces():
     """Reports whether this host has root, the tools, and support for network namespaces."""
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ssh", "ssh-keygen", "sshd"))):
         return False
-    probe_run = subprocess.run(["ip", "netns", "add", "tutti-probe"], capture_output=True, check=False)
+    added = subprocess.run(["ip", "netns", "add", "tutti-probe"], capture_output=True, check=False)
     subprocess.run(["ip", "netns", "del", "tutti-probe"], capture_output=True, check=False)
-    return probe_run.returncode == 0
+    return added.returncode == 0
 
 
 def mac_addresses(*which):
     """Returns the MAC addresses of the selected links."""
-    printed = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True, text=True,
-                          check=True).stdout  # fmt: skip
+    printed = subprocess.run(["ip", "-brief", "link", "show", *which], capture_output=True,
+                             text=True, check=True).stdout  # fmt: skip
     return [line.split()[2] for line in printed.splitlines()]
 
 
 def link_local(address):
     """Returns a neighbour's IPv6 link-local address, derived from its MAC address."""
     printed = subprocess.run(["ip", "neigh", "show", address], capture_output=True, text=True,
-                          check=True).stdout.split()  # fmt: skip
+                             check=True).stdout.split()  # fmt: skip
     mac = [int(part, 16) for part in printed[printed.index("lladdr") + 1].split(":")]
     own = [mac[0] ^ 2, mac[1], mac[2], 0xFF, 0xFE, *mac[3:]]
     return "fe80::" + ":".join(f"{own[i]:02x}{own[i + 1]:02x}" for i in range(0, 8, 2))
@@ -230,7 +230,7 @@ class Providers(ServerTest):
         uid = self.make(manifest)
         wait_for("the error",
                  lambda: self.ready(manifest) == ("False", "CreateFailed", "no such image"))
-        with open(f"{self.dir}/machines/{uid}.mended", "w", encoding="utf-8"):
+        with open(f"{self.dir}/machines/{uid}.repaired", "w", encoding="utf-8"):
             pass
         wait_for("it is ready", lambda: self.ready(manifest)[0] == "True")
         self.assertEqual(self.get(manifest)["status"]["address"], "192.0.2.7")
@@ -261,7 +261,7 @@ class Providers(ServerTest):
         wait_for("others are made meanwhile", lambda: self.ready(other)[0] == "True", 10)
         wait_for("the timeout is reported", lambda: self.ready(hung)[1] == "CreateFailed", 20)
         message = self.ready(hung)[2]
-        self.assertIn("gave no answer in time", message)
+        self.assertIn("timed out and was killed", message)
         self.assertIn("spec.timeoutSeconds", message)
         self.assertIn("waiting for the hypervisor", message)
         self.assertEqual(processes_of("^sleep 360[12]$"), [], "what it had started goes with it")
@@ -272,7 +272,8 @@ class Providers(ServerTest):
         self.remove(other)
 
     def test_missing_or_insecure_providers_are_rejected(self):
-        for provider, why in (("none", "there is no provider none"), ("open", "can be changed by")):
+        for provider, why in (("none", "the provider none is not installed"),
+                              ("open", "writable only by their owner")):  # fmt: skip
             manifest = server(f"of-{provider}", provider)
             self.make(manifest)
             wait_for("it is refused", lambda: why in self.ready(manifest)[2])
@@ -321,7 +322,7 @@ class HealthChecks(ServerTest):
         self.call("POST", POOLS, self.pool(path="/"), (422,))
         first = self.serves(self.pool(port=page.server_port, path="/fine"))
         Page.status = 500
-        self.assertEqual(self.fails(first), "it answers with status 500")
+        self.assertEqual(self.fails(first), "the server responded with status 500")
         Page.status = 200
         self.check_recovery_and_deletion()
 
@@ -413,15 +414,15 @@ class RealMachines(ServerTest):
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["192.0.2.7"]
         self.call("PUT", f"{rules}/login", rule)
-        wait_for("we are kept out", lambda: not can_connect(), 10)
+        wait_for("connections are blocked", lambda: not can_connect(), 10)
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["fe80::/10"]
         self.call("PUT", f"{rules}/login", rule)
         bridge = socket.if_nametoindex("tutti-netns")
-        wait_for("we may come over IPv6", lambda: can_connect(link_local(address), 22, 0, bridge), 10)
+        wait_for("IPv6 is allowed", lambda: can_connect(link_local(address), 22, 0, bridge), 10)
         self.assertFalse(can_connect())
         self.call("DELETE", f"{rules}/login")
-        wait_for("we may come", can_connect, 10)
+        wait_for("connections are allowed", can_connect, 10)
         self.check_firewall_drift(rule, can_connect)
 
     def check_firewall_drift(self, rule, can_connect):
@@ -437,7 +438,7 @@ class RealMachines(ServerTest):
         subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
                         "tutti", "input"], check=True)  # fmt: skip
         self.assertFalse(can_connect())
-        wait_for("we may come again", can_connect, 45)
+        wait_for("the rule is repaired", can_connect, 45)
         wait_for("the drift is reported", lambda: self.reason("web", rules) == "Drifted", 10)
         wait_for("it is back", lambda: self.reason("login", rules) == "Enforced", 10)
         expected = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
@@ -446,7 +447,7 @@ class RealMachines(ServerTest):
         changed["spec"]["ports"] = [81]
         self.call("PUT", f"{rules}/web", changed)
         wait_for("a change is applied", lambda: self.reason("web", rules) == "Enforced", 10)
-        self.assertIn("All is as wanted", self.cluster.ctl("drift"))
+        self.assertIn("No drift detected", self.cluster.ctl("drift"))
         for name in policies:
             self.call("DELETE", f"{rules}/{name}")
 

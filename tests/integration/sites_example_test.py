@@ -39,7 +39,7 @@ class SitesExample(unittest.TestCase):
         moved_s = times["the clouds run all nine"] - times["the datacenter is lost"]
         self.assertGreater(moved_s, AFTER_S - HEARTBEAT_S - 1)
         self.assertLess(moved_s, AFTER_S + START_S)
-        self.assertRegex(output, r"(?m)^hello +3 .* True +\d+s", "the age of the lost site's status")
+        self.assertRegex(output, r"(?m)^hello +3 .* True +\d+s", "age of the lost site's status")
 
 
 if __name__ == "__main__":

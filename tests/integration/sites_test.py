@@ -43,9 +43,9 @@ def deployment(image, *maps):
 class Sites(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.home = cls.enterClassContext(Cluster(count=1))
+        cls.hub = cls.enterClassContext(Cluster(count=1))
         cls.shop = cls.enterClassContext(Cluster(count=1))
-        cls.link = Link("shop-7", cls.home, cls.shop)
+        cls.link = Link("shop-7", cls.hub, cls.shop)
         cls.link.join()
         cls.link.start()
         cls.addClassCleanup(cls.link.stop)
@@ -56,7 +56,7 @@ class Sites(unittest.TestCase):
         return None
 
     def site(self):
-        return self.home.call("GET", f"{SITES}/shop-7")
+        return self.hub.call("GET", f"{SITES}/shop-7")
 
     def test_a_site_that_joined_sends_heartbeats(self):
         wait_for("a heartbeat arrives", lambda: self.ready() == "True")
@@ -64,21 +64,21 @@ class Sites(unittest.TestCase):
         self.assertEqual(status.get("nodes", 0), 0)
         self.assertIn("lastHeartbeatTime", status)
         self.assertEqual(set(status["free"]), {"cpu", "memory"})
-        self.assertIn("shop-7", self.home.ctl("get", "sites"))
+        self.assertIn("shop-7", self.hub.ctl("get", "sites"))
 
     def test_a_site_comes_back_after_nearly_two_months(self):
         """The site went offline when its certificate was due for renewal, after 30 of 90 days."""
-        wait_for("the link runs", lambda: "the link runs" in self.link.log())
+        wait_for("the site agent starts", lambda: "site agent started" in self.link.log())
         self.link.stop()
-        shorten(self.home, "site", "shop-7", "clientAuth", begins=-88 * DAY_S, life=2 * DAY_S,
+        shorten(self.hub, "site", "shop-7", "clientAuth", begins=-88 * DAY_S, life=2 * DAY_S,
                 pki=self.link.pki)  # fmt: skip
         ca = f"{self.link.pki}/ca.crt"  # same key, but not the hub's current CA certificate
-        openssl("x509", "-in", f"{self.home.pki}/ca.crt", "-signkey", f"{self.home.pki}/ca.key",
+        openssl("x509", "-in", f"{self.hub.pki}/ca.crt", "-signkey", f"{self.hub.pki}/ca.key",
                 "-days", "99", "-out", ca)  # fmt: skip
         self.link.start()
         wait_for("the certificate is renewed", lambda: "was renewed" in self.link.log())
         with open(ca, encoding="ascii") as file:
-            self.assertEqual(file.read().count("BEGIN CERTIFICATE"), 2, "home's new authority")
+            self.assertEqual(file.read().count("BEGIN CERTIFICATE"), 2, "the hub's new CA")
         self.assertEqual(self.link.call("GET", f"{SITES}/shop-7").code, 200)
         end = openssl("x509", "-noout", "-checkend", str(89 * DAY_S), "-in",
                       f"{self.link.pki}/shop-7.crt")  # fmt: skip
@@ -88,12 +88,12 @@ class Sites(unittest.TestCase):
         token = f"{self.shop.dir}/token"
         out = f"{self.shop.dir}/again"
         for name in ("shop-7", "shop-8"):
-            with self.assertRaisesRegex(RuntimeError, "the token does not count"):
-                self.shop.ctl("site", "join", "--server", url(self.home), "--name", name,
+            with self.assertRaisesRegex(RuntimeError, "invalid token: unknown, expired"):
+                self.shop.ctl("site", "join", "--server", url(self.hub), "--name", name,
                               "--token-file", token, "--out", out)  # fmt: skip
 
     def test_a_site_sees_nothing_but_itself(self):
-        self.home.call("POST", SITES, {"metadata": {"name": "other"}}, codes=(201,))
+        self.hub.call("POST", SITES, {"metadata": {"name": "other"}}, codes=(201,))
         group = "/apis/site.tutti.dev/v1"
         for path in (f"{SITES}/shop-7", f"{group}/namespaces/site-shop-7/deliveries"):
             self.assertEqual(self.link.call("GET", path).code, 200, path)
@@ -104,7 +104,7 @@ class Sites(unittest.TestCase):
     def test_hub_reads_the_site_within_its_permissions(self):
         """Hub users are `site:HUB/NAME` at the site and have no permissions by default."""
         maps = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        wait_for("the link is there", lambda: self.hub_get(maps).code != 503)
+        wait_for("the site agent is connected", lambda: self.hub_get(maps).code != 503)
         refused = self.hub_get(maps)
         self.assertEqual(refused.code, 403)
         self.assertIn('User "site:tutti-test/admin" cannot list', refused.json["message"])
@@ -113,7 +113,7 @@ class Sites(unittest.TestCase):
         only = {"metadata": {"name": "of-the-shop"}}
         path = "/api/v1/namespaces/default/configmaps"
         self.shop.call("POST", path, only, codes=(201,))
-        wait_for("home may look", lambda: self.hub_get(maps).code == 200)
+        wait_for("the hub has read access", lambda: self.hub_get(maps).code == 200)
         names = [item["metadata"]["name"] for item in self.hub_get(maps).json["items"]]
         self.assertIn("of-the-shop", names)
         self.assertEqual(self.hub_get(maps.replace("configmaps", "secrets")).code, 403)
@@ -121,44 +121,44 @@ class Sites(unittest.TestCase):
         self.assertEqual(self.impersonate("site:tutti-test/alice"), 200)
         self.assertEqual(self.impersonate("site:tutti-test/mallory"), 403)
         self.assertEqual(self.impersonate("admin"), 403)
-        with self.home.client() as client:
+        with self.hub.client() as client:
             odd = client.call("GET", maps, headers={"Accept": "text/caf\u00e9"})
-            self.assertIn("printable ASCII", odd.json["message"], "else the site is silent")
-        self.assertEqual(self.link.call("GET", maps).code, 403, "a site looks into no site")
+            self.assertIn("printable ASCII", odd.json["message"], "rejected by the hub")
+        self.assertEqual(self.link.call("GET", maps).code, 403, "sites cannot use the proxy")
 
-        table = self.home.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7")
+        table = self.hub.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7")
         self.assertRegex(table, r"(?m)^SITE +NAME")
         self.assertRegex(table, r"(?m)^shop-7 +of-the-shop ")
         words = ("get", "configmaps", "-n", "default", "--sites", "shop-7")
-        found = json.loads(self.home.ctl(*words, "-o", "json"))["items"][0]["metadata"]
+        found = json.loads(self.hub.ctl(*words, "-o", "json"))["items"][0]["metadata"]
         self.assertEqual(found["annotations"]["site.tutti.dev/site"], "shop-7")
-        self.assertIn("shop-7 configmap/of-the-shop", self.home.ctl(*words, "-o", "name"))
+        self.assertIn("shop-7 configmap/of-the-shop", self.hub.ctl(*words, "-o", "name"))
         self.follow_table(words, path)
-        with self.assertRaisesRegex(RuntimeError, "nobody is missing: .*not found"):
-            self.home.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7,nobody")
+        with self.assertRaisesRegex(RuntimeError, "site absent is unavailable: .*not found"):
+            self.hub.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7,absent")
 
-        kubeconfig = f"{self.home.dir}/shop-7.kubeconfig"
-        self.home.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
-        self.assertIn("of-the-shop", self.home.ctl("get", "cm", "--kubeconfig", kubeconfig))
+        kubeconfig = f"{self.hub.dir}/shop-7.kubeconfig"
+        self.hub.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
+        self.assertIn("of-the-shop", self.hub.ctl("get", "cm", "--kubeconfig", kubeconfig))
         with self.assertRaisesRegex(RuntimeError, "cannot delete resource .*configmaps"):
-            self.home.ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
+            self.hub.ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
         if shutil.which("kubectl"):
-            output = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "get", "cm", "of-the-shop"],
-                                  capture_output=True, text=True, timeout=20)  # fmt: skip
-            self.assertRegex(output.stdout, r"(?m)^of-the-shop ", output.stderr)
+            command = ["kubectl", "--kubeconfig", kubeconfig, "get", "cm", "of-the-shop"]
+            done = subprocess.run(command, capture_output=True, text=True, timeout=20)
+            self.assertRegex(done.stdout, r"(?m)^of-the-shop ", done.stderr)
 
         self.link.process.send_signal(signal.SIGSTOP)
         timeouts = [self.hub_get(maps) for _ in range(3)]  # then the agent is considered dead
         self.assertEqual([response.code for response in timeouts], [504] * 3)
         self.assertEqual(self.hub_get(maps).code, 503)
         self.link.process.send_signal(signal.SIGCONT)
-        wait_for("the link is back", lambda: self.hub_get(maps).code == 200)
+        wait_for("the site agent reconnects", lambda: self.hub_get(maps).code == 200)
 
     def kubectl(self, *words, manifest=None):
         """Runs kubectl against the site as the hub's administrator. Returns (exit code, output)."""
-        kubeconfig = f"{self.home.dir}/lead.kubeconfig"
+        kubeconfig = f"{self.hub.dir}/lead.kubeconfig"
         if not os.path.exists(kubeconfig):
-            self.home.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
+            self.hub.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
         done = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "-n", "ours", *words],
                               input=json.dumps(manifest) if manifest else None, text=True,
                               capture_output=True, timeout=60)  # fmt: skip
@@ -170,7 +170,7 @@ class Sites(unittest.TestCase):
         self.shop.call("POST", "/api/v1/namespaces", {"metadata": {"name": "ours"}}, codes=(201,))
         conf = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "conf"}}
         apply = ("apply", "-f", "-")
-        wait_for("home may look", lambda: self.kubectl("get", "cm")[0] == 0)
+        wait_for("the hub has read access", lambda: self.kubectl("get", "cm")[0] == 0)
         code, output = self.kubectl("create", "-f", "-", manifest=conf)
         self.assertEqual(code, 1, output)
         self.assertIn('User "site:tutti-test/admin" cannot create resource "configmaps"', output)
@@ -190,22 +190,22 @@ class Sites(unittest.TestCase):
             (("patch", "deploy/web", "--type=json", "-p",
               '[{"op": "add", "path": "/spec/paused", "value": true}]'), None, "web patched"),
             (("patch", "deploy/web", "-p", '{"spec": {"minReadySeconds": 7}}'), None, "patched"),
-            (("label", "deploy/web", "by=home"), None, "web labeled"),
+            (("label", "deploy/web", "by=hub"), None, "web labeled"),
         ):  # fmt: skip
             code, output = self.kubectl(*words, manifest=manifest)
             self.assertEqual((code, response in output), (0, True), f"{words}: {output}")
         live = self.at_shop("/apis/apps/v1/namespaces/ours/deployments/web")
         expected = {"replicas": 2, "paused": True, "minReadySeconds": 7}
         self.assertEqual(live["spec"], live["spec"] | expected)
-        self.assertEqual(live["metadata"]["labels"]["by"], "home")
+        self.assertEqual(live["metadata"]["labels"]["by"], "hub")
         self.assertEqual(self.at_shop(f"{OURS}/conf")["data"], {"a": "3"})
         self.assertEqual(self.kubectl("delete", "deploy/web", "cm/conf")[0], 0)
         self.assertIsNone(self.at_shop(f"{OURS}/conf"))
         self.assertRegex(self.link.log(), '"user":"site:tutti-test/admin","method":"DELETE"')
         own = f"{SITES}/shop-7/proxy/tutti/v1/certificates/renew"
         response = self.hub_post(own)
-        self.assertEqual(response.code, 403, "it would be one of the link's user")
-        self.assertIn("impersonate nobody", response.json["message"])
+        self.assertEqual(response.code, 403, "it would renew the site agent's certificate")
+        self.assertIn("without impersonation", response.json["message"])
         self.check_quota_rejection(conf)
         self.check_unknown_outcome()
 
@@ -216,8 +216,10 @@ class Sites(unittest.TestCase):
         services = "/api/v1/namespaces/ours/services"
         self.shop.call("POST", services, idle, codes=(201,))
         response = self.hub_post(f"{SITES}/shop-7/proxy{services}/idle/proxy/")
-        self.assertEqual((response.code, response.headers["Retry-After"]), (504, None), response.text)
-        self.assertRegex(response.json["message"], "may or may not have been made .*no endpoints")
+        self.assertEqual((response.code, response.headers["Retry-After"]), (504, None),
+                         response.text)
+        self.assertRegex(response.json["message"],
+                         "may or may not have been applied .*no endpoints")
 
     def check_quota_rejection(self, conf):
         """Checks that a 403 caused by a quota does not suggest granting a permission."""
@@ -240,17 +242,19 @@ class Sites(unittest.TestCase):
         """The hub authorizes each method with its own verb, regardless of the site's permissions.
         """
         rules = [{"verbs": ["get"], "apiGroups": ["site.tutti.dev"], "resources": ["sites/proxy"]}]
-        self.home.issue("user", "bob")
-        self.home.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles",
-                       {"metadata": {"name": "lookers"}, "rules": rules}, codes=(201,))  # fmt: skip
-        self.grant(self.home, "lookers", {"kind": "User", "name": "bob"})
+        self.hub.issue("user", "bob")
+        self.hub.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles",
+                       {"metadata": {"name": "readers"}, "rules": rules}, codes=(201,))  # fmt: skip
+        self.grant(self.hub, "readers", {"kind": "User", "name": "bob"})
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        with self.home.client(user="bob") as client:
+        with self.hub.client(user="bob") as client:
             for method, verb in (("POST", "create"), ("PUT", "update"), ("PATCH", "patch"),
                                  ("DELETE", "delete")):  # fmt: skip
-                self.assert_forbidden(client.call(method, path, {}), f'"bob" cannot {verb} resource')
+                response = client.call(method, path, {})
+                self.assert_forbidden(response, f'"bob" cannot {verb} resource')
                 session = {"Connection": "Upgrade", "Upgrade": "websocket"}
-                self.assert_forbidden(client.call(method, path, headers=session), '"bob" cannot create')
+                response = client.call(method, path, headers=session)
+                self.assert_forbidden(response, '"bob" cannot create')
 
     def assert_forbidden(self, response, words):
         self.assertEqual(response.code, 403)
@@ -258,17 +262,17 @@ class Sites(unittest.TestCase):
 
     def test_a_change_is_applied_once_or_reported_as_unknown(self):
         """A fake site agent disconnects before and after it has fetched a write."""
-        with FakeLink("odd", self.home, self.shop) as link:
+        with FakeLink("odd", self.hub, self.shop) as link:
             path = f"{SITES}/odd/proxy/api/v1/namespaces/default/configmaps"
             with concurrent.futures.ThreadPoolExecutor(12) as pool:
                 link.open("")
-                self.assertEqual(self.hub_post(path).code, 405, "an old link would only read")
+                self.assertEqual(self.hub_post(path).code, 405, "older agents only read")
 
                 link.open("?changes")
                 waiting = pool.submit(self.hub_post, path)
                 next_request = link.next_request()
                 self.assertEqual(next_request["size"], len(json.dumps(BODY)))
-                self.assertGreater(next_request["id"], 1 << 32, "a late answer finds no other question")
+                self.assertGreater(next_request["id"], 1 << 32, "IDs must not be reused")
                 link.close()
                 response = waiting.result()
                 self.assertEqual((response.code, response.headers["Retry-After"]), (503, "1"))
@@ -276,7 +280,7 @@ class Sites(unittest.TestCase):
                 link.open("?changes")
                 response = self.hub_post(path)
                 self.assertEqual((response.code, response.headers["Retry-After"]), (503, "1"))
-                self.assertIn("did not take the change", response.json["message"])
+                self.assertIn("did not fetch the write", response.json["message"])
 
                 link.open("?changes")
                 waiting = pool.submit(self.hub_post, path)
@@ -284,28 +288,28 @@ class Sites(unittest.TestCase):
                 link.close()
                 response = waiting.result()
                 self.assertEqual((response.code, response.headers["Retry-After"]), (504, None))
-                self.assertIn("may or may not have been made", response.json["message"])
+                self.assertIn("may or may not have been applied", response.json["message"])
 
                 link.open("?changes")
                 waiting = [pool.submit(self.hub_post, path) for _ in range(8)]
                 for _ in waiting:
                     link.fetch_body(link.next_request())
                 response = self.hub_post(path)
-                self.assertEqual(response.code, 429, "one user leaves room for others")
-                self.assertIn("changes of yours", response.json["message"])
+                self.assertEqual(response.code, 429, "the limit is per user")
+                self.assertIn("processing 8 of your writes", response.json["message"])
                 link.close()
                 self.assertEqual({one.result().code for one in waiting}, {504})
 
     def test_one_user_cannot_use_all_proxy_slots(self):
         """One user gets at most half of the slots for pending reads and for watches."""
         target = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        self.home.issue("user", "alice")
+        self.hub.issue("user", "alice")
         bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
         alice = {"metadata": {"name": "all"}, "subjects": [{"kind": "User", "name": "alice"}],
                  "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}}  # fmt: skip
-        self.home.call("POST", bindings, alice, codes=(201,))
-        self.addCleanup(self.home.call, "DELETE", f"{bindings}/all")
-        with FakeLink("slow", self.home, self.shop) as link:
+        self.hub.call("POST", bindings, alice, codes=(201,))
+        self.addCleanup(self.hub.call, "DELETE", f"{bindings}/all")
+        with FakeLink("slow", self.hub, self.shop) as link:
             path = target.replace("shop-7", "slow") + "?watch=true"
             with concurrent.futures.ThreadPoolExecutor(12) as pool:
                 link.open("?changes")
@@ -314,14 +318,14 @@ class Sites(unittest.TestCase):
                     link.next_request()
                 response = self.hub_get(path)
                 self.assertEqual(response.code, 429, response.text)
-                self.assertIn("requests of yours", response.json["message"])
+                self.assertIn("of your requests are waiting", response.json["message"])
                 waiting.append(pool.submit(self.hub_get, path, "alice"))
                 self.assertEqual(link.next_request()["user"], "alice")
                 link.close()
                 self.assertEqual({one.result().code for one in waiting}, {503})
 
         self.link.grant_hub_users()
-        wait_for("home may look", lambda: self.hub_get(target).code == 200)
+        wait_for("the hub has read access", lambda: self.hub_get(target).code == 200)
         followed = [self.follow(target, "admin") for _ in range(17)]
         self.assertEqual([next(events) for events in followed], [200] * 16 + [429])
         alice = self.follow(target, "alice")
@@ -330,7 +334,7 @@ class Sites(unittest.TestCase):
             events.close()
 
     def hub_post(self, path):
-        with self.home.client() as client:
+        with self.hub.client() as client:
             return client.call("POST", path, BODY)
 
     def test_lists_of_large_objects_are_paginated(self):
@@ -341,12 +345,12 @@ class Sites(unittest.TestCase):
             large = {"metadata": {"name": f"m{i}"}, "data": {"text": "x" * 1000000}}
             self.shop.call("POST", "/api/v1/namespaces/heavy/configmaps", large, codes=(201,))
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/heavy/configmaps"
-        wait_for("home may look", lambda: self.hub_get(f"{path}/m0").code == 200)
+        wait_for("the hub has read access", lambda: self.hub_get(f"{path}/m0").code == 200)
         self.assertEqual(self.hub_get(path).code, 413)
         words = ("get", "configmaps", "-n", "heavy", "--sites", "shop-7", "-o", "json")
-        names = {item["metadata"]["name"] for item in json.loads(self.home.ctl(*words))["items"]}
+        names = {item["metadata"]["name"] for item in json.loads(self.hub.ctl(*words))["items"]}
         self.assertEqual(names, {"kube-root-ca.crt", *(f"m{i}" for i in range(5))})
-        output = self.home.ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
+        output = self.hub.ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
         self.assertEqual(re.findall(r"(?m)^Name: +(m\d)$", output), [f"m{i}" for i in range(5)])
         for i in range(5):
             event = {"metadata": {"annotations": {"a": "x" * 250000}},
@@ -357,13 +361,13 @@ class Sites(unittest.TestCase):
                 event["metadata"]["name"] = f"e{i}{half}"
                 self.shop.call("POST", "/api/v1/namespaces/heavy/events", event, codes=(201,))
         self.assertEqual(self.hub_get(path.replace("configmaps", "events")).code, 413)
-        output = self.home.ctl("events", "-n", "heavy", "--site", "shop-7")
+        output = self.hub.ctl("events", "-n", "heavy", "--site", "shop-7")
         self.assertEqual(len(re.findall(r"event \d", output)), 10, output)
 
     def test_a_log_is_streamed(self):
         """A log may exceed the size and time limits of a response. Uses a fake site agent."""
         log = "/api/v1/namespaces/default/pods/web/log"
-        with (FakeLink("logs", self.home, self.shop) as link,
+        with (FakeLink("logs", self.hub, self.shop) as link,
               concurrent.futures.ThreadPoolExecutor(1) as pool):  # fmt: skip
             link.open("?changes")
             waiting = pool.submit(self.hub_get, f"{SITES}/logs/proxy{log}?tailLines=9")
@@ -375,8 +379,8 @@ class Sites(unittest.TestCase):
 
     def follow_table(self, words, path):
         """Checks that `get -w` lists existing objects and then new ones."""
-        command = [f"{self.home.build}/tuttictl", "--kubeconfig",
-                   f"{self.home.dir}/admin.kubeconfig", *words, "-w"]  # fmt: skip
+        command = [f"{self.hub.build}/tuttictl", "--kubeconfig",
+                   f"{self.hub.dir}/admin.kubeconfig", *words, "-w"]  # fmt: skip
         process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -388,12 +392,12 @@ class Sites(unittest.TestCase):
         self.link.stop()
         self.shop.call("POST", path, {"metadata": {"name": "of-tonight"}}, codes=(201,))
         self.link.start()
-        self.assertRegex(process.stdout.readline(), r"^shop-7 +of-tonight ", "it goes on")
+        self.assertRegex(process.stdout.readline(), r"^shop-7 +of-tonight ", "the watch resumes")
         there = f"{SITES}/shop-7/proxy{path}"
-        wait_for("the link is back", lambda: self.hub_get(there).code == 200)
+        wait_for("the site agent reconnects", lambda: self.hub_get(there).code == 200)
 
     def hub_get(self, path, user="admin"):
-        with self.home.client(user=user) as client:
+        with self.hub.client(user=user) as client:
             return client.call("GET", path)
 
     def impersonate(self, name):
@@ -404,7 +408,7 @@ class Sites(unittest.TestCase):
 
     def follow(self, path, user):
         """Yields the HTTP status of a watch, then each event's object name until it closes."""
-        with self.home.client(user=user) as client:
+        with self.hub.client(user=user) as client:
             connection = client.open()
             try:
                 connection.request("GET", f"{path}?watch=true")
@@ -421,16 +425,16 @@ class Sites(unittest.TestCase):
         maps = "/api/v1/namespaces/followed/configmaps"
         proxied = f"{SITES}/shop-7/proxy{maps}"
         rules = [{"verbs": ["get"], "apiGroups": ["site.tutti.dev"], "resources": ["sites/proxy"]}]
-        target = {"metadata": {"name": "look"}, "subjects": [{"kind": "User", "name": "alice"}],
-                "roleRef": {"kind": "ClusterRole", "name": "look"}}  # fmt: skip
+        target = {"metadata": {"name": "reader"}, "subjects": [{"kind": "User", "name": "alice"}],
+                "roleRef": {"kind": "ClusterRole", "name": "reader"}}  # fmt: skip
         space = {"metadata": {"name": "followed"}}
         self.link.grant_hub_users()
-        self.home.issue("user", "alice")
-        self.home.call("POST", f"{rbac}/clusterroles", {**target, "rules": rules}, codes=(201,))
+        self.hub.issue("user", "alice")
+        self.hub.call("POST", f"{rbac}/clusterroles", {**target, "rules": rules}, codes=(201,))
         self.shop.call("POST", "/api/v1/namespaces", space, codes=(201,))
-        for cluster, binding in ((self.home, "look"), (self.shop, "visitors-view")):
-            self.home.call("POST", f"{rbac}/clusterrolebindings", target, codes=(201, 409))
-            wait_for("alice may look", lambda: self.hub_get(proxied, "alice").code == 200)
+        for cluster, binding in ((self.hub, "reader"), (self.shop, "visitors-view")):
+            self.hub.call("POST", f"{rbac}/clusterrolebindings", target, codes=(201, 409))
+            wait_for("alice has access", lambda: self.hub_get(proxied, "alice").code == 200)
             events = self.follow(proxied, "alice")
             self.assertEqual(next(events), 200, "it begins though nothing changes")
             self.shop.call("POST", maps, {"metadata": {"name": binding}}, codes=(201,))
@@ -448,7 +452,7 @@ class Sites(unittest.TestCase):
         for name in names:
             large = {"metadata": {"name": name}, "data": {"text": "x" * 500000}}
             self.shop.call("POST", maps, large, codes=(201,))
-        wait_for("home may look", lambda: self.hub_get(f"{proxied}/m00").code == 200)
+        wait_for("the hub has read access", lambda: self.hub_get(f"{proxied}/m00").code == 200)
         events = self.follow(proxied, "admin")
         self.assertEqual(next(events), 200)
         while names:
@@ -460,21 +464,21 @@ class Sites(unittest.TestCase):
         session = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/pods/x/exec?command=sh"
         upgrade = {"Connection": "Upgrade", "Upgrade": "websocket"}
         self.link.grant_hub_users()
-        self.home.issue("user", "alice")
+        self.hub.issue("user", "alice")
         for user, words in (("alice", "cannot create resource .*sites/proxy"),
                             ("admin", "admin.* cannot create resource .*pods/exec")):  # fmt: skip
-            with self.home.client(user=user) as client:
+            with self.hub.client(user=user) as client:
                 ask = functools.partial(self.not_503, client, session, upgrade)
-                response = wait_for("the link is there", ask)
+                response = wait_for("the site agent is connected", ask)
                 self.assertEqual(response.code, 403, response.text)
                 self.assertRegex(response.json["message"], words)
         output = [json.loads(line) for line in self.link.log().splitlines() if "a session" in line]
         self.assertEqual({(one["user"], one["path"], one["status"]) for one in output},
                          {("site:tutti-test/admin", session.split("?")[0].partition("/proxy")[2],
                            403)})  # fmt: skip
-        with self.home.client() as client:
+        with self.hub.client() as client:
             odd = client.call("GET", session, headers={**upgrade, "Upgrade": "h2c"})
-            self.assertIn("sessions speak", odd.json["message"], "else the site is silent")
+            self.assertIn("sessions must use", odd.json["message"], "rejected by the hub")
 
     @staticmethod
     def not_503(client, path, headers):
@@ -488,56 +492,57 @@ class Sites(unittest.TestCase):
 
     def test_placed_objects_survive_a_partition_and_then_converge(self):
         space = {"metadata": {"name": "shop"}}
-        for cluster in (self.home, self.shop):
+        for cluster in (self.hub, self.shop):
             cluster.call("POST", "/api/v1/namespaces", space, codes=(201,))
         own = {"metadata": {"name": "own"}, "data": {"a": "1"}}
         self.shop.call("POST", MAPS, own, codes=(201,))
         for name in ("conf", "own"):
             desired = {"metadata": {"name": name}, "data": {"a": "2"}}
-            self.home.call("POST", MAPS, desired, codes=(201,))
-        self.home.call("POST", DEPLOYMENTS, deployment("web:1", "conf", "own"), codes=(201,))
+            self.hub.call("POST", MAPS, desired, codes=(201,))
+        self.hub.call("POST", DEPLOYMENTS, deployment("web:1", "conf", "own"), codes=(201,))
         desired = {"selector": {}, "sites": {}, "replicas": 2, "local": ["spec.paused"]}
         placement = {"metadata": {"name": "all"}, "spec": desired}
-        self.home.call("POST", PLACEMENTS, placement, codes=(201,))
+        self.hub.call("POST", PLACEMENTS, placement, codes=(201,))
         web = wait_for("the shop has it", lambda: self.at_shop(f"{DEPLOYMENTS}/web"))
         self.assertEqual(web["spec"]["replicas"], 2)
-        wait_for("what it names, too", lambda: self.at_shop(f"{MAPS}/conf"))
+        wait_for("its ConfigMap is placed", lambda: self.at_shop(f"{MAPS}/conf"))
         wait_for("the map is settled", lambda: self.is_settled("shop.configmaps.conf"))
         self.assertFalse(self.is_settled("shop.deployments.web"), "it has no nodes for its pods")
         with self.shop.client() as client:
             label = {"metadata": {"labels": {"local": "yes"}}}
             output = client.call("PATCH", f"{MAPS}/conf", label, MERGE).headers["Warning"]
-            self.assertIn("another cluster placed conf here", output)
+            self.assertIn("conf was placed here by another cluster", output)
             scale = {"spec": {"replicas": 7}}
             for method, path, body in (("PATCH", "web/scale", scale), ("DELETE", "web", None)):
                 path = f"{DEPLOYMENTS}/{path}?dryRun=All"
                 output = client.call(method, path, body, MERGE if body else None)
-                self.assertIn("another cluster placed web here", output.headers["Warning"] or "")
+                warning = output.headers["Warning"] or ""
+                self.assertIn("web was placed here by another cluster", warning)
         for value in ("3", "4"):
-            self.home.call("PATCH", f"{MAPS}/conf", {"data": {"a": value}}, MERGE)
+            self.hub.call("PATCH", f"{MAPS}/conf", {"data": {"a": value}}, MERGE)
             wait_for("the map follows", lambda: self.at_shop(f"{MAPS}/conf")["data"]["a"] == value)
         labels = self.at_shop(f"{MAPS}/conf")["metadata"]["labels"]
-        self.assertEqual(labels.get("local"), "yes", "what the site changed meanwhile stays")
+        self.assertEqual(labels.get("local"), "yes", "the site's change is kept")
 
         self.cut_off()
         own = self.at_shop(f"{MAPS}/own")
-        self.assertEqual(own["data"], {"a": "1"}, "what the site made itself is its own")
+        self.assertEqual(own["data"], {"a": "1"}, "the site's own object is unchanged")
 
-        self.home.call("PUT", f"{DEPLOYMENTS}/web", deployment("web:2", "conf"))
+        self.hub.call("PUT", f"{DEPLOYMENTS}/web", deployment("web:2", "conf"))
         now = wait_for("the shop follows", lambda: self.has_image("web:2"))
         self.assertEqual(now["metadata"]["uid"], web["metadata"]["uid"])
-        self.assertEqual(now["metadata"]["labels"]["local"], "yes", "what the site added stays")
-        self.assertTrue(now["spec"]["paused"], "so does what home handed over")
+        self.assertEqual(now["metadata"]["labels"]["local"], "yes", "the site's label is kept")
+        self.assertTrue(now["spec"]["paused"], "fields listed in `local` are kept")
 
-        self.home.call("DELETE", f"{PLACEMENTS}/all")
+        self.hub.call("DELETE", f"{PLACEMENTS}/all")
         wait_for("it is withdrawn", lambda: not self.at_shop(f"{DEPLOYMENTS}/web"))
-        wait_for("what it named, too", lambda: not self.at_shop(f"{MAPS}/conf"))
+        wait_for("its ConfigMap is removed", lambda: not self.at_shop(f"{MAPS}/conf"))
         self.assertIsNotNone(self.at_shop(f"{MAPS}/own"))
 
     def test_other_kinds_are_placed_with_their_references(self):
         """A StatefulSet with its Service, a Stack, a StateMachine with its Function."""
         space = {"metadata": {"name": "mixed"}}
-        for cluster in (self.home, self.shop):
+        for cluster in (self.hub, self.shop):
             cluster.call("POST", "/api/v1/namespaces", space, codes=(201,))
         called = "arn:aws:lambda:us-east-1:1:function:Charge_Card"
         task = {"Type": "Task", "Resource": called, "End": True}
@@ -559,10 +564,10 @@ class Sites(unittest.TestCase):
         }  # fmt: skip
         for path, spec in objects.items():
             collection, _, name = path.rpartition("/")
-            self.home.call("POST", collection, {"metadata": {"name": name}, "spec": spec},
+            self.hub.call("POST", collection, {"metadata": {"name": name}, "spec": spec},
                            codes=(201,))  # fmt: skip
         desired = {"selector": {}, "sites": {}, "kinds": ["StatefulSet", "Stack", "StateMachine"]}
-        self.home.call("POST", PLACEMENTS.replace("shop", "mixed"),
+        self.hub.call("POST", PLACEMENTS.replace("shop", "mixed"),
                        {"metadata": {"name": "all"}, "spec": desired}, codes=(201,))  # fmt: skip
         for path in (*objects, "/api/v1/namespaces/mixed/configmaps/made"):
             wait_for(f"the shop has {path}", functools.partial(self.at_shop, path))
@@ -571,27 +576,27 @@ class Sites(unittest.TestCase):
 
     def is_settled(self, delivery):
         path = "/apis/site.tutti.dev/v1/namespaces/site-shop-7/deliveries"
-        return self.home.call("GET", f"{path}/{delivery}")["status"].get("settled", False)
+        return self.hub.call("GET", f"{path}/{delivery}")["status"].get("settled", False)
 
     def begin(self, space, spec, *names):
         """Creates a namespace in both clusters, with the named Deployments and a Placement."""
-        for cluster in (self.home, self.shop):
+        for cluster in (self.hub, self.shop):
             cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": space}}, codes=(201,))
         for name in names:
             work = deployment("web:1")
             work["metadata"]["name"] = name
-            self.home.call("POST", DEPLOYMENTS.replace("shop", space), work, codes=(201,))
+            self.hub.call("POST", DEPLOYMENTS.replace("shop", space), work, codes=(201,))
         placement = {"metadata": {"name": "all"}, "spec": {"selector": {}, "sites": {}, **spec}}
-        self.home.call("POST", PLACEMENTS.replace("shop", space), placement, codes=(201,))
+        self.hub.call("POST", PLACEMENTS.replace("shop", space), placement, codes=(201,))
 
     def change(self, space, spec):
         path = f"{PLACEMENTS.replace('shop', space)}/all"
-        return self.home.call("PATCH", path, {"spec": spec}, MERGE)["metadata"]["generation"]
+        return self.hub.call("PATCH", path, {"spec": spec}, MERGE)["metadata"]["generation"]
 
     def placement_message(self, space, generation, text):
         """Returns the Placement's message if it is for `generation` and contains `text`, else "".
         """
-        found = self.home.call("GET", f"{PLACEMENTS.replace('shop', space)}/all")["status"]
+        found = self.hub.call("GET", f"{PLACEMENTS.replace('shop', space)}/all")["status"]
         message = found.get("conditions", [{"message": ""}])[0]["message"]
         return message if found.get("observedGeneration") == generation and text in message else ""
 
@@ -599,8 +604,8 @@ class Sites(unittest.TestCase):
         """The site has no nodes, so its wave is ready only once it has no replicas."""
         later = "/apis/site.tutti.dev/v1/namespaces/site-later/deliveries"
         first = {"metadata": {"labels": {"canary": "yes"}}}
-        self.home.call("PATCH", f"{SITES}/shop-7", first, MERGE)
-        self.home.call("POST", SITES, {"metadata": {"name": "later"}}, codes=(201,))
+        self.hub.call("PATCH", f"{SITES}/shop-7", first, MERGE)
+        self.hub.call("POST", SITES, {"metadata": {"name": "later"}}, codes=(201,))
         self.begin("waves", {"siteNames": ["later", "shop-7"], "replicas": 1, "waves": [
             {"sites": {"matchLabels": {"canary": "yes"}}}]}, "web")  # fmt: skip
         web = f"{DEPLOYMENTS.replace('shop', 'waves')}/web"
@@ -609,9 +614,9 @@ class Sites(unittest.TestCase):
         # re-evaluated with the site's report
         generation = self.change("waves", {"kinds": ["Deployment"]})
         wait_for("it is reconciled", lambda: self.placement_message("waves", generation, "later"))
-        self.assertEqual(self.home.call("GET", later)["items"], [])
+        self.assertEqual(self.hub.call("GET", later)["items"], [])
         self.change("waves", {"replicas": 0})
-        wait_for("the next wave begins", lambda: self.home.call("GET", later)["items"])
+        wait_for("the next wave begins", lambda: self.hub.call("GET", later)["items"])
 
     def test_mass_change_waits_for_confirmation(self):
         """The Placement's status reports the hold and the command that confirms it."""
@@ -631,26 +636,26 @@ class Sites(unittest.TestCase):
         output = wait_for("it is held", lambda: self.placement_message("mass", generation, command))
         self.assertIn("11 of 11 workloads at shop-7", output)
         self.assertEqual(marked(), [None] * len(names))
-        self.home.ctl(*output.partition("tuttictl ")[2].split())
+        self.hub.ctl(*output.partition("tuttictl ")[2].split())
         wait_for("the shop follows", lambda: marked() == ["yes"] * len(names))
 
     def is_applied(self, delivery):
         path = "/apis/site.tutti.dev/v1/namespaces/site-shop-7/deliveries"
-        status = self.home.call("GET", f"{path}/{delivery}")["status"]
+        status = self.hub.call("GET", f"{path}/{delivery}")["status"]
         return status.get("state") == "Applied" and "reportedTime" in status
 
     def test_workload_rejected_by_the_site_is_reported(self):
         """The site lacks the namespace, and the hub does not create it."""
         space = {"metadata": {"name": "nowhere"}}
-        self.home.call("POST", "/api/v1/namespaces", space, codes=(201,))
-        self.home.call("POST", DEPLOYMENTS.replace("shop", "nowhere"), deployment("web:1"),
+        self.hub.call("POST", "/api/v1/namespaces", space, codes=(201,))
+        self.hub.call("POST", DEPLOYMENTS.replace("shop", "nowhere"), deployment("web:1"),
                        codes=(201,))  # fmt: skip
         path = PLACEMENTS.replace("shop", "nowhere")
         placement = {"metadata": {"name": "all"}, "spec": {"selector": {}, "sites": {}}}
-        self.home.call("POST", path, placement, codes=(201,))
+        self.hub.call("POST", path, placement, codes=(201,))
 
         def is_reported():
-            for condition in self.home.call("GET", f"{path}/all")["status"].get("conditions", []):
+            for condition in self.hub.call("GET", f"{path}/all")["status"].get("conditions", []):
                 return 'namespaces "nowhere" not found' in condition["message"]
             return False
 
@@ -664,11 +669,12 @@ class Sites(unittest.TestCase):
         self.shop.call("POST", path, quota, codes=(201,))
         generation = self.change("tight", {"replicas": 1})
         work = deployment("web:1")
-        self.home.call("POST", DEPLOYMENTS.replace("shop", "tight"), work, codes=(201,))
-        wait_for("a quota error", lambda: self.placement_message("tight", generation, "exceeded quota"))
+        self.hub.call("POST", DEPLOYMENTS.replace("shop", "tight"), work, codes=(201,))
+        wait_for("a quota error",
+                 lambda: self.placement_message("tight", generation, "exceeded quota"))
         self.shop.call("DELETE", f"{path}/none")
         lagging = "has pods that are not ready"  # the site has no nodes
-        wait_for("it is no more", lambda: self.placement_message("tight", generation, lagging))
+        wait_for("the error clears", lambda: self.placement_message("tight", generation, lagging))
 
     def test_placing_needs_the_place_permission(self):
         rbac = "/apis/rbac.authorization.k8s.io/v1"
@@ -684,38 +690,39 @@ class Sites(unittest.TestCase):
                  {"verbs": ["*"], "apiGroups": ["infra.tutti.dev"], "resources": ["stacks"]},
                  {"verbs": ["get"], "apiGroups": [""], "resources": ["secrets"]}]  # fmt: skip
         role = {"metadata": {"name": "placer"}, "rules": rules}
-        self.home.issue("user", "eve")
-        self.home.call("POST", f"{rbac}/clusterroles", role, codes=(201,))
+        self.hub.issue("user", "eve")
+        self.hub.call("POST", f"{rbac}/clusterroles", role, codes=(201,))
         binding = {"metadata": {"name": "placer"}, "subjects": [{"kind": "User", "name": "eve"}],
                    "roleRef": {"kind": "ClusterRole", "name": "placer"}}  # fmt: skip
-        self.home.call("POST", f"{rbac}/clusterrolebindings", binding, codes=(201,))
+        self.hub.call("POST", f"{rbac}/clusterrolebindings", binding, codes=(201,))
 
         def results(*names):
             """Returns eve's result for each body when it names these sites."""
             spec.pop("siteNames", None)
             if names:
                 spec["siteNames"] = names
-            with self.home.client(user="eve") as client:
+            with self.hub.client(user="eve") as client:
                 given = [client.call("POST", path, {"metadata": {"generateName": "eve-"}, **body})
                          for path, body in bodies.items()]  # fmt: skip
             return [response.code if response.code == 201 else response.json["message"].partition(
-                "needs the right to place on ")[2] for response in given]  # fmt: skip
+                "needs permission to place on ")[2] for response in given]  # fmt: skip
 
-        all_sites = ("all sites.site.tutti.dev, or names in spec.siteNames those he may place on",)
+        all_sites = ("all sites.site.tutti.dev, or must list permitted sites in spec.siteNames",)
         self.assertEqual(results(), [*all_sites * 2])
         rule = {"verbs": ["place"], "apiGroups": ["site.tutti.dev"], "resources": ["sites"]}
         rules.append({**rule, "resourceNames": ["east", "west"]})
-        self.home.call("PUT", f"{rbac}/clusterroles/placer", role)
+        self.hub.call("PUT", f"{rbac}/clusterroles/placer", role)
         named = {**stack, "spec": {**spec, "siteNames": ["east"]}}
-        self.home.call("POST", "/apis/site.tutti.dev/v1/namespaces/default/placements", named,
+        self.hub.call("POST", "/apis/site.tutti.dev/v1/namespaces/default/placements", named,
                        codes=(201,))  # fmt: skip
-        self.assertEqual(results(), [*all_sites * 2], "what others named in a Stack's may go")
+        self.assertEqual(results(), [*all_sites * 2], "a Stack could drop siteNames")
         self.assertEqual(results("east", "west"), [201, 201])
-        self.assertEqual(results("north", "east", "hall"), ["sites.site.tutti.dev north hall"] * 2)
+        self.assertEqual(results("north", "east", "south"),
+                         ["sites.site.tutti.dev north south"] * 2)
         self.assertEqual(results(), [*all_sites * 2], "labels may choose others")
         self.check_no_removal_from_other_sites(spec, stack)
         rules[-1] = rule
-        self.home.call("PUT", f"{rbac}/clusterroles/placer", role)
+        self.hub.call("PUT", f"{rbac}/clusterroles/placer", role)
         self.assertEqual(results(), [201, 201])
 
     def check_no_removal_from_other_sites(self, spec, placed):
@@ -723,11 +730,11 @@ class Sites(unittest.TestCase):
         placements = "/apis/site.tutti.dev/v1/namespaces/default/placements"
         stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
         mine = {"spec": {"siteNames": ["east"]}}
-        with self.home.client(user="eve") as eve:
+        with self.hub.client(user="eve") as eve:
             for name, names, code in (("all", [], 403), ("north", ["north", "east"], 403),
                                       ("west", ["west"], 200)):  # fmt: skip
                 body = {"metadata": {"name": name}, "spec": {**spec, "siteNames": names}}
-                self.home.call("POST", placements, body, codes=(201,))
+                self.hub.call("POST", placements, body, codes=(201,))
                 written = {**placed, "metadata": {"name": name}, "spec": {**spec, **mine["spec"]}}
                 stack = {"metadata": {"generateName": "eve-"},
                          "spec": {"resources": [{"name": "all", "object": written}]}}  # fmt: skip
@@ -737,7 +744,7 @@ class Sites(unittest.TestCase):
                 owned = {"metadata": {"ownerReferences": [owner]}}
                 if code == 403:
                     response = eve.call("PATCH", f"{placements}/{name}", owned, MERGE)
-                    self.assertEqual(response.code, code, "it would go with its owner")
+                    self.assertEqual(response.code, code, "garbage collection would delete it")
                     field = f"fieldSelector=metadata.name%3D{name}"
                     self.assertEqual(eve.call("DELETE", f"{placements}?{field}").code, code)
                 response = eve.call("PATCH", f"{placements}/{name}", mine, MERGE)
@@ -751,18 +758,18 @@ class Sites(unittest.TestCase):
 
     def cut_off(self):
         """Pauses the hub, changes an object at the site, and restarts the site agent."""
-        self.home.servers["s1"].pause()
-        runs = self.link.log().count("the link runs")
+        self.hub.servers["s1"].pause()
+        runs = self.link.log().count("site agent started")
         patch = {"metadata": {"labels": {"local": "yes"}}, "spec": {"paused": True}}
         self.shop.call("PATCH", f"{DEPLOYMENTS}/web", patch, MERGE)
         self.link.stop()
         self.link.start()
-        wait_for("the link runs", lambda: self.link.log().count("the link runs") > runs)
+        wait_for("the agent restarts", lambda: self.link.log().count("site agent started") > runs)
         self.assertIsNotNone(self.at_shop(f"{DEPLOYMENTS}/web"))
-        self.home.servers["s1"].resume()
+        self.hub.servers["s1"].resume()
 
     def test_when_revoked_a_site_is_rejected_until_invited_again(self):
-        self.home.ctl("pki", "revoke", "site/shop-7")
+        self.hub.ctl("pki", "revoke", "site/shop-7")
 
         def is_refused():
             try:
@@ -770,7 +777,7 @@ class Sites(unittest.TestCase):
             except OSError:
                 return True
 
-        wait_for("the site is cut off", is_refused, 5)
+        wait_for("the site is rejected", is_refused, 5)
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
         wait_for("nothing is changed there", lambda: self.hub_post(path).code == 503, 5)
         self.link.join()

@@ -103,7 +103,8 @@ class Stacks(unittest.TestCase):
         given = {"replicas": "${web.spec.replicas}"}
         inner = stack("inner", last, parameters=given, outputs={"of": "${last.data.of}"})
         inner = {"name": "inner", "object": inner}
-        manifest = stack("chain", inner, web, *resources, outputs={"of": "${inner.status.outputs.of}"})
+        outputs = {"of": "${inner.status.outputs.of}"}
+        manifest = stack("chain", inner, web, *resources, outputs=outputs)
         self.call("POST", STACKS, manifest, code=201)
         at = self.rng.randrange(1, LINKS)
         wait_for(f"{at} links", lambda: self.check_order() >= at)
@@ -140,7 +141,8 @@ class Stacks(unittest.TestCase):
         self.call("POST", f"{path}/rolebindings", binding, code=201)
         mine = stack("bobs", config_map("bobs", {"a": "1"}))
         refusal = self.call("POST", STACKS, mine, user="bob", code=403)
-        self.assertIn('needs the right to get configmaps "bobs" in default', refusal["message"])
+        self.assertIn('requires permission to get configmaps "bobs" in default',
+                      refusal["message"])  # fmt: skip
         rules.append({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]})
         self.call("PUT", f"{path}/roles/bob", role)
         self.call("POST", STACKS, mine, user="bob", code=201)
@@ -151,8 +153,8 @@ class Stacks(unittest.TestCase):
                         "name": "cluster-admin"},
             "subjects": [{"kind": "User", "name": "bob"}]}}  # fmt: skip
         self.call("POST", STACKS, stack("coup", admin_binding), user="bob", code=403)
-        self.call("POST", STACKS, stack("coup", {"name": "in", "object": stack("in", admin_binding)}),
-                  user="bob", code=403)  # fmt: skip
+        nested = {"name": "in", "object": stack("in", admin_binding)}
+        self.call("POST", STACKS, stack("coup", nested), user="bob", code=403)
         self.ctl("apply", "-f", self.write("bobs.json", mine))
         for verbs, unchanged in ((["create"], 2), (["update"], 2), ([], 0)):
             rules[0]["verbs"] = ["get", "delete", *verbs]
@@ -188,10 +190,10 @@ class Stacks(unittest.TestCase):
         with open(saved, encoding="utf-8") as handle:
             self.assertNotIn("hunter2", text + handle.read())
         bad = self.write("bad.json", stack("bad", config_map("x", {"n": "${y.data.n}"})))
-        self.assertIn("there is no resource of this name", self.ctl("plan", "-f", bad, code=1))
+        self.assertIn("no such resource", self.ctl("plan", "-f", bad, code=1))
         self.ctl("apply", saved)
         wait_for("it is ready", lambda: self.is_ready("shop"))
-        self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
+        self.assertIn("No changes", self.ctl("plan", "-f", path))
         self.assertIn("shop-a", self.ctl("graph", "shop"))
         self.assertIn("<svg", self.ctl("graph", "-f", path, "-o", "svg"))
         manifest["spec"]["resources"][0]["object"]["data"]["n"] = "2"
@@ -207,7 +209,7 @@ class Stacks(unittest.TestCase):
         wait_for("it is ready",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "2"
                  and self.is_ready("shop"))  # fmt: skip
-        self.assertIn("moved since the plan was made", self.ctl("apply", saved, code=6))
+        self.assertIn("saved plan is stale", self.ctl("apply", saved, code=6))
         self.check_drift_and_rollback()
 
     def test_planned_write_fails_when_the_plan_is_stale(self):
@@ -246,7 +248,7 @@ class Stacks(unittest.TestCase):
             return self.call("POST", PLAN, {"objects": [secret(word)]}, user="eve")["changes"]
 
         of_nothing = changes_for("right")
-        self.assertIn("you need the right to get secrets", of_nothing[0]["why"])
+        self.assertIn("you need permission to get secrets", of_nothing[0]["why"])
         self.call("POST", "/api/v1/namespaces/default/secrets", secret("right"), code=201)
         self.assertEqual(changes_for("right"), of_nothing)
         self.assertEqual(changes_for("wrong"), of_nothing)
@@ -262,7 +264,7 @@ class Stacks(unittest.TestCase):
             self.call("PUT", f"{MAPS}/{changed}",
                       {**self.call("GET", f"{MAPS}/{changed}"), "data": {"n": "2"}})  # fmt: skip
             self.call("DELETE", f"{MAPS}/{gone}")
-            self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
+            self.assertIn("No changes", self.ctl("plan", "-f", path))
             self.assertIn("1 to create, 1 to change", self.ctl("drift", "stays", code=2))
             self.write("stays.json", stack("stays", *parts, driftPolicy=policy, driftLimit=3))
             self.assertIn("1 to create, 1 to change, 1 unchanged",
@@ -309,7 +311,7 @@ class Stacks(unittest.TestCase):
         web["object"]["spec"]["replicas"] = 1
         after = config_map("after", {"count": "${wide.status.availableReplicas}"})
         self.call("POST", STACKS, stack("why", web, after), code=201)
-        wait_for("it waits", lambda: "has no node" in self.ctl("why", "stack", "why"))
+        wait_for("it waits", lambda: "is not scheduled" in self.ctl("why", "stack", "why"))
         lines = self.ctl("why", "configmap", "after").splitlines()
         self.assertIn("Waiting for wide", lines[0])
         self.assertIn("└ Deployment default/wide: 0 of 1 pods are available", lines[1])
@@ -317,7 +319,7 @@ class Stacks(unittest.TestCase):
         pod = lines[-1].split("/")[1].split(":")[0]
         self.assertIn("for Deployment default/wide, for Stack default/why.",
                       self.ctl("why", f"pod/{pod}"))  # fmt: skip
-        self.assertIn("no stack is about to make it", self.ctl("why", "pod", "nothing", code=5))
+        self.assertIn("no Stack is about to create it", self.ctl("why", "pod", "nothing", code=5))
         self.call("DELETE", f"{STACKS}/why")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"], 60)
 
@@ -331,7 +333,7 @@ class Stacks(unittest.TestCase):
         self.assertIn("steps: ready", lines[-1])
         fixed["object"]["data"]["a"] = "2"
         self.write("steps.json", manifest)
-        self.assertIn("has failed and is as it was before: fixed: it is protected",
+        self.assertIn("failed and was rolled back: fixed: the resource is protected",
                       self.ctl("apply", "-f", path, "--wait", code=2))  # fmt: skip
         self.call("DELETE", f"{STACKS}/steps?propagationPolicy=Orphan")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
@@ -344,7 +346,7 @@ class Stacks(unittest.TestCase):
         self.call("POST", MAPS, theirs, code=201)
         manifest["spec"]["resources"] += (config_map("again-b", {"b": "1"}),)
         self.write("again.json", manifest)
-        self.assertIn("has failed and is as it was before: again-b",
+        self.assertIn("failed and was rolled back: again-b",
                       self.ctl("apply", "-f", path, "--wait", code=2))  # fmt: skip
         self.call("DELETE", f"{MAPS}/again-b")
         self.assertIn("again: ready", self.ctl("apply", "-f", path, "--wait"))
@@ -356,7 +358,7 @@ class Stacks(unittest.TestCase):
         parts = [config_map(f"large-{i}", {"text": 200 * "x"}) for i in range(1200)]
         path = self.write("large.json", stack("large", *parts))
         self.assertIn("large: ready", self.ctl("apply", "-f", path, "--wait"))
-        self.assertIn("Nothing to do", self.ctl("plan", "-f", path))
+        self.assertIn("No changes", self.ctl("plan", "-f", path))
         self.write("large.json", stack("large", *parts[1:]))
         self.assertIn("1 to change, 1 to delete", self.ctl("plan", "-f", path, code=2))
         self.ctl("apply", "-f", path)

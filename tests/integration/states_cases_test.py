@@ -224,11 +224,11 @@ class Player:
         code, body = response
         error = expected.get("exception_typename") or expected.get("Error", {}).get("Code")
         if error == "ParamValidationError":  # client-side in the recording, server-side here
-            return [] if code == 400 else [f"{body} was not refused"]
+            return [] if code == 400 else [f"{body} was not rejected"]
         if error:
-            return [] if body.get("__type") == error else [f"{error} was wanted: {code} {body}"]
+            return [] if body.get("__type") == error else [f"expected {error}: {code} {body}"]
         if code != 200:
-            return [f"an answer was wanted: {code} {body}"]
+            return [f"expected success: {code} {body}"]
         return differences(expected, body)
 
 

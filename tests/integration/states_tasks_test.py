@@ -9,11 +9,11 @@ from states_server import BINDING, PASS, ROLE, StatesCase, task
 
 class StatesTasksTest(StatesCase):
     def test_nested_express_executions_may_share_a_name(self):
-        self.machine("Shared", type="EXPRESS")
-        arguments = {"StateMachineArn": self.machine_arn("Shared"), "Name": "daily", "Input": {"a": 1}}
+        shared = self.machine("Shared", type="EXPRESS")
+        arguments = {"StateMachineArn": shared, "Name": "daily", "Input": {"a": 1}}
         call = "arn:aws:states:::states:startExecution.sync:2"
         arn = self.machine("Shares", task(call, Parameters=arguments))
-        self.states.good("StartExecution", stateMachineArn=arguments["StateMachineArn"], name="daily")
+        self.states.good("StartExecution", stateMachineArn=shared, name="daily")
         arns = set()
         for _ in range(2):
             started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
@@ -44,7 +44,7 @@ class StatesTasksTest(StatesCase):
         self.assertEqual(self.states.error("StartExecution", **again), "ExecutionAlreadyExists")
 
     def test_nested_state_machine_must_exist_when_started(self):
-        missing = {"StateMachineArn": self.machine_arn("Nobodys")}
+        missing = {"StateMachineArn": self.machine_arn("Missing")}
         for number, sync in enumerate(("", ".sync", ".sync:2")):
             call = f"arn:aws:states:::states:startExecution{sync}"
             arn = self.machine(f"Starts{number}", task(call, Parameters=missing))
@@ -54,14 +54,14 @@ class StatesTasksTest(StatesCase):
             self.assertEqual((found["status"], found["error"]), ("FAILED", error), sync)
 
     def test_cli_reports_start_and_stop(self):
-        with self.assertRaisesRegex(RuntimeError, "nobodys.*not found"):
-            self.cluster.ctl("workflow", "start", "nobodys")
+        with self.assertRaisesRegex(RuntimeError, "missing.*not found"):
+            self.cluster.ctl("workflow", "start", "missing")
         wait = {"W": {"Type": "Wait", "Seconds": 600, "End": True}}
         self.machine("waits", json.dumps({"StartAt": "W", "States": wait}))
         self.cluster.ctl("workflow", "start", "waits", "--name", "long")
-        self.assertIn("long is stopped", self.cluster.ctl("workflow", "stop", "long"))
+        self.assertIn("long stopped", self.cluster.ctl("workflow", "stop", "long"))
         self.end("arn:aws:states:us-east-1:111111111111:execution:waits:long")
-        self.assertIn("long has ended", self.cluster.ctl("workflow", "stop", "long"))
+        self.assertIn("long already finished", self.cluster.ctl("workflow", "stop", "long"))
 
     def test_task_times_out(self):
         request = {
@@ -125,8 +125,8 @@ class StatesTasksTest(StatesCase):
     def test_http_tasks_call_what_the_operator_allows(self):
         with self.cluster.servers["s1"].client() as admin:
             path = "/api/v1/namespaces/default"
-            arguments = {"kind": "TokenRequest", "apiVersion": "authentication.k8s.io/v1", "spec": {}}
-            response = admin.call("POST", f"{path}/serviceaccounts/worker/token", arguments)
+            request = {"kind": "TokenRequest", "apiVersion": "authentication.k8s.io/v1", "spec": {}}
+            response = admin.call("POST", f"{path}/serviceaccounts/worker/token", request)
             with open(f"{self.cluster.pki}/ca.crt", encoding="ascii") as handle:
                 data = {"token": response.json["status"]["token"], "ca.crt": handle.read()}
             secret = {"metadata": {"name": "api"}, "stringData": data}
@@ -219,7 +219,7 @@ class StatesTasksTest(StatesCase):
             self.assertEqual((found["status"], found["error"]), (status, "States.Permissions"))
 
         arguments = {"ApiEndpoint": f"{self.endpoint()}/x", "Method": "POST",
-                 "QueryParameters": {"a": "b c"}, "RequestBody": {"total": 7}}  # fmt: skip
+                     "QueryParameters": {"a": "b c"}, "RequestBody": {"total": 7}}  # fmt: skip
         call = {**call, "Parameters": arguments, "End": True}
         data = self.tried(call, inspectionLevel="TRACE")["inspectionData"]
         url = f"{self.endpoint()}/x?a=b%20c"
@@ -234,7 +234,7 @@ class StatesTasksTest(StatesCase):
         found = self.tried({"Type": "Task", "Resource": nested, "Parameters": inner, "End": True})
         self.assertEqual(json.loads(found["output"])["Output"], {"a": 1})
 
-        late = {"Type": "Task", "Resource": "nobody", "TimeoutSeconds": 1, "End": True}
+        late = {"Type": "Task", "Resource": "absent", "TimeoutSeconds": 1, "End": True}
         self.assertEqual(self.tried(late)["error"], "States.Timeout")
         for wrong in ({"context": "{}"}, {"revealSecrets": True}):
             params = {"definition": json.dumps(late), "roleArn": ROLE, **wrong}
@@ -335,6 +335,7 @@ class StatesTasksTest(StatesCase):
         for status in ("SUCCEEDED", "FAILED"):
             started = self.states.good("StartExecution", stateMachineArn=arn)
             self.assertEqual(self.end(started["executionArn"])["status"], status)
+
 
 if __name__ == "__main__":
     unittest.main()

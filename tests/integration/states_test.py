@@ -31,7 +31,7 @@ class StatesTest(StatesCase):
         key_id, secret = self.key
         error = "UnrecognizedClientException"
         self.assertEqual(self.client(key_id, secret + "x").error("ListStateMachines"), error)
-        self.assertEqual(self.client("default.nobody", secret).error("ListStateMachines"), error)
+        self.assertEqual(self.client("default.absent", secret).error("ListStateMachines"), error)
         client = self.states.client
         target = "AWSStepFunctions.ListStateMachines"
         late = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(minutes=10)
@@ -45,9 +45,9 @@ class StatesTest(StatesCase):
             self.assertEqual((response.code, response.json["__type"]), (400, error))
 
     def test_access_key_has_its_accounts_permissions(self):
-        unbound = self.client(*self.account("stranger"))
+        unbound = self.client(*self.account("unbound"))
         self.assertEqual(unbound.error("ListStateMachines"), "AccessDeniedException")
-        self.cluster.ctl("delete", "secret", "stranger-key")
+        self.cluster.ctl("delete", "secret", "unbound-key")
         self.assertEqual(unbound.error("ListStateMachines"), "UnrecognizedClientException")
 
     def test_creating_a_key_needs_permission_to_create_tokens(self):
@@ -277,7 +277,7 @@ class StatesTest(StatesCase):
         params = {"name": "Large", "definition": definition, "roleArn": ROLE}
         self.client(*self.key).good("CreateStateMachine", **params)
         params["definition"] = definition[:50_000]
-        code, _ = self.client("default.nobody", self.key[1]).call("CreateStateMachine", **params)
+        code, _ = self.client("default.absent", self.key[1]).call("CreateStateMachine", **params)
         self.assertEqual(code, 413)
 
     def test_a_key_that_is_deleted_while_it_polls_gets_no_task(self):
@@ -332,7 +332,7 @@ class StatesTest(StatesCase):
         arn = self.machine("letters", task(resource, Parameters=parameters))
         started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
         program = ("workflow", "worker", resource, "--name", "post", "--count", "1", "--", "cat")
-        self.assertIn("begun", self.cluster.ctl(*program))
+        self.assertIn("started", self.cluster.ctl(*program))
         tasks = json.loads(self.cluster.ctl("get", "tasks", "-o", "json"))["items"]
         found = [one for one in tasks if one["spec"]["resource"] == resource]
         self.assertEqual((found[0]["status"]["phase"], len(found)), ("Running", 1))
@@ -376,7 +376,7 @@ class StatesTest(StatesCase):
         server = self.cluster.servers["s1"]
         patch = {"Content-Type": "application/merge-patch+json"}
         with server.client() as admin, server.client("ann") as ann:
-            found = wait_for("it is asked", lambda: admin.call("GET", path).json["items"], 10)
+            found = wait_for("an Approval", lambda: admin.call("GET", path).json["items"], 10)
             status = f"{path}/{found[0]['metadata']['name']}/status"
             yes = {"status": {"decision": "Approved", "by": "another user"}}
             self.assertEqual(admin.call("PATCH", status, yes, patch).code, 403)
@@ -389,7 +389,7 @@ class StatesTest(StatesCase):
     def test_cli_shows_and_rejects_an_approval(self):
         self.machine("draws", task("approval"))
         self.cluster.ctl("workflow", "start", "draws", "--name", "draw")
-        wait_for("it is asked", lambda: "draw" in self.cluster.ctl("get", "approvals"), 10)
+        wait_for("an Approval exists", lambda: "draw" in self.cluster.ctl("get", "approvals"), 10)
         self.assertIn("running", self.cluster.ctl("workflow", "graph", "-e", "draw"))
         self.cluster.ctl("workflow", "reject", "draw", "-m", "no money")
         self.assertIn("no money", self.cluster.ctl("workflow", "show", "draw", "--follow"))
@@ -436,7 +436,7 @@ class StatesTest(StatesCase):
         self.assertEqual(done["status"], "SUCCEEDED")
         tried = aws("test-state", "--definition", '{"Type": "Pass", "End": true}', "--input", "7")
         self.assertEqual(tried["output"], "7")
-        late = '{"Type": "Task", "Resource": "nobody", "TimeoutSeconds": 1, "End": true}'
+        late = '{"Type": "Task", "Resource": "absent", "TimeoutSeconds": 1, "End": true}'
         tried = aws("test-state", "--definition", late, "--role-arn", ROLE)
         self.assertEqual((tried["status"], tried["error"]), ("FAILED", "States.Timeout"))
         dates = [aws("start-execution", "--state-machine-arn", arn["stateMachineArn"])["startDate"]

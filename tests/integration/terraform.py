@@ -91,8 +91,9 @@ class ProvidersTest(unittest.TestCase):
     def plan(self, kind, name, arguments, **spec):
         """Returns the planned action for the object and its reason."""
         provider = "time" if kind.startswith("Time") else "fixture"
-        manifest = {"apiVersion": "terraform.tutti.dev/v1", "kind": kind, "metadata": {"name": name},
-                "spec": {"provider": provider, "arguments": arguments, **spec}}  # fmt: skip
+        manifest = {"apiVersion": "terraform.tutti.dev/v1", "kind": kind,
+                    "metadata": {"name": name},
+                    "spec": {"provider": provider, "arguments": arguments, **spec}}  # fmt: skip
         response = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [manifest]})
         change = response["changes"][0]
         self.assertEqual(response["summary"][change["action"]], 1)

@@ -86,7 +86,7 @@ class Terraform(unittest.TestCase):
         self.terraform(web, "force-unlock", "-force", "of-bob")
 
         self.expect(200, "LOCK", f"{BACKEND}/web", {"ID": "of-eve", "Who": "eve@there"})
-        with self.assertRaisesRegex(RuntimeError, "another lock by now: of-eve of eve@there"):
+        with self.assertRaisesRegex(RuntimeError, "a different lock: of-eve, held by eve@there"):
             self.cluster.ctl("terraform", "unlock", "web", "of-bob")
         self.cluster.ctl("terraform", "unlock", "web", "of-eve")
         self.assertIn("not locked", self.cluster.ctl("terraform", "unlock", "web"))
@@ -131,9 +131,9 @@ class Terraform(unittest.TestCase):
         done = subprocess.run([f"{self.cluster.build}/tuttictl", "import", path, "-o", out],
                               env=environment, capture_output=True, text=True, timeout=30,
                               check=True)  # fmt: skip
-        self.assertIn("1 of 3 resources can be taken over", done.stderr)
-        self.assertIn("kubernetes_config_map.elsewhere: it lies in another", done.stderr)
-        self.assertIn("aws_instance.web: no Provider has aws_instance", done.stderr)
+        self.assertIn("1 of 3 resources can be imported", done.stderr)
+        self.assertIn("kubernetes_config_map.elsewhere: it belongs to another", done.stderr)
+        self.assertIn("aws_instance.web: no Provider lists aws_instance", done.stderr)
         self.assertEqual(self.expect(200, "GET", f"{maps}/page"), live)  # import changed nothing
         self.cluster.ctl("apply", "-f", out, "--wait")
         taken = self.expect(200, "GET", f"{maps}/page")

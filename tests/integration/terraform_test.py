@@ -21,7 +21,8 @@ class Providers(ProvidersTest):
             return conditions[0].get("message")
 
         self.provide("time", ["time_statik", "time_static"], "typo")
-        wait_for("the error is reported", lambda: message() == "the provider has no time_statik")
+        wait_for("the error is reported",
+                 lambda: message() == "the provider has no type time_statik")
         wait_for("the other is there", lambda: self.call(
             "GET", "timestatics", codes=(200, 404))["kind"] != "Status")  # fmt: skip
         self.cluster.call("PATCH", path, {"spec": {"resources": ["time_static"]}},
@@ -73,7 +74,7 @@ class Providers(ProvidersTest):
         self.assertEqual(self.read("life"), "changed externally")
         self.change(path, arguments={"content": "two"})
         wait_for("it is changed", lambda: self.read("life") == "two")
-        data = self.make("DataFixtureFile", "look", {"name": "life"})
+        data = self.make("DataFixtureFile", "lookup", {"name": "life"})
         self.wait_ready(data)
         self.assertEqual(self.status(data)["attributes"]["content"], "two")
         self.change(path, arguments={"name": "other"})
@@ -283,9 +284,9 @@ class Providers(ProvidersTest):
         self.wait_ready(path)
         before = set(processes()) - others
         self.write("hung", "hang")
-        self.wait_message(path, "the provider did not answer in time")
+        self.wait_message(path, "the provider did not respond in time")
         wait_for("its process has ended", lambda: not before & set(processes()))
-        self.write("hung", "mended")
+        self.write("hung", "repaired")
         self.change(path, arguments={"content": "better"})
         self.wait_ready(path)
         self.assertEqual(self.read("hung.made"), "made\n")
@@ -297,7 +298,7 @@ class Providers(ProvidersTest):
         self.wait_ready(path)
         self.write("fat", "greedy")
         self.wait_message(path, "out of memory")
-        self.write("fat", "mended")
+        self.write("fat", "repaired")
         self.change(path, arguments={"content": "better"})
         self.wait_ready(path)
         self.remove(path)
@@ -306,9 +307,9 @@ class Providers(ProvidersTest):
         path = self.make("FixtureFile", "odd", {"name": "odd", "content": "well"})
         self.wait_ready(path)
         self.write("odd", "garbled")
-        self.wait_message(path, "a value that does not fit its schema")
+        self.wait_message(path, "a value that does not match its schema")
         self.assertEqual(self.read("odd"), "garbled")
-        self.write("odd", "mended")
+        self.write("odd", "repaired")
         self.change(path, arguments={"content": "better"})
         self.wait_ready(path)
         self.remove(path)
@@ -320,7 +321,7 @@ class Providers(ProvidersTest):
         os.chmod(program.name, 0o755)
         self.provide("none", ["none_at_all"])
         path = "/apis/infra.tutti.dev/v1/providers/none"
-        wait_for("the error is reported", lambda: "the program is no Terraform provider" in str(
+        wait_for("the error is reported", lambda: "the program is not a Terraform provider" in str(
             self.cluster.call("GET", path)["status"]))  # fmt: skip
         self.cluster.call("DELETE", path)
 

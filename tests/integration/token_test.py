@@ -9,7 +9,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 import unittest
 
 from api_server import Server
@@ -32,7 +31,7 @@ def tearDownModule():
     code = server.stop()
     log = server.log()
     server.__exit__()
-    assert code == 0, f"api_testd ended with {code}: {log}"
+    assert code == 0, f"api_testd exited with {code}: {log}"
 
 
 def create_account(name):
@@ -122,7 +121,7 @@ class Tokens(unittest.TestCase):
         headers = {"Authorization": "Bearer " + token_of("both")}
         response = server.call("POST", SELF, {}, headers=headers)
         self.assertEqual("admin", response.json["status"]["userInfo"]["username"])
-        self.assertIn("the token was not looked at", response.headers["Warning"])
+        self.assertIn("the bearer token was ignored", response.headers["Warning"])
 
     def test_deleting_the_bound_pod_invalidates_a_token(self):
         create_account("bound")
@@ -135,7 +134,7 @@ class Tokens(unittest.TestCase):
         create_pod("short", "bound")  # same name, different UID
         response = with_token("GET", "/version", token)
         self.assertEqual(401, response.code, response.text)
-        self.assertIn("Pod is gone", response.text)
+        self.assertIn("its Pod was deleted", response.text)
 
     def test_deleting_the_account_invalidates_a_token(self):
         create_account("gone")
@@ -159,9 +158,9 @@ class Tokens(unittest.TestCase):
         self.assertEqual(401, with_token("GET", "/version", token).code)
 
     def test_token_request_validation(self):
-        create_account("wishes")
+        create_account("validated")
         create_account("default")  # no controller runs here
-        pod = create_pod("wishful", "default")
+        pod = create_pod("unrelated", "default")
         cases = [
             ({"expirationSeconds": 599}, 422),
             ({"expirationSeconds": 600}, 201),
@@ -172,15 +171,15 @@ class Tokens(unittest.TestCase):
             ({"audiences": ["a"] * 17}, 422),
         ]
         for spec, code in cases:
-            response = request_token("wishes", **spec)
+            response = request_token("validated", **spec)
             self.assertEqual(code, response.code, (spec, response.text))
         other = dict(bound(pod), uid="00000000-0000-4000-8000-000000000000")
         self.assertEqual(409, request_token("default", boundObjectRef=other).code)
-        self.assertEqual(404, request_token("nobody").code)
-        spec = request_token("wishes").json["spec"]
+        self.assertEqual(404, request_token("absent").code)
+        spec = request_token("validated").json["spec"]
         self.assertEqual([ISSUER], spec["audiences"])
         self.assertEqual(3600, spec["expirationSeconds"])
-        century = request_token("wishes", expirationSeconds=2**32).json
+        century = request_token("validated", expirationSeconds=2**32).json
         self.assertEqual(365 * 24 * 3600, century["spec"]["expirationSeconds"])
 
     def test_a_node_gets_tokens_of_its_own_pods_only(self):

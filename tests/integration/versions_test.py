@@ -30,8 +30,8 @@ spec: {stateMachine: MACHINE, routes: [{version: 1, weight: 100}]}
 def returning(result, with_task=False):
     """Returns a definition that outputs `result`, after a worker task if `with_task` is set."""
     finish = {"Type": "Pass", "Result": result, "End": True}
-    worker_task = {"Type": "Task", "Resource": "people", "Next": "Say"}
-    states = {"Ask": worker_task, "Say": finish} if with_task else {"Say": finish}
+    worker_task = {"Type": "Task", "Resource": "people", "Next": "Finish"}
+    states = {"Ask": worker_task, "Finish": finish} if with_task else {"Finish": finish}
     return json.dumps({"StartAt": next(iter(states)), "States": states})
 
 
@@ -187,7 +187,7 @@ class VersionsTest(unittest.TestCase):
         response = self.cluster.call("GET", f"{API}/executions/by-alias")
         self.assertEqual((response["spec"]["version"], response["status"]["output"]), (1, "a"))
         ctl("workflow", "start", "plain", "--name", "unversioned")
-        with self.assertRaisesRegex(RuntimeError, "not changed since its version 1"):
+        with self.assertRaisesRegex(RuntimeError, "not changed since version 1"):
             ctl("workflow", "publish", "plain")
         ctl("delete", "statemachinealias", "plain.beta")
         ctl("delete", "statemachineversion", "plain.1")

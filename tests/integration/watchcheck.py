@@ -49,7 +49,8 @@ def check_stream(stream, history, start):
                 raise Violation(f"bookmark {event.revision} came before {expected[position]}")
         elif position == len(expected) or event != expected[position]:
             next_event = expected[position] if position < len(expected) else "nothing more"
-            raise Violation(f"event {position} of a watch from {start} is {event}, not {next_event}")
+            raise Violation(f"event {position} of a watch from {start} is {event}, "
+                            f"not {next_event}")
         else:
             position += 1
     return position

@@ -47,11 +47,11 @@ class Webhook:
                 body = json.loads(self.rfile.read(int(self.headers["content-length"])))
                 path = self.path.split("?")[0]
                 hook.received.append((path, body["request"]))
-                answer = json.dumps({**body, "response": hook.answer(path, body["request"])})
+                reply = json.dumps({**body, "response": hook.respond(path, body["request"])})
                 self.send_response(200)
-                self.send_header("content-length", str(len(answer)))
+                self.send_header("content-length", str(len(reply)))
                 self.end_headers()
-                self.wfile.write(answer.encode())
+                self.wfile.write(reply.encode())
 
             def log_message(self, *_):
                 pass
@@ -61,11 +61,12 @@ class Webhook:
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
-    def answer(self, path, request):
+    def respond(self, path, request):
         if path == "/convert":
-            made = [self.convert(item, request["desiredAPIVersion"]) for item in request["objects"]]
+            version = request["desiredAPIVersion"]
+            converted = [self.convert(item, version) for item in request["objects"]]
             return {"uid": request["uid"], "result": {"status": "Success"},
-                    "convertedObjects": made}  # fmt: skip
+                    "convertedObjects": converted}  # fmt: skip
         verdict = {"uid": request["uid"], "allowed": True}
         if path == "/hang":
             time.sleep(HANG_S)
@@ -78,7 +79,8 @@ class Webhook:
             verdict["allowed"] = False
             verdict["status"] = {"code": 403, "message": "connections are denied"}
         reviewed = request["object"] or request["oldObject"]
-        if path == "/judge" and reviewed.get("metadata", {}).get("labels", {}).get("verdict") == "no":
+        labels = reviewed.get("metadata", {}).get("labels", {})
+        if path == "/check" and labels.get("verdict") == "no":
             verdict["allowed"] = False
             verdict["status"] = {"code": 403, "message": "the verdict label is no"}
         return verdict
@@ -86,12 +88,12 @@ class Webhook:
     @staticmethod
     def convert(item, version):
         """Converts between v1, which has one hostPort field, and v2, which has host and port."""
-        made = {"kind": item["kind"], "apiVersion": version, "metadata": item["metadata"]}
+        result = {"kind": item["kind"], "apiVersion": version, "metadata": item["metadata"]}
         if version.endswith("/v2"):
-            made["host"], made["port"] = item["hostPort"].split(":")
+            result["host"], result["port"] = item["hostPort"].split(":")
         else:
-            made["hostPort"] = f"{item['host']}:{item['port']}"
-        return made
+            result["hostPort"] = f"{item['host']}:{item['port']}"
+        return result
 
     def requests_to(self, path):
         return [request for at, request in self.received if at == path]
@@ -125,16 +127,16 @@ class Webhooks(unittest.TestCase):
 
     def test_webhook_responses_take_effect(self):
         self.register("mutating", "/label", ["configmaps"])
-        self.register("validating", "/judge", ["configmaps"], ["CREATE", "UPDATE", "DELETE"])
-        made = self.call("POST", MAPS, {"metadata": {"name": "good"}, "data": {"a": "b"}})
-        self.assertEqual((made.code, made.json["metadata"]["labels"]), (201, {"seen": "yes"}))
-        (reviewed,) = [one for one in self.webhook.requests_to("/judge") if one["name"] == "good"]
+        self.register("validating", "/check", ["configmaps"], ["CREATE", "UPDATE", "DELETE"])
+        created = self.call("POST", MAPS, {"metadata": {"name": "good"}, "data": {"a": "b"}})
+        self.assertEqual((created.code, created.json["metadata"]["labels"]), (201, {"seen": "yes"}))
+        (reviewed,) = [one for one in self.webhook.requests_to("/check") if one["name"] == "good"]
         self.assertEqual(reviewed["object"]["metadata"]["labels"], {"seen": "yes"})
         self.assertEqual((reviewed["userInfo"]["username"], reviewed["name"]), ("admin", "good"))
         no = {"metadata": {"name": "bad", "labels": {"verdict": "no"}}}
         denied = self.call("POST", MAPS, no)
         self.assertEqual(denied.code, 403)
-        self.assertIn('webhook "judge.example.com" denied the request: the verdict label is no',
+        self.assertIn('webhook "check.example.com" denied the request: the verdict label is no',
                       denied.json["message"])  # fmt: skip
         patched = self.call("PATCH", f"{MAPS}/good", {"metadata": {"labels": {"verdict": "no"}}},
                             {"Content-Type": "application/merge-patch+json"})  # fmt: skip
@@ -144,7 +146,7 @@ class Webhooks(unittest.TestCase):
     def test_single_and_collection_deletions_are_admitted(self):
         body = {"metadata": {"generateName": "keep-", "labels": {"verdict": "no"}}}
         names = [self.call("POST", MAPS, body).json["metadata"]["name"] for _ in range(3)]
-        self.register("validating", "/judge", ["configmaps"], ["DELETE"])
+        self.register("validating", "/check", ["configmaps"], ["DELETE"])
         self.assertEqual(self.call("DELETE", f"{MAPS}/{names[0]}").code, 403)
         self.assertEqual(self.call("DELETE", f"{MAPS}?labelSelector=verdict%3Dno").code, 403)
         for name in names:
@@ -198,12 +200,12 @@ class Webhooks(unittest.TestCase):
             for _ in range(10)]  # fmt: skip
         for thread in threads:
             thread.start()
-        wait_for("the webhook to be asked", lambda: len(self.webhook.requests_to("/hang")) == 10)
-        made = self.call("POST", MAPS, {"metadata": {"generateName": "m-"}})
-        self.assertEqual((made.code, waiting), (201, []))
+        wait_for("the webhook to be called", lambda: len(self.webhook.requests_to("/hang")) == 10)
+        created = self.call("POST", MAPS, {"metadata": {"generateName": "m-"}})
+        self.assertEqual((created.code, waiting), (201, []))
         for thread in threads:
             thread.join()
-        self.assertEqual({answer.code for answer in waiting}, {500})
+        self.assertEqual({reply.code for reply in waiting}, {500})
         self.assertIn("/hang?timeout=5s\": context deadline exceeded", waiting[0].json["message"])
 
     def test_versions_are_converted_on_write(self):
@@ -225,14 +227,15 @@ class Webhooks(unittest.TestCase):
                           {"metadata": {"name": "doors.example.com"}, "spec": spec},
                           codes=[201])  # fmt: skip
         old, new = (f"/apis/example.com/{v}/namespaces/default/doors" for v in ("v1", "v2"))
-        made = self.call("POST", old, {"metadata": {"name": "a"}, "hostPort": "x:1"})
-        self.assertEqual((made.code, made.json["hostPort"]), (201, "x:1"), made.text)
+        created = self.call("POST", old, {"metadata": {"name": "a"}, "hostPort": "x:1"})
+        self.assertEqual((created.code, created.json["hostPort"]), (201, "x:1"), created.text)
         received = len(self.webhook.requests_to("/convert"))
         read = self.call("GET", f"{new}/a").json
         self.assertEqual(read["apiVersion"], "example.com/v2")
         self.assertEqual((read["host"], read["port"]), ("x", "1"))
         self.assertNotIn("hostPort", read)
-        self.assertEqual(len(self.webhook.requests_to("/convert")), received, "reads call no webhook")
+        self.assertEqual(len(self.webhook.requests_to("/convert")), received,
+                         "reads call no webhook")
         patched = self.call("PATCH", f"{new}/a", {"host": "y"},
                             {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual((patched.code, patched.json["host"]), (200, "y"), patched.text)
@@ -260,15 +263,15 @@ class Webhooks(unittest.TestCase):
             wait_for("a door that a Stack wrote, in its other version", is_built)
 
     def test_a_configuration_can_always_be_removed(self):
-        self.register("validating", "/judge", ["*/*"], ["*"],
-                      clientConfig={"url": "https://192.0.2.1/nobody"})  # fmt: skip
+        self.register("validating", "/check", ["*/*"], ["*"],
+                      clientConfig={"url": "https://192.0.2.1/hook"})  # fmt: skip
         denied = self.call("POST", MAPS, {"metadata": {"name": "never"}})
         self.assertEqual(denied.code, 500)
         self.assertIn("--egress", denied.json["message"])
         at = f"{API}/validatingwebhookconfigurations"
-        self.assertEqual(self.call("DELETE", f"{at}/judge").code, 200)
-        made = self.call("POST", MAPS, {"metadata": {"name": "now"}})
-        self.assertEqual(made.code, 201)
+        self.assertEqual(self.call("DELETE", f"{at}/check").code, 200)
+        created = self.call("POST", MAPS, {"metadata": {"name": "now"}})
+        self.assertEqual(created.code, 201)
 
 
 if __name__ == "__main__":

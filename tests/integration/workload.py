@@ -95,13 +95,13 @@ class LoadClient(threading.Thread):
     def record(self, op, reply, outcomes):
         op.outcome = outcomes.get(reply.code)
         if op.outcome is None:
-            raise Violation(f"{op}: unexpected answer {reply.code} {reply.text}")
+            raise Violation(f"{op}: unexpected response {reply.code} {reply.text}")
         if op.outcome == "ok" and op.kind != "delete":
             op.revision = reply.revision
             if op.kind == "read":
                 op.value = reply.json["data"]["v"]
             elif reply.json["data"]["v"] != op.value:
-                raise Violation(f"{op}: answered {reply.text}")
+                raise Violation(f"{op}: the response is {reply.text}")
             self.known[op.key] = (op.value, op.revision)
         self.load.ops.append(op)
         return True
@@ -140,7 +140,7 @@ class LoadClient(threading.Thread):
         if reply is None:
             return False
         if reply.code != 200:
-            raise Violation(f"{op}: unexpected answer {reply.code} {reply.text}")
+            raise Violation(f"{op}: unexpected response {reply.code} {reply.text}")
         revision = reply.revision
         items = {i["metadata"]["name"]: i for i in reply.json["items"]}
         for key in self.load.keys:
@@ -149,7 +149,7 @@ class LoadClient(threading.Thread):
                 seen.value = items[key]["data"]["v"]
                 seen.revision = int(items[key]["metadata"]["resourceVersion"])
                 if seen.revision > revision:
-                    raise Violation(f"a list at revision {revision} holds {items[key]}")
+                    raise Violation(f"a list at revision {revision} contains {items[key]}")
             self.load.ops.append(seen)
         self.load.lists.append((op.start, op.end, revision))
         return True

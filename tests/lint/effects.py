@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""No field of a kind is accepted, ignored and not mentioned.
+"""Checks that no field of a kind is accepted and silently ignored.
 
-For each field of the schemas (model/*.json) that users write there is one of: code that reads
-it, a row in a warnings table (model/kinds/AREA/hooks.c; for pod specs model/object/warnings.c), or
-a reason below why there is nothing to do.
-Code reads a field when a source that may act on it has both the field's name and
-that of the field it stands in among its strings; of an enumeration all values but one (what happens
-otherwise) must stand there as well. docs/guides/containers/containers.md names each row, and nothing that works.
+Each field that users write needs one of the following: code that reads it, a row in a warnings
+table (model/kinds/AREA/hooks.c, or model/object/warnings.c for pod specs), or an entry below that
+explains why nothing has to be done. A source file counts as reading a field if its strings contain
+the names of both the field and its parent and, for an enum, all values except one. The containers
+guide must list each warning and no field that works.
 
-Usage: effects.py [ROOT]. Prints a line per field without effect; the exit code says if there was
-one.
+Usage: effects.py [ROOT]. Prints one line per finding and exits with 1 if there is any.
 """
 import glob
 import json
@@ -26,7 +24,8 @@ READERS = {
          "reconciler/provider",
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "api/auth", "api/routes", "api/serve",
-         "model/kinds/core/pod_account", "model/kinds/core/quota_usage", "model/kinds/storage/volume",
+         "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
+         "model/kinds/storage/volume",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
 }  # fmt: skip
 # Maps a code fragment to the name of the parent field that it accesses.
@@ -36,11 +35,11 @@ ACCESSORS = {
     "->spec": "containers",
     "->taints": "taints",
     "].spec": "containers",
-    "collect_part(": "volumes",
+    "collect_source(": "volumes",
     "resource_field(": "resourceFieldRef",
     "address_set_add_block(": "ipBlock",
-    "probe_aim_http(": "httpGet",
-    "probe_aim_tcp(": "tcpSocket",
+    "probe_init_http(": "httpGet",
+    "probe_init_tcp(": "tcpSocket",
     "hook_find(": "lifecycle",
     "hook_sleep_ms(": "postStart",
     "hook_start(": "preStop",
@@ -48,7 +47,7 @@ ACCESSORS = {
     "affinity_allows(": "affinity",
     "filter->namespaces": "webhooks",
     "filter->objects": "matchConstraints",
-    "filter->is_open": "matchResources",
+    "filter->matches_by_default": "matchResources",
     "filter->rules": "rules",
     "filter->excluded": "resourceRules",
 }
@@ -57,74 +56,74 @@ SAME_AS = {"PodSpec.initContainers", "PodSpec.ephemeralContainers"}
 # Data that is stored for external clients and users to read. Whole kinds come first.
 FOR_CLIENTS = {
     "Event": "informational, for users",
-    "APIService": "a part of the API that another server has; programs look for it",
-    "CertificateSigningRequest": "signers, programs of users', read what is asked for",
+    "APIService": "read by clients of aggregated APIs",
+    "CertificateSigningRequest": "read by external signers",
     "HorizontalPodAutoscaler": "a warning reports that nothing is scaled",
-    "CustomResourceDefinition": "model/crd/crd.c and schema_*.c read all of it that counts",
-    "Ingress": "an ingress controller, a program of its own, follows it",
+    "CustomResourceDefinition": "read generically by model/crd/",
+    "Ingress": "read by an external ingress controller",
     "IngressClass": "likewise",
-    "PodTemplate": "for programs that make pods",
+    "PodTemplate": "for clients that create pods",
     "ControllerRevision": "its owner reads back what it wrote",
     "Endpoints": "a copy of the EndpointSlices for older clients",
     "EndpointSlice.endpoints.deprecatedTopology": "deprecated form of nodeName and zone",
-    "EndpointSlice.endpoints.hints": "for programs that lead traffic by zones",
-    "EndpointSlice.endpoints.conditions.serving": "for programs that use those that end",
+    "EndpointSlice.endpoints.hints": "for topology-aware proxies",
+    "EndpointSlice.endpoints.conditions.serving": "for proxies that use terminating endpoints",
     "EndpointSlice.endpoints.conditions.terminating": "likewise",
     "EndpointSlice.endpoints.nodeName": "informational, for users",
     "EndpointSlice.endpoints.targetRef": "informational, for users",
-    "EndpointSlice.endpoints.zone": "for programs that lead traffic by zones",
-    "Lease": "an agreement among those who write it",
-    "SelfSubjectAccessReview": "a question, not stored",
-    "Approval": "a question to people, who read what is to be decided",
-    "Task": "work for programs and people, who read what is to be done",
-    "SubjectAccessReview": "a question, not stored",
-    "LocalSubjectAccessReview": "a question, not stored",
+    "EndpointSlice.endpoints.zone": "for topology-aware proxies",
+    "Lease": "coordination between its clients",
+    "SelfSubjectAccessReview": "a review request, not stored",
+    "Approval": "read by the approver",
+    "Task": "read by workers",
+    "SubjectAccessReview": "a review request, not stored",
+    "LocalSubjectAccessReview": "a review request, not stored",
     "Node.spec.externalID": "unused since 2018",
     "Node.spec.providerID": "for the cloud provider's controllers",
 }
 # Fields that are satisfied without any code acting on them.
 SATISFIED = {
-    "MutatingWebhookConfiguration.webhooks.sideEffects": "only what a dry run may ask is allowed",
+    "MutatingWebhookConfiguration.webhooks.sideEffects": "must allow dry runs",
     "ValidatingWebhookConfiguration.webhooks.sideEffects": "likewise",
-    "ValidatingAdmissionPolicyBinding.spec.paramRef.selector": "a rule refuses it",
-    "ServerPool.spec.additionalLocations": "given to a Server as it is",
-    "ServerPool.spec.server.driftPolicy": "given to a Server as it is",
-    "ServerPool.spec.records": "given to a DNSRecordSet as it is",
+    "ValidatingAdmissionPolicyBinding.spec.paramRef.selector": "validation rejects it",
+    "ServerPool.spec.additionalLocations": "copied to a Server",
+    "ServerPool.spec.server.driftPolicy": "copied to a Server",
+    "ServerPool.spec.records": "copied to a DNSRecordSet",
     "Provider.spec.secrets.key": "the effector reads it in the stored spelling, as entry",
-    "Stack.spec.attempt": "a changed spec is tried, whatever has changed",
+    "Stack.spec.attempt": "any change of the spec causes a retry",
     "Placement.spec.kinds": "compared with those of model/kinds/site/placed.c",
-    "PodSpec.enableServiceLinks": "no variables are made of Services",
-    "PodSpec.containers.volumeMounts.recursiveReadOnly": "only Enabled asks for more",
-    "PodSpec.dnsPolicy": "Default is what is left when the others are not meant",
+    "PodSpec.enableServiceLinks": "no Service variables are created",
+    "PodSpec.containers.volumeMounts.recursiveReadOnly": "only Enabled needs an action",
+    "PodSpec.dnsPolicy": "Default is the fallback",
     "PodSpec.serviceAccount": "the older name of serviceAccountName",
     "PodSpec.tolerations.effect": "compared with the taint's",
-    "PersistentVolume.spec.nodeAffinity": "a rule allows the one form that is understood",
-    "StorageClass.volumeBindingMode": "only Immediate asks for more",
-    "PersistentVolume.spec.claimRef.fieldPath": "a claim is meant as a whole",
+    "PersistentVolume.spec.nodeAffinity": "validation allows only the supported form",
+    "StorageClass.volumeBindingMode": "only Immediate needs an action",
+    "PersistentVolume.spec.claimRef.fieldPath": "always refers to the whole claim",
     "PersistentVolume.spec.claimRef.resourceVersion": "the uid identifies the claim",
     "CronJob.spec.jobTemplate.spec": "becomes that of a Job",
     "RuntimeClass.scheduling.tolerations": "they become those of the pod",
     "Node.spec.taints.value": "compared as part of the taint",
-    "PodSpec.securityContext.fsGroupChangePolicy": "volumes are new: both ways are the same",
-    "ConfigMap.immutable": "a rule of its kind refuses changes",
-    "Secret.immutable": "a rule of its kind refuses changes",
+    "PodSpec.securityContext.fsGroupChangePolicy": "equivalent for new volumes",
+    "ConfigMap.immutable": "validation rejects changes",
+    "Secret.immutable": "validation rejects changes",
     "Secret.stringData": "becomes data when it is written",
-    "RoleBinding.subjects.apiGroup": "a rule of its kind allows the one that is meant",
-    "RoleBinding.roleRef.apiGroup": "a rule of its kind allows the one that is meant",
-    "ClusterRoleBinding.subjects.apiGroup": "a rule of its kind allows the one that is meant",
-    "ClusterRoleBinding.roleRef.apiGroup": "a rule of its kind allows the one that is meant",
-    "DNSRecordSet.spec.type": "the library that writes the messages knows each",
-    "EndpointSlice.addressType": "only IPv4 is led anywhere; others are there for other programs",
-    "Service.spec.allocateLoadBalancerNodePorts": "only false asks for more",
-    "Service.spec.externalTrafficPolicy": "only Local asks for more",
-    "Service.spec.internalTrafficPolicy": "only Local asks for more",
-    "Service.spec.ipFamilyPolicy": "only RequireDualStack asks for more",
-    "Service.spec.sessionAffinityConfig": "a client stays for as long as the endpoints do",
+    "RoleBinding.subjects.apiGroup": "validation allows only one value",
+    "RoleBinding.roleRef.apiGroup": "validation allows only one value",
+    "ClusterRoleBinding.subjects.apiGroup": "validation allows only one value",
+    "ClusterRoleBinding.roleRef.apiGroup": "validation allows only one value",
+    "DNSRecordSet.spec.type": "the DNS library handles every type",
+    "EndpointSlice.addressType": "only IPv4 is routed; the rest is for clients",
+    "Service.spec.allocateLoadBalancerNodePorts": "only false needs an action",
+    "Service.spec.externalTrafficPolicy": "only Local needs an action",
+    "Service.spec.internalTrafficPolicy": "only Local needs an action",
+    "Service.spec.ipFamilyPolicy": "only RequireDualStack needs an action",
+    "Service.spec.sessionAffinityConfig": "affinity lasts as long as the endpoints",
     "fieldRef.apiVersion": "there is one version of a pod's fields",
 }
 # Fields that have a warning although the code reads them, or reads another field of the same name.
 READ_WITHOUT_EFFECT = {
-    "PodSpec.securityContext.seLinuxOptions.level": "held to where the node has SELinux",
+    "PodSpec.securityContext.seLinuxOptions.level": "enforced only on nodes with SELinux",
     "PodSpec.containers.securityContext.seLinuxOptions.level": "likewise",
     "PodSpec.affinity": "read only to match ResourceQuota scopes",
     "PodSpec.priorityClassName": "likewise",
@@ -235,7 +234,8 @@ class Effects:
         found = []
         for path, value in self.warnings.items():
             parent, name = path.split(".")[-2:]
-            if value == "NULL" and path.startswith("PodSpec.") and path not in READ_WITHOUT_EFFECT and any(
+            is_checked = path.startswith("PodSpec.") and path not in READ_WITHOUT_EFFECT
+            if value == "NULL" and is_checked and any(
                 name in words and (parent in words or parent == "PodSpec")
                 for words in self.words["PodSpec"]
             ):  # fmt: skip
@@ -257,7 +257,8 @@ class Effects:
         with open(f"{self.root}/{KINDS_PAGE}", encoding="utf-8") as handle:
             listed = set(re.findall(r"\w+", handle.read().partition("## Kinds")[2]))
         found += [f"{kind}: {KINDS_PAGE} does not name it" for kind in self.kinds.keys() - listed]
-        return found + [f"{name}: {PAGE} names it" for name in sorted((documented & fields) - with_row)]
+        return found + [f"{name}: {PAGE} names it"
+                        for name in sorted((documented & fields) - with_row)]
 
 
 def main():

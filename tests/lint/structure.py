@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""The structural rules of the house: sizes, include direction, cycles, banned calls, globals, and
-that documents point at what is there.
+"""Checks the structural rules: size limits, layering, banned calls, globals, vocabulary and links.
 
-Usage: structure.py [ROOT]. Prints file:line: rule: text per finding; the exit code says if there
-was one. There is no list of exceptions, on purpose.
+Usage: structure.py [ROOT]. Prints "file:line: rule: text" for each finding and exits with 1 if
+there is any. There is deliberately no list of exceptions.
 """
 import collections
 import os
@@ -41,7 +40,7 @@ UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 
 
 class Tree:
-    """The sources under a root and what was found in them."""
+    """The sources under a root and the findings in them."""
 
     def __init__(self, root):
         self.root = root
@@ -76,7 +75,7 @@ def files_of(root):
 
 
 def folder_of(tree, path):
-    """The layer a file belongs to, None when no layer names it."""
+    """Returns the library that a file belongs to, or None."""
     folder = os.path.dirname(path)
     while folder:
         if folder in tree.layers:
@@ -117,7 +116,7 @@ def check_includes(tree, path, text):
 
 
 def check_cycles(tree):
-    """Depth first over the include graph; a file met again on the way down closes a cycle."""
+    """Finds include cycles with a depth-first search."""
     done = set()
 
     def walk(path, trail):
@@ -144,7 +143,7 @@ def check_calls(tree, path, tokens):
         if token.text in BANNED:
             tree.report(path, token.line, "banned-call", token.text)
         elif token.text == "yyjson_mut_arr_iter_remove" and not path.startswith("lib/json/"):
-            tree.report(path, token.line, "banned-call", "it skips an item: tt_json_remove_item")
+            tree.report(path, token.line, "banned-call", "skips items: use tt_json_remove_item")
         elif token.text in ALLOCATION and not in_base:
             tree.report(path, token.line, "banned-call", f"{token.text}: use base/mem.h")
         elif token.text in CLOCK and not in_base and not in_tests:
@@ -152,12 +151,12 @@ def check_calls(tree, path, tokens):
 
 
 def callbacks_of(tokens):
-    """Names that are passed on rather than called: a library may dictate their parameters."""
+    """Returns the names used as callbacks, whose parameters a library may dictate."""
     return {t.text for t, after in zip(tokens, tokens[1:]) if after.text in (",", ")", ";", "}")}
 
 
 def check_pointers(tree, path, tokens):
-    """Function pointers are our own interfaces: their parameters count."""
+    """Applies the parameter limit to function pointer types."""
     for index in range(len(tokens) - 4):
         if [t.text for t in tokens[index : index + 2]] != ["(", "*"]:
             continue
@@ -189,7 +188,7 @@ def check_functions(tree, path, functions, callbacks):
 
 
 def check_globals(tree, path, outside):
-    """Variables at file scope must be const; base/ has the log's level, tests are free."""
+    """Checks that file-scope variables are const, except in base/ (the log level) and tests."""
     if path.startswith(("base/", "tests/")):
         return
     statement = []

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "tests/sim/sim_check.h"
 #include "tests/sim/sim_conduct.h"
 
 static uint64_t mix(uint64_t hash, uint64_t value)

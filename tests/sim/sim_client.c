@@ -8,6 +8,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/sim_check.h"
+
 enum { OPS_PER_BURST = 64, TRIES_MAX = 4, TIMEOUT_MS = 3000, TIMEOUT_MS_LONG = 40000 };
 enum { RESPONSE_CHECK_MS = 5000, RESPONSE_MS_MAX = 60000 };
 
@@ -253,7 +255,7 @@ static void propose_done(struct tt_propose_op *propose)
         check_written(sim, op);
         sim->clients->write_succeeded[server->slot] = true;
     } else if (propose->code == TT_EBADREQUEST || propose->code == TT_EINTERNAL) {
-        sim_fail(sim, SIM_NO_BUG_TOLD, "a write failed with %s", tt_err_name(propose->code));
+        sim_fail(sim, SIM_NO_INTERNAL_ERROR, "a write failed with %s", tt_err_name(propose->code));
     } else if (propose->code == TT_ETIMEOUT) {
         sim->unknown_count += op->use == USE_WRITE;
         retry_or_abandon(sim, op);

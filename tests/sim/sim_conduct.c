@@ -11,6 +11,8 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/sim_check.h"
+
 struct candidate {
     uint64_t id;                         /* server ID, because slots are reused */
     uint64_t candidacy_term;             /* term of its current candidacy, or 0 */

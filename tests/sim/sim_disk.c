@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/sim_check.h"
 #include "tests/sim/sim_conduct.h"
 
 static void shadow_truncate(struct sim_shadow *shadow, uint64_t from)

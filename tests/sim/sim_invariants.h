@@ -34,10 +34,10 @@
     X(REFUSED, "a rejected write is not applied")                                                  \
     X(FRESH, "a read is not stale")                                                                \
     X(ANSWERED, "every request gets a response")                                                   \
-    X(NO_BUG_TOLD, "no response reports an internal error")                                        \
+    X(NO_INTERNAL_ERROR, "no response reports an internal error")                                  \
     X(STAYS_UP, "a server stops itself only after a disk failure")                                 \
     X(FORGETFUL, "a member that lost acknowledged state exits")                                    \
-    X(END_TOLD, "loss of leadership is reported")                                                  \
+    X(LOSS_REPORTED, "loss of leadership is reported")                                             \
     X(STATUS, "the status names the leader")                                                       \
     X(PROGRESS, "the cluster makes progress after healing")                                        \
     X(ALIVE, "the process does not crash")

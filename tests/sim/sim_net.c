@@ -1,7 +1,7 @@
 /* The simulated network between servers. Frames can be dropped, delayed, duplicated or reordered,
  * and links are cut per direction. Forwarded commands are never duplicated, because the real
  * transport never delivers them twice. */
-#include "tests/sim/sim.h"
+#include "tests/sim/sim_check.h"
 
 static void deliver(struct sim *sim, struct sim_event *event)
 {

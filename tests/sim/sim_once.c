@@ -3,7 +3,7 @@
  * and must never appear if the write was definitely rejected. */
 #include <inttypes.h>
 
-#include "tests/sim/sim.h"
+#include "tests/sim/sim_check.h"
 
 struct sim_write {
     uint64_t revision; /* in the history; 0 if not applied */

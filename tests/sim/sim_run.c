@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "tests/sim/sim_check.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_nemesis.h"
 

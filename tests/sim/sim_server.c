@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/sim_check.h"
 #include "tests/sim/sim_client.h"
 #include "tests/sim/sim_conduct.h"
 
@@ -136,7 +137,7 @@ static void on_leadership_gained(struct tt_leadership_listener *listener, uint64
     struct sim_server *server = TT_CONTAINER_OF(listener, struct sim_server, leadership);
     sim_trace(server->sim, "%s leading %" PRIu64, server->name, term);
     if (server->reported_term != 0) {
-        sim_fail(server->sim, SIM_END_TOLD,
+        sim_fail(server->sim, SIM_LOSS_REPORTED,
                  "%s reports leadership in term %" PRIu64
                  " without reporting the end of term %" PRIu64,
                  server->name, term, server->reported_term);
@@ -318,8 +319,9 @@ void sim_server_stop(struct sim_server *server, uint64_t restart_after_ms)
     sim_trace(server->sim, "%s stops", server->name);
     replica_core_stop(&server->core);
     if (server->reported_term != 0) {
-        sim_fail(server->sim, SIM_END_TOLD, "%s stops without reporting the end of term %" PRIu64,
-                 server->name, server->reported_term);
+        sim_fail(server->sim, SIM_LOSS_REPORTED,
+                 "%s stops without reporting the end of term %" PRIu64, server->name,
+                 server->reported_term);
     }
     (void)tt_mailbox_drain(server->api_box);
     drop(server);

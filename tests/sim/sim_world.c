@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "tests/sim/sim.h"
+#include "tests/sim/sim_check.h"
 
 void sim_fail(struct sim *sim, enum sim_invariant violated, const char *fmt, ...)
 {

@@ -1,5 +1,5 @@
 /* Golden file tests. In a folder under tests/golden, NAME.json is the input and NAME.txt is the
- * expected output.
+ * expected output. Run a test with TT_GOLDEN_UPDATE=1 to regenerate its NAME.txt files.
  *
  * Ownership: the caller owns the returned documents.
  * Thread: single-threaded.
@@ -10,6 +10,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 #include <yyjson.h>
@@ -45,10 +46,23 @@ static inline yyjson_doc *golden_json(const char *folder, const char *name)
     return doc;
 }
 
+static inline void golden_write(const char *folder, const char *name, struct tt_str text)
+{
+    char path[GOLDEN_PATH_SIZE];
+    (void)snprintf(path, sizeof path, "tests/golden/%s/%s.txt", folder, name);
+    FILE *file = fopen(path, "we");
+    assert_non_null(file);
+    assert_true(fprintf(file, "%.*s", TT_STR_ARG(text)) >= 0);
+    assert_int_equal(fclose(file), 0);
+}
+
 /* Asserts that `text` equals NAME.txt, and shows the first differing line otherwise. */
 static inline void golden_assert(const char *folder, const char *name, const struct tt_buf *text)
 {
     struct tt_buf file;
+    if (getenv("TT_GOLDEN_UPDATE")) {
+        golden_write(folder, name, tt_buf_view(text));
+    }
     golden_read(folder, name, ".txt", &file);
     struct tt_str got = tt_buf_view(text), expected = tt_buf_view(&file);
     struct tt_str got_line = TT_STR_NONE, expected_line = TT_STR_NONE;

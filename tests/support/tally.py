@@ -33,7 +33,8 @@ def count_test(test):
     if test.get("status") == "run":
         return (passed if passed or skipped else 1), 0, skipped
     note = test.find("skipped")
-    if test.get("status") == "disabled" or (note is not None and "SKIP_" in note.get("message", "")):
+    is_skipped = note is not None and "SKIP_" in note.get("message", "")
+    if test.get("status") == "disabled" or is_skipped:
         return 0, 0, max(skipped, 1)
     return passed, max(failed, 1), skipped
 

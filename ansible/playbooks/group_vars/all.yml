@@ -1,8 +1,7 @@
 ---
-# What follows from the inventory, for each host as seen by all others. Settings belong into the inventory; their
-# defaults are here and in roles/*/defaults.
+# Variables derived from the inventory. Put settings in the inventory; defaults are here and in roles/*/defaults.
 
-# Where others reach a host: tutti_address where that is not what Ansible connects to. Numeric, since it is listened on.
+# The IP address that the host listens on. Set tutti_address if it differs from the address Ansible connects to.
 tutti_ip: "{{ tutti_address | default(ansible_host | default(inventory_hostname)) }}"
 tutti_netloc: "{{ '[' ~ tutti_ip ~ ']' if ':' in tutti_ip else tutti_ip }}"
 tutti_api: "{{ tutti_netloc }}:{{ tutti_api_port | default(6443) }}"
@@ -12,12 +11,12 @@ tutti_server_urls: "{{ groups['tutti_servers'] | map('extract', hostvars, 'tutti
 # Conditions that stop a run before any change, keyed by tutti_todo entry (roles/server/tasks/inspect.yml).
 tutti_blockers:
   unreachable: cannot be reached
-  address: "does not have the address {{ tutti_ip }}, at which others would look for it (tutti_address)"
-  name: is at an address where a host of another name was installed (names are for ever; playbooks/uninstall.yml frees it)
+  address: "does not have the address {{ tutti_ip }}, which other hosts use to reach it (tutti_address)"
+  name: is at an address where a host of another name was installed (names are immutable; playbooks/uninstall.yml frees it)
   disk: has less than 512 MiB of disk left
 tutti_blocker: "{{ tutti_todo | default([]) | map('extract', tutti_blockers) | select('defined') | join(' and ') }}"
 
-# Paths are meant from where ansible-playbook was started; Ansible itself would look beside its playbooks.
+# Relative paths are resolved from the working directory, not from the playbook directory.
 tutti_started_in: "{{ lookup('ansible.builtin.env', 'PWD') }}"
 
 # The administrator's credentials, on the control machine only.
@@ -34,14 +33,14 @@ tutti_as_admin: >-
 tutti_as_self: tuttictl --kubeconfig /etc/tutti/node.kubeconfig --request-timeout 10
 
 tutti_deb: /var/cache/tutti.deb
-# A backup on its way to the control machine: where only root writes.
+# Staging path for a backup before it is fetched; writable only by root.
 tutti_staged_backup: /var/cache/tutti.backup
-# What a server is restored from, until that is done.
+# The backup being restored; exists until the restore completes.
 tutti_restoring: /var/lib/tutti/restoring.backup
 tutti_backup_file: "{{ [tutti_started_in, tutti_backup] | path_join }}"
 tutti_backup_sum: "{{ lookup('ansible.builtin.pipe', 'sha1sum <' ~ tutti_backup_file | quote) | split | first }}"
 tutti_package_file: "{{ [tutti_started_in, tutti_package] | path_join }}"
 tutti_deb_sum: "{{ lookup('ansible.builtin.pipe', 'sha1sum <' ~ tutti_package_file | quote) | split | first }}"
 tutti_pki: /var/lib/tutti/pki
-# Servers whose data is given up: names, separated by commas.
+# Comma-separated names of the servers whose data is discarded.
 tutti_replaced: "{{ (tutti_replace | default('')).split(',') | map('trim') | select | list }}"

@@ -1,4 +1,4 @@
 ---
-# Nothing on the control machine needs root. An `ansible_become: true` for all hosts counts there, too, and more than a
-# task's `become: false`: the administrator's credentials would be root's, or sudo would ask for a password.
+# The control machine does not need root. An inventory-wide `ansible_become: true` would override a task's `become:
+# false`, so root would own the administrator's credentials, or sudo would prompt for a password.
 ansible_become: false

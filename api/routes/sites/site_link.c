@@ -108,8 +108,6 @@ static void proxy_request_free(struct proxy_request *req)
     tt_free(req);
 }
 
-/* ---- routing between workers ---- */
-
 static void visit(struct tt_msg *msg);
 
 static int post_to(struct tt_api_worker *worker, struct proxy_request *req)
@@ -713,8 +711,6 @@ static int handle_response(struct api_request *rq, struct tt_err *err)
     api_respond_json(rq, 200, TT_STR("{}"));
     return TT_OK;
 }
-
-/* ---- feature ---- */
 
 static int open_links(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {

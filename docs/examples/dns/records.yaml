@@ -1,7 +1,7 @@
 # Two records of a zone. tutti queries the name server every 30 seconds and reverts manual changes.
 #
-# Updates are signed with the key in the Secret zone-key (keyname, secret, and algorithm if it is not
-# hmac-sha256), which ./run makes from BIND's own key file.
+# Updates are signed with the key in the Secret zone-key (keyname, secret, and algorithm if it is
+# not hmac-sha256), which ./run creates from BIND's own key file.
 apiVersion: dns.tutti.dev/v1
 kind: DNSRecordSet
 metadata:

@@ -125,19 +125,19 @@ class Shop:
         self.change(name, {"metadata": {"annotations": {"restartedAt": str(time.time_ns())}}})
 
 
-def tell(text):
+def print_step(text):
     print(f"\n== {text}", flush=True)
 
 
 def main():
-    tell("starting three servers and two nodes, and applying the manifests")
+    print_step("starting three servers and two nodes, and applying the manifests")
     with Shop() as shop:
         wait_for("the pages", lambda: shop.shows("The shop"), 60)
         shop.fetch("/cgi-bin/order", body=b"a pot of tea")
-        tell("ordered a pot of tea on n1; this is the page on n2")
+        print_step("ordered a pot of tea on n1; this is the page on n2")
         print(shop.page("n2"))
         print(shop.ctl.ok("get", "pods", "-o", "wide"))
-        tell("replacing the web pods and killing the leader")
+        print_step("replacing the web pods and killing the leader")
         old = set(shop.pods("web"))
         with Visitor(shop) as visitor:
             shop.replace("web")
@@ -145,10 +145,11 @@ def main():
             shop.cluster.leader().kill()
             wait_for("only new pods", lambda: shop.is_rolled_out("web")
                      and not old & set(shop.pods("web")), 60)  # fmt: skip
-        print(f"requests during the rollout: {visitor.succeeded} succeeded, {len(visitor.failed)} failed")
+        print(f"requests during the rollout: {visitor.succeeded} succeeded, "
+              f"{len(visitor.failed)} failed")
         print(shop.ctl.ok("get", "pods", "-o", "wide"))
         if sys.stdin.isatty():
-            tell("explore the cluster from another terminal; press Enter to stop it")
+            print_step("explore the cluster from another terminal; press Enter to stop it")
             print(f"sudo nsenter --net=/proc/{os.getpid()}/ns/net "
                   f"env KUBECONFIG={shop.ctl.kubeconfig} PATH={shop.cluster.build}:$PATH bash")
             input()

@@ -17,7 +17,7 @@ spec:
       apiVersion: dns.tutti.dev/v1
       kind: DNSRecordSet
       spec:
-        zone: example.test # cannot be changed, so it is no parameter
+        zone: example.test # immutable, so not a parameter
         name: shop
         type: A
         server: ${parameters.nameServer}
@@ -51,7 +51,7 @@ spec:
         template:
           metadata:
             labels: {app: shop}
-            annotations: {greeting: "${parameters.greeting}"} # another greeting rolls it out
+            annotations: {greeting: "${parameters.greeting}"} # a change triggers a rollout
           spec:
             hostNetwork: true
             terminationGracePeriodSeconds: 2
@@ -63,7 +63,8 @@ spec:
               - /bin/sh
               - -ec
               - |
-                greeting=$(printf 'GET greeting\r\nQUIT\r\n' | nc "$DATABASE" 6379 | tr -d '\r' | sed -n 2p)
+                greeting=$(printf 'GET greeting\r\nQUIT\r\n' | nc "$DATABASE" 6379 |
+                  tr -d '\r' | sed -n 2p)
                 test -n "$greeting"
                 mkdir -p /www
                 echo "The shop is $greeting" >/www/index.html
@@ -101,7 +102,7 @@ spec:
       spec:
         servers: {matchLabels: {part: database}}
         ports: [22, 6379]
-        from: [10.177.0.1] # this machine, as those that netns makes see it
+        from: [10.177.0.1] # the host's address on the netns provider's bridge
   - name: key
     object:
       apiVersion: v1

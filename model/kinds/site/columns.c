@@ -13,6 +13,6 @@ static void last_heartbeat(struct cell *cell)
 }
 
 const struct cell_rendering kinds_cells_site[] = {
-    {"#sitesHeard", last_heartbeat},
+    {"#lastHeartbeat", last_heartbeat},
     {.name = NULL},
 };

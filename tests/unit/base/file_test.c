@@ -263,7 +263,7 @@ static void tree_removal_does_not_cross_mounts(void **state)
     /* On the same file system. */
     assert_int_equal(mount(kept, mount_point, NULL, MS_BIND, NULL), 0);
     assert_int_equal(tt_dir_remove_tree(path, &err), TT_EBUSY);
-    assert_non_null(strstr(tt_err_cause(&err), "mounted on place"));
+    assert_non_null(strstr(tt_err_cause(&err), "place is a mount point"));
     assert_int_equal(tt_dir_remove_tree(mount_point, NULL), TT_EBUSY);
     assert_int_equal(entry_count(kept), 1);
     assert_int_equal(umount2(mount_point, 0), 0);

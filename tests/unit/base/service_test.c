@@ -49,7 +49,7 @@ static void without_a_manager_nothing_happens(void **state)
     (void)state;
     assert_int_equal(unsetenv("NOTIFY_SOCKET"), 0);
     tt_service_notify("READY=1");
-    assert_int_equal(setenv("NOTIFY_SOCKET", "/tmp/tutti-nobody-listens", 1), 0);
+    assert_int_equal(setenv("NOTIFY_SOCKET", "/tmp/tutti-no-listener", 1), 0);
     tt_service_notify("READY=1");
 }
 

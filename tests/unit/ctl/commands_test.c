@@ -79,9 +79,9 @@ static void former_option_names_are_accepted(void **state)
 {
     (void)state;
     assert_fails("undo shop --to x", TT_EBADREQUEST, "--to-revision:");
-    assert_fails("kubeconfig --embed=x", TT_EBADREQUEST, "--embed-certs takes");
-    assert_fails("workflow test f --answer", TT_EBADREQUEST, "--mock needs");
-    assert_fails("workflow test f -a", TT_EBADREQUEST, "--mock needs");
+    assert_fails("kubeconfig --embed=x", TT_EBADREQUEST, "--embed-certs must be true or false");
+    assert_fails("workflow test f --answer", TT_EBADREQUEST, "--mock requires a value");
+    assert_fails("workflow test f -a", TT_EBADREQUEST, "--mock requires a value");
 }
 
 static void the_argument_count_is_checked_before_connecting(void **state)

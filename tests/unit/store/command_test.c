@@ -167,7 +167,7 @@ static void decoders_agree_on_damaged_commands(void **state)
 {
     struct decoders *decoders = *state;
     struct workload w = {.key_space = 100};
-    tt_rng_seed(&w.rng, test_seed("damaged_commands_are_understood_alike_or_left"));
+    tt_rng_seed(&w.rng, test_seed("decoders_agree_on_damaged_commands"));
     struct tt_store *store = tt_store_new();
     uint64_t index = 0;
     test_raise(store, &index);
@@ -228,7 +228,7 @@ static void decoders_agree_on_random_messages(void **state)
 {
     struct decoders *decoders = *state;
     struct tt_rng rng;
-    tt_rng_seed(&rng, test_seed("random_messages_are_understood_alike_or_left"));
+    tt_rng_seed(&rng, test_seed("decoders_agree_on_random_messages"));
     for (int i = 0; i < ROUNDS * MUTATIONS; i++) {
         uint8_t bytes[2048] = {TT_WIRE_TAG(1, TT_WIRE_FIXED64), (uint8_t)i};
         size_t size = 9 + random_fields(&rng, bytes + 9, sizeof bytes - 9, 4);

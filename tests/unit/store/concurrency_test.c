@@ -173,7 +173,7 @@ static void write_batch(struct shared *shared, struct tt_rng *rng, uint64_t *ind
 static void readers_see_consistent_versions_during_writes(void **state)
 {
     (void)state;
-    uint64_t seed = test_seed("readers_see_consistent_versions");
+    uint64_t seed = test_seed("readers_see_consistent_versions_during_writes");
     struct shared shared = {.store = tt_store_new(), .reclaimer = {.offload = enqueue_dead}};
     struct reader readers[READERS] = {0};
     struct tt_rng rng;

@@ -143,7 +143,7 @@ static void cold_storage_does_not_change_the_state(void **state)
 {
     (void)state;
     struct workload w = {.key_space = 3000, .time_ms = 1000};
-    tt_rng_seed(&w.rng, test_seed("where_values_lie_changes_nothing"));
+    tt_rng_seed(&w.rng, test_seed("cold_storage_does_not_change_the_state"));
     struct tt_rng other;
     tt_rng_seed(&other, tt_rng_u64(&w.rng));
     struct tt_store *warm = tt_store_new();

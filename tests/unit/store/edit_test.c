@@ -50,7 +50,7 @@ static void edits_match_puts_in_a_fraction_of_the_bytes(void **state)
 {
     (void)state;
     struct tt_rng rng;
-    tt_rng_seed(&rng, test_seed("edits_do_what_puts_do"));
+    tt_rng_seed(&rng, test_seed("edits_match_puts_in_a_fraction_of_the_bytes"));
     struct tt_store *by_puts = tt_store_new(), *by_edits = tt_store_new();
     struct row *rows = tt_xcalloc(KEYS, sizeof *rows);
     uint64_t indexes[2] = {0}, put_size = 0, edit_size = 0;

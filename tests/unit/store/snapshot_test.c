@@ -123,7 +123,7 @@ static void flipped_bits_are_rejected(void **state)
 {
     struct fixture *f = *state;
     struct tt_rng rng;
-    tt_rng_seed(&rng, test_seed("flipped_bits_are_refused"));
+    tt_rng_seed(&rng, test_seed("flipped_bits_are_rejected"));
     for (unsigned i = 0; i < 300; i++) {
         size_t at = tt_rng_below(&rng, f->stream.len);
         char mask = (char)(1 << tt_rng_below(&rng, 8));

@@ -1,5 +1,5 @@
 ---
-# More options of `tuttid agent`, by their names: {node-labels: "zone=a", runtime-endpoint: "unix:///…"}.
+# Additional `tuttid agent` options: {node-labels: "zone=a", runtime-endpoint: "unix:///…"}.
 tutti_agent_options: {}
-# Installs Debian's containerd where there is none. False: another CRI runtime is there, see tutti_agent_options.
+# Installs Debian's containerd if it is missing. Set to false to use another CRI runtime; see tutti_agent_options.
 tutti_containerd: true

@@ -14,13 +14,13 @@
     DEBIAN_FRONTEND: noninteractive
   when: tutti_containerd | bool
 
-- name: Get its certificate
+- name: Get the node certificate
   when:
     - "'certificate' in tutti_todo"
     - not ansible_check_mode
   block:
-    # The cluster does without one of its servers, and so does a new node.
-    - name: Find a server that answers
+    # A node can join while one server is down.
+    - name: Find a reachable server
       ansible.builtin.shell:
         cmd: |
           {% for name in groups['tutti_servers'] %}
@@ -51,7 +51,7 @@
     - name: Check that the join succeeded
       ansible.builtin.assert:
         that: tutti_joined.rc == 0
-        fail_msg: "{{ tutti_joined.stderr | default('no answer') }}"
+        fail_msg: "{{ tutti_joined.stderr | default('no response') }}"
         quiet: true
 
 - name: Write the configuration

@@ -1,3 +1,3 @@
 ---
-# More options of `tuttid server`, by their names: {log-level: debug}.
+# Additional `tuttid server` options: {log-level: debug}.
 tutti_server_options: {}

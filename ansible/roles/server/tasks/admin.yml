@@ -17,5 +17,5 @@
 - name: Check the exit code
   ansible.builtin.assert:
     that: tutti_answer.rc in tutti_ok_codes | default([0])
-    fail_msg: "{{ tutti_answer.stderr | default('no answer') }}"
+    fail_msg: "{{ tutti_answer.stderr | default('no response') }}"
     quiet: true

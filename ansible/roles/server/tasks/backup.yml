@@ -1,9 +1,9 @@
 ---
-# Backups lie in one folder with the keys that they need: a later cluster of the same name, or one with another authority,
-# neither writes over those keys nor counts them as its own.
+# Backups share a directory with their keys. The fingerprint in its name keeps a later cluster with the same name, or
+# another CA, from overwriting or reusing those keys.
 - name: Compute the fingerprint of the cluster keys
   ansible.builtin.shell:
-    # The same on all servers: where they differ is white space.
+    # Identical on all servers: the files differ only in whitespace.
     cmd: set -o pipefail; cat ca.crt ca.key seal.key | tr -d '[:space:]' | sha256sum | cut -c -8
     chdir: "{{ tutti_pki }}"
     executable: /bin/bash
@@ -28,7 +28,7 @@
 
 - name: Create and fetch the backup
   block:
-    - name: Write it on a server
+    - name: Write the backup on a server
       ansible.builtin.include_tasks: admin.yml
       vars:
         tutti_args: [cluster, backup, "{{ tutti_staged_backup }}"]
@@ -39,7 +39,7 @@
       delegate_to: "{{ tutti_entry }}"
       changed_when: false
 
-    # As root by way of sudo, Ansible would read it into memory several times over, beside the server that needs it.
+    # With sudo, Ansible would hold several copies of the file in memory, competing with the server.
     - name: Get the login user
       ansible.builtin.command:
         cmd: id -un
@@ -49,7 +49,7 @@
       register: tutti_login_user
       changed_when: false
 
-    - name: Let that user read it
+    - name: Make the backup readable by the login user
       ansible.builtin.file:
         path: "{{ tutti_staged_backup }}"
         owner: "{{ tutti_login_user.stdout }}"
@@ -65,7 +65,7 @@
       vars:
         ansible_become: false
   always:
-    - name: Remove it there
+    - name: Remove the staged backup
       ansible.builtin.file:
         path: "{{ tutti_staged_backup }}"
         state: absent
@@ -87,7 +87,7 @@
   no_log: true
   when: tutti_passphrase is defined
 
-- name: Keep them here, encrypted
+- name: Save the keys, encrypted
   ansible.builtin.copy:
     content: "{{ tutti_keys.results | items2dict(key_name='item', value_name='content') | to_json | ansible.builtin.vault(tutti_passphrase) }}"
     dest: "{{ tutti_backup_folder }}/keys"
@@ -98,7 +98,7 @@
   no_log: true
   when: tutti_passphrase is defined
 
-# They stay the same: once is enough.
+# The keys do not change, so saving them once is enough.
 - name: Check whether the keys are saved
   ansible.builtin.stat:
     path: "{{ tutti_backup_folder }}/keys"
@@ -106,7 +106,7 @@
   become: false
   register: tutti_kept_keys
 
-- name: Find the backups that are there
+- name: List the existing backups
   ansible.builtin.find:
     paths: "{{ tutti_backup_folder }}"
     patterns: "*Z"
@@ -114,7 +114,7 @@
   become: false
   register: tutti_backups
 
-- name: Remove the oldest ones
+- name: Remove the oldest backups
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent

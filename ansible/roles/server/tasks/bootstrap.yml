@@ -10,7 +10,7 @@
         --hosts {{ tutti_ip | quote }},localhost
     creates: "{{ tutti_pki }}/{{ inventory_hostname }}.crt"
 
-# The unit takes it away with the first start: a disk that is replaced later must not begin a second cluster.
+# The unit removes this file after the first start, so that a replaced disk cannot bootstrap a second cluster.
 - name: Enable bootstrap for the first start
   ansible.builtin.copy:
     content: "TUTTI_BEGIN=--bootstrap={{ inventory_hostname }}={{ tutti_peer }}\n"

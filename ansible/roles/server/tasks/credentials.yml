@@ -19,7 +19,7 @@
   changed_when: true
   no_log: true
 
-- name: Keep them on the control machine
+- name: Save the credentials on the control machine
   ansible.builtin.copy:
     content: "{{ tutti_credentials.stdout }}\n"
     dest: "{{ tutti_admin_file }}"

@@ -1,14 +1,14 @@
 ---
 # Determines the pending work on a server or agent with one command. Entries of tutti_todo:
-#   package      other programs are installed than those of tutti_package, or none
-#   certificate  it has none that counts
-#   data         it is no member yet
-#   FILE         /etc/tutti/FILE is not what the inventory specifies
-#   start        it does not run, or not with the machine
-#   restart      it runs with older programs or options; `join` alone counts for the next start and restarts nothing
+#   package      tutti_package is not the installed package
+#   certificate  the host has no valid certificate
+#   data         the host is not a member yet
+#   FILE         /etc/tutti/FILE differs from the inventory
+#   start        the service is stopped or disabled
+#   restart      the service runs outdated executables or options; a change to `join` alone needs no restart
 #   api-listen = …, peer-listen = …
-#                where it listens now, if the inventory specifies another place (preflight.yml)
-#   unreachable  it cannot be reached
+#                the current address, if the inventory specifies another (preflight.yml)
+#   unreachable  the host cannot be reached
 #   address, name, disk: tutti_blockers (playbooks/group_vars/all.yml)
 - name: Inspect the host
   ansible.builtin.shell:

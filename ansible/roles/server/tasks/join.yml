@@ -1,5 +1,5 @@
 ---
-# An interrupted run goes on where it stopped: what the cluster has already is left out.
+# Resumes an interrupted run by skipping completed steps.
 - name: Remove the bootstrap flag
   ansible.builtin.file:
     path: /run/tutti/begin
@@ -18,7 +18,7 @@
       {{ (tutti_status.stdout | from_json).members | selectattr('name', 'eq', inventory_hostname) | map(attribute='role')
          | first | default('none') }}
 
-- name: Stop when its data is lost
+- name: Fail if a voter has lost its data
   ansible.builtin.assert:
     that: tutti_role != 'voter'
     fail_msg: >-
@@ -26,7 +26,7 @@
       it and add it again: -e tutti_replace={{ inventory_hostname }}
     quiet: true
 
-- name: Get its certificate
+- name: Get the server certificate
   when: "'certificate' in tutti_todo or inventory_hostname in tutti_replaced"
   block:
     - name: Create a join token
@@ -51,7 +51,7 @@
     - name: Check that the join succeeded
       ansible.builtin.assert:
         that: tutti_joined.rc == 0
-        fail_msg: "{{ tutti_joined.stderr | default('no answer') }}"
+        fail_msg: "{{ tutti_joined.stderr | default('no response') }}"
         quiet: true
 
 - name: Add the server as a non-voter

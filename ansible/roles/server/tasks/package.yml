@@ -1,14 +1,14 @@
 ---
-# It starts and restarts nothing.
+# Installs the package without starting or restarting services.
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ tutti_package_file }}"
     dest: "{{ tutti_deb }}"
     mode: "0644"
 
-- name: Install it
-  # The apt module would need python3-apt there. A new machine has no lists of packages yet, or old ones; one that lost
-  # its power half-way has to finish that first.
+- name: Install the package
+  # The apt module would need python3-apt. The fallback handles missing or stale package lists and an installation
+  # interrupted by a power failure.
   ansible.builtin.shell: # noqa command-instead-of-module
     cmd: |
       install() {

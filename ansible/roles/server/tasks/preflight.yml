@@ -1,10 +1,10 @@
 ---
-# After survey.yml: may this run change anything, and whose turn is it when? Nothing is changed.
-- name: Check that those to be replaced are known
+# Runs after survey.yml. Checks that changes are safe and determines the rollout order. Makes no changes.
+- name: Check the names in tutti_replace
   ansible.builtin.assert:
     that: tutti_replaced | difference(ansible_play_hosts_all) | length == 0
     fail_msg: >-
-      tutti_replace names {{ tutti_replaced | difference(ansible_play_hosts_all) | join(', ') }}, which is no server of this
+      tutti_replace names {{ tutti_replaced | difference(ansible_play_hosts_all) | join(', ') }}, which is not a server of this
       run. Nothing was changed.
     quiet: true
   run_once: true
@@ -25,7 +25,7 @@
 
 # Peers, the certificate and the node kubeconfig use the old address, so health checks would fail during the rollout.
 # Only a single-server cluster can change its API address.
-- name: Fail early if a member would move
+- name: Fail early if a member's address would change
   ansible.builtin.assert:
     that: tutti_moved | length == 0
     fail_msg: >-
@@ -45,16 +45,16 @@
 
 # Prevents a second cluster: bootstrap only if all servers were inspected, none has data, and no admin kubeconfig of an
 # earlier cluster exists.
-- name: Check that no cluster exists where one would begin
+- name: Check that no cluster exists before bootstrapping
   ansible.builtin.assert:
     that:
       - groups['tutti_servers'] | difference(ansible_play_hosts_all) | length == 0
       - tutti_replaced | length == 0
       - lookup('ansible.builtin.fileglob', tutti_admin_file) | length == 0
     fail_msg: >-
-      No server has data, yet no new cluster is begun: that happens only when all servers of the inventory are part of
+      No server has data, but no cluster is bootstrapped: that happens only when all servers of the inventory are part of
       this run (no --limit, no tutti_replace), and {{ tutti_admin_file }} is not there, which belongs to an earlier
-      cluster. To bring that one back: playbooks/restore.yml. To give it up: move the file away.
+      cluster. To restore that cluster: playbooks/restore.yml. To abandon it: move the file away.
     quiet: true
   when: tutti_with_data | length == 0
   run_once: true

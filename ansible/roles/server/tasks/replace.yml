@@ -1,6 +1,6 @@
 ---
-# Its certificate is revoked with the removal, and its data could not be used any more: all goes.
-- name: Check whether it is a member
+# Removal revokes the certificate and invalidates the data, so both are deleted.
+- name: List the members
   ansible.builtin.command:
     cmd: "{{ tutti_as_self }} cluster status -o json"
   delegate_to: "{{ tutti_entry }}"
@@ -8,7 +8,7 @@
   changed_when: false
   check_mode: false
 
-- name: Take it out of the cluster
+- name: Remove the member
   ansible.builtin.include_tasks: admin.yml
   vars:
     tutti_args: [cluster, remove, "{{ inventory_hostname }}"]
@@ -16,7 +16,7 @@
     - inventory_hostname in (tutti_status.stdout | from_json).members | map(attribute='name')
     - not ansible_check_mode
 
-- name: Stop it
+- name: Stop the server
   ansible.builtin.systemd:
     name: tuttid-server
     state: stopped

@@ -1,6 +1,6 @@
 ---
-# Backups that are older than folders of their own have the keys beside them under the cluster's name.
-- name: Look for the cluster's keys beside the backup
+# Older backups have their keys in CLUSTER.keys in the same directory.
+- name: Find the cluster keys next to the backup
   ansible.builtin.stat:
     path: "{{ item }}"
   loop:
@@ -10,7 +10,7 @@
   become: false
   register: tutti_kept_keys
 
-- name: Fail early if they are not there
+- name: Fail early if the keys are missing
   ansible.builtin.assert:
     that: tutti_kept_keys.results | selectattr('stat.exists') | length > 0
     fail_msg: >-
@@ -22,7 +22,7 @@
   ansible.builtin.include_tasks: package.yml
   when: "'package' in tutti_todo"
 
-- name: Make a folder for the keys
+- name: Create the key directory
   ansible.builtin.file:
     path: "{{ item }}"
     state: directory
@@ -44,7 +44,7 @@
     tutti_keys_file: "{{ tutti_kept_keys.results | selectattr('stat.exists') | map(attribute='item') | first }}"
   no_log: true
 
-- name: Make its certificate
+- name: Issue the server certificate
   ansible.builtin.command:
     cmd: >-
       runuser -u tutti -- tuttictl pki issue --dir {{ tutti_pki }} server {{ inventory_hostname | quote }}
@@ -59,7 +59,7 @@
     group: tutti
     mode: "0600"
 
-- name: Create the data of a new cluster from it
+- name: Restore the data directory
   ansible.builtin.command:
     cmd: >-
       runuser -u tutti -- tuttictl cluster restore --from {{ tutti_restoring }} --data-dir /var/lib/tutti/server
@@ -69,12 +69,12 @@
 - name: Inspect the host
   ansible.builtin.include_tasks: inspect.yml
 
-- name: Start it
+- name: Start the server
   ansible.builtin.include_tasks: start.yml
 
-# Its first one was made while no cluster could be asked. Where a server of that name was ever removed or replaced, the
-# backup has its name among the revoked, and only a certificate that shows that it came later counts (ADR 0055).
-- name: Give it a certificate that the restored cluster knows to be new
+# The first certificate was issued offline. If a server with this name was ever removed or replaced, the backup lists
+# the name as revoked, and only a certificate issued provably later is valid (ADR 0055).
+- name: Reissue the certificate against the restored cluster
   ansible.builtin.shell:
     cmd: |
       runuser -u tutti -- sh -e <<'END'
@@ -89,7 +89,7 @@
       END
   changed_when: true
 
-- name: Remove the backup there, since this is done
+- name: Remove the uploaded backup
   ansible.builtin.file:
     path: "{{ tutti_restoring }}"
     state: absent

@@ -1,22 +1,22 @@
 ---
-# An option file or package that was just brought means a restart, too; but an older run may have stopped before it.
+# A new configuration or package requires a restart, including one that an interrupted run installed.
 - name: Inspect the host again
   ansible.builtin.include_tasks: inspect.yml
 
-- name: Wait until it may stop
+- name: Wait until the server can be stopped
   ansible.builtin.include_tasks: prepare_stop.yml
   when: "'restart' in tutti_todo"
 
-- name: Bring it up
+- name: Start the server
   block:
-    - name: Enable and start the service, or restart it with the programs and options that are there
+    - name: Enable and start or restart the service
       ansible.builtin.systemd:
         name: tuttid-server
         state: "{{ 'restarted' if 'restart' in tutti_todo else 'started' }}"
         enabled: true
       when: tutti_todo | intersect(['start', 'restart']) | length > 0
 
-    - name: Wait until all servers are in order
+    - name: Wait until all servers are healthy
       ansible.builtin.command:
         cmd: "{{ tutti_as_self }} cluster check --wait 120"
       changed_when: false
@@ -31,8 +31,8 @@
     - name: Report the failure and the recovery options
       ansible.builtin.fail:
         msg: >-
-          {{ inventory_hostname }} does not come up ({{ ansible_failed_result.stderr | default(ansible_failed_result.msg, true) }}).
-          The other servers go on without it, and none was touched after it. Last log lines:
+          {{ inventory_hostname }} failed to start ({{ ansible_failed_result.stderr | default(ansible_failed_result.msg, true) }}).
+          The other servers keep running, and the rollout has stopped. Last log lines:
           {{ tutti_log.stdout | default('nothing') }} -- More: journalctl -u tuttid-server -n 50, there. To continue: fix the cause
           and run this playbook again. To roll back: the same with -e tutti_package=THE-FORMER-PACKAGE.deb, or with the former
           options.

@@ -204,7 +204,7 @@ static void nested_expansion_over_limit_is_rejected(void **state)
     tt_buf_c(&f->json, "\"}],\"args\":[\"");
     repeat(&f->json, "$(b)", 150000);
     tt_buf_c(&f->json, "\"]");
-    assert_rejected_quickly(f, "with its $(NAMES) replaced");
+    assert_rejected_quickly(f, "after $(NAME) expansion");
 }
 
 static void total_argument_size_is_limited(void **state)
@@ -215,7 +215,7 @@ static void total_argument_size_is_limited(void **state)
     tt_buf_c(&f->json, "\"}],\"args\":[\"\"");
     repeat(&f->json, ",\"$(a)\"", 100000);
     tt_buf_c(&f->json, "]");
-    assert_rejected_quickly(f, "2048 KiB together");
+    assert_rejected_quickly(f, "together exceed the exec limit of 2048 KiB");
 }
 
 static void unclosed_references_take_linear_time(void **state)
@@ -274,7 +274,7 @@ static void alternating_between_large_maps_is_rejected(void **state)
 {
     struct fixture *f = *state;
     reference_large_maps(f, "n");
-    assert_rejected_quickly(f, "too much work");
+    assert_rejected_quickly(f, "exceeds the processing limit");
 }
 
 static void too_many_referenced_objects_are_flagged(void **state)

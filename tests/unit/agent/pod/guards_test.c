@@ -125,10 +125,10 @@ static void seccomp_profiles_stay_in_their_directory(void **state)
 {
     struct fixture *f = *state;
     static const char *const cases[][2] = {
-        {"team/web.json", NULL},      {"absent.json", "this node has no"},
-        {"../agent.key", "no path"},  {"/etc/passwd", "no path"},
-        {"team/../../x", "no path"},  {"", "no path"},
-        {"team//web.json", "no path"}};
+        {"team/web.json", NULL},         {"absent.json", "does not exist on this node"},
+        {"../agent.key", "not a path"},  {"/etc/passwd", "not a path"},
+        {"team/../../x", "not a path"},  {"", "not a path"},
+        {"team//web.json", "not a path"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct guards guards = {.root = f->root};
         const struct rt_image image = {.id = "i"};
@@ -165,7 +165,7 @@ static void unsafe_sysctls_and_user_namespaces_are_rejected(void **state)
         {"", "net.core.somaxconn", NULL},
         {"", "net.core.somaxconn2", "--allowed-unsafe-sysctls"},
         {"", "kernel.sem", "--allowed-unsafe-sysctls"},
-        {"", "vm.swappiness", "the node's"},
+        {"", "vm.swappiness", "it is not namespaced"},
         {"", "kernel/shm_rmid_forced", "dots"},
         {"\"hostNetwork\":true,", "net.ipv4.tcp_syncookies", "hostNetwork"},
         {"\"hostNetwork\":true,", "kernel.shm_rmid_forced", NULL},

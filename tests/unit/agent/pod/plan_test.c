@@ -195,7 +195,7 @@ static void check_case(struct tt_arena *arena, yyjson_val *item)
         }
     }
     if (lines != yyjson_arr_size(expected_lines)) {
-        fail_msg("%s: %zu steps, wanted %zu", yyjson_get_str(yyjson_obj_get(item, "name")), lines,
+        fail_msg("%s: %zu steps, expected %zu", yyjson_get_str(yyjson_obj_get(item, "name")), lines,
                  yyjson_arr_size(expected_lines));
     }
     tt_free(plan);

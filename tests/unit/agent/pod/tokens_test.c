@@ -158,7 +158,7 @@ static void token_is_dropped_with_its_pod(void **state)
     struct tt_str token;
     assert_int_equal(get(f, &token), TT_EBUSY);
     tokens_drop(f->tokens, TT_STR("u-1")); /* while the request is pending */
-    respond(f, "nobody's");
+    respond(f, "orphaned");
     assert_int_equal(f->changes, 0);
     assert_int_equal(get(f, &token), TT_EBUSY);
     respond(f, "one");

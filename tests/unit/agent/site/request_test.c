@@ -125,7 +125,7 @@ static void forbidden_response_yields_permission_hint(void **state)
         {STATUS_JSON(
              "users \\\"site:hq/alice\\\" is forbidden: User \\\"site\\\" cannot impersonate "
              "resource \\\"users\\\" in API group \\\"\\\" at the cluster scope"),
-         "has not let site:hq/alice in"},
+         "does not admit site:hq/alice"},
         {STATUS_JSON("pods \\\"a\\\" is forbidden: exceeded quota: small"), NULL},
         /* No hint may contain text that a shell or tuttictl would interpret. */
         {ALICE_CANNOT("get path \\\"/x;reboot\\\""), NULL},

@@ -146,7 +146,7 @@ static void symlink_cannot_escape_volume(void **state)
         assert_int_equal(plan(f, ",\"subPath\":\"out/etc\"", ""), TT_OK);
         assert_int_equal(mounts_apply(&f->parts, &f->err), TT_EBADREQUEST);
         (void)tt_err_format(&f->err, text, sizeof text);
-        assert_non_null(strstr(text, "leads out of its volume"));
+        assert_non_null(strstr(text, "escapes its volume"));
     }
 }
 

@@ -40,7 +40,7 @@ struct fixture {
     char root[64];
     struct pod *pod;
     struct tt_arena *arena;
-    const char *secret; /* base64 Secret value; NULL if not known yet */
+    const char *secret; /* base64 Secret value; NULL if has not been fetched yet */
     const char *token;  /* ServiceAccount token; NULL if not issued yet */
 };
 
@@ -298,7 +298,7 @@ static void an_unknown_secret_is_waited_for(void **state)
     tt_err_init(&err);
     f->secret = NULL;
     assert_int_equal(prepare(f, &err), TT_EBUSY);
-    assert_non_null(strstr(tt_err_cause(&err), "secret \"s\" is not known yet"));
+    assert_non_null(strstr(tt_err_cause(&err), "secret \"s\" has not been fetched yet"));
 }
 
 /* ---- jobs ---- */
@@ -320,7 +320,7 @@ static int find_claim(void *ctx, struct tt_str ns, struct tt_str claim, struct c
     const struct fake_claim *fake_claim = ctx;
     assert_true(tt_str_eq_c(ns, "shop") && tt_str_eq_c(claim, "own"));
     *ret_claimed = fake_claim->claimed;
-    return fake_claim->is_known ? TT_OK : TT_FAIL(err, TT_EBUSY, "not known yet");
+    return fake_claim->is_known ? TT_OK : TT_FAIL(err, TT_EBUSY, "has not been fetched yet");
 }
 
 static int prepare_claim(const struct fixture *f, const struct pod *pod,

@@ -456,7 +456,8 @@ static void workflow_cannot_write_terraform_state(void **state)
         assert_int_equal(
             admission_state_machine_plugin.on_create(&b->admission, &state_machine, &err),
             TT_EFORBIDDEN);
-        assert_non_null(strstr(tt_err_cause(&err), "is refused: workflows do not make those"));
+        assert_non_null(
+            strstr(tt_err_cause(&err), "is not allowed: workflows cannot manage this kind"));
     }
 }
 

@@ -166,7 +166,7 @@ static void response_applies_only_to_identical_request(void **state)
     struct bench *b = *state;
     struct tt_object map;
     put(b, CONFIGURATION("validatingwebhookconfigurations", "a"),
-        ALL(WEBHOOK("judge.example.com", RULE("CREATE", "*"), "")));
+        ALL(WEBHOOK("check.example.com", RULE("CREATE", "*"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     (void)respond(b, "\"allowed\":true");
     assert_int_equal(create(b, &map, NULL), TT_OK);
@@ -389,7 +389,7 @@ static void unloadable_configuration_is_rejected(void **state)
     assert_int_equal(create(b, &map, NULL), TT_OK);
     assert_int_equal(register_webhook(b, 2, NULL), TT_OK);
     assert_int_equal(register_webhook(b, 1000, &err), TT_EFORBIDDEN);
-    assert_non_null(strstr(tt_err_cause(&err), "could not read it"));
+    assert_non_null(strstr(tt_err_cause(&err), "would be unable to load it"));
 }
 
 #define BOUND(more)                                                                                \

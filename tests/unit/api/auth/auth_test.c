@@ -139,8 +139,8 @@ static int setup_pods(void **state)
                                 "proj\"}}]}}],\"containers\":[{\"env\":[{\"valueFrom\":{"
                                 "\"secretKeyRef\":{\"name\":\"s-env\"}}}],\"envFrom\":[{"
                                 "\"configMapRef\":{\"name\":\"c-env\"}}]}]"));
-    (void)store_fixture_put(fixture, "o/core/events/a/told",
-                            "{\"metadata\":{\"name\":\"told\"},\"source\":{\"host\":\"n1\"}}");
+    (void)store_fixture_put(fixture, "o/core/events/a/reported",
+                            "{\"metadata\":{\"name\":\"reported\"},\"source\":{\"host\":\"n1\"}}");
     (void)store_fixture_put(fixture, "o/core/events/a/foreign",
                             "{\"metadata\":{\"name\":\"foreign\"},\"source\":{\"host\":\"n2\"}}");
     (void)store_fixture_put(fixture, "o/core/pods/a/other",
@@ -225,12 +225,12 @@ static void an_agent_writes_only_its_own_node_and_lease(void **state)
 static void an_agent_changes_only_events_that_it_reported(void **state)
 {
     assert_int_equal(authorize_agent(state, on(TT_VERB_CREATE, "events", "a", "")), TT_OK);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "told")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "reported")), TT_OK);
     assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "foreign")),
                      TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "gone")),
                      TT_EFORBIDDEN);
-    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "events", "a", "told")),
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "events", "a", "reported")),
                      TT_EFORBIDDEN);
     assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "events", "a", "")), TT_EFORBIDDEN);
 }

@@ -68,7 +68,7 @@ static void every_referenced_shape_exists(void **state)
             }
         }
     }
-    assert_null(states_mock_shape(TT_STR("arn:aws:states:::nobody:knows")));
+    assert_null(states_mock_shape(TT_STR("arn:aws:states:::unknown:action")));
     (void)state;
 }
 

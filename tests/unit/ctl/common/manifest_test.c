@@ -221,7 +221,8 @@ static void ambiguous_yaml_is_rejected(void **state)
     tt_err_init(&fixture->err);
     assert_rejected(fixture, OBJECT "a: &x {b: 1}\nc:\n  <<: *x\n", "f.yaml:6: merge keys");
     tt_err_init(&fixture->err);
-    assert_rejected(fixture, OBJECT "a: .inf\n", "f.yaml:4: JSON has no infinity");
+    assert_rejected(fixture, OBJECT "a: .inf\n",
+                    "f.yaml:4: infinity and NaN cannot be represented");
     tt_err_init(&fixture->err);
     assert_rejected(fixture, OBJECT "a: !ruby/object 1\n", "f.yaml:4: the tag");
     assert_int_equal(fixture->manifest.count, 0);
@@ -236,7 +237,7 @@ static void errors_report_their_line(void **state)
     tt_err_init(&fixture->err);
     assert_rejected(fixture, "---\nkind: X\n", "f.yaml:2: apiVersion is missing");
     tt_err_init(&fixture->err);
-    assert_rejected(fixture, "just text\n", "f.yaml:1: not an object");
+    assert_rejected(fixture, "just text\n", "f.yaml:1: expected an object");
     tt_err_init(&fixture->err);
     assert_rejected(fixture, "{\"a\":1,\n\"b\":}", "f.yaml:2: not JSON");
     tt_err_init(&fixture->err);

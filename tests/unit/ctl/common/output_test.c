@@ -149,7 +149,7 @@ static void omitted_rows_are_reported(void **state)
     for (size_t i = 0; i < CTL_TABLE_ROWS_MAX + 3; i++) {
         ctl_table_c(table, "x");
     }
-    assert_stderr(table, "3 more rows are not shown: select fewer, or use -o json\n");
+    assert_stderr(table, "3 more rows omitted: narrow the selection, or use -o json\n");
     assert_stderr(table, "");
     ctl_table_free(table);
 }

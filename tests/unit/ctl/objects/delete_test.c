@@ -18,7 +18,7 @@ static void assert_rejected(const char *format)
     struct tt_err err;
     tt_err_init(&err);
     assert_int_equal(ctl_command_run(command, 4, argv + used, &err), TT_EBADREQUEST);
-    assert_non_null(strstr(tt_err_cause(&err), "give name"));
+    assert_non_null(strstr(tt_err_cause(&err), "must be name"));
 }
 
 static void formats_other_than_name_are_rejected(void **state)

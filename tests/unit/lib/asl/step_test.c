@@ -340,7 +340,7 @@ static void expressions_have_a_budget(void **state)
         "\"Next\":\"B\"}],\"Default\":\"B\"},\"B\":{\"Type\":\"Succeed\"}}}",
         input);
     assert_failed(&t, "States.Runtime");
-    assert_true(tt_str_find_str(t.now.cause, TT_STR("more steps than allowed")) >= 0);
+    assert_true(tt_str_find_str(t.now.cause, TT_STR("exceed the evaluation limit")) >= 0);
     end(&t);
 }
 

@@ -229,7 +229,7 @@ static void response_size_is_limited(void **state)
     assert_int_equal(call(world, GET(.response_size_max = 1 << 20), "/big"), TT_OK);
     assert_int_equal(call(world, GET(.response_size_max = (1 << 20) - 1), "/big"), TT_ETOOLARGE);
     assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/big"), TT_ETIMEOUT);
-    assert_string_equal(world->message, "the answer is larger than allowed");
+    assert_string_equal(world->message, "the response exceeds the size limit");
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/headers"), TT_ETOOLARGE);
 }
 

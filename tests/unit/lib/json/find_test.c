@@ -132,7 +132,7 @@ static void members_are_found_in_random_json(void **state)
 {
     struct tt_rng rng;
     (void)state;
-    tt_rng_seed(&rng, test_seed("whatever_a_text_holds_its_members_are_found"));
+    tt_rng_seed(&rng, test_seed("members_are_found_in_random_json"));
     for (unsigned round = 0; round < 2000; round++) {
         struct tt_arena *arena = tt_arena_new(64 << 10, 16 << 20);
         yyjson_mut_doc *doc = tt_json_new(arena);

@@ -130,7 +130,7 @@ static void recursive_descent_finds_each_value_once(void **state)
 {
     struct world w;
     (void)state;
-    tt_rng_seed(&w.rng, test_seed("everything_below_is_found_once_or_the_budget_ends_it"));
+    tt_rng_seed(&w.rng, test_seed("recursive_descent_finds_each_value_once"));
     w.locations = tt_xcalloc(VALUES_MAX, sizeof *w.locations);
     for (int round = 0; round < ROUNDS; round++) {
         yyjson_mut_val *root = begin(&w);

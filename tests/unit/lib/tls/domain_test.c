@@ -80,7 +80,7 @@ static void ca_cannot_issue_for_another_domain(void **state)
     memcpy(foreign->cluster, "test", sizeof "test"); /* signs for a domain that is not its own */
     issue_user(world, foreign);
     assert_false(server_accepts_guest(world, &pair));
-    assert_non_null(strstr(pair.server.error, "cannot speak for another one"));
+    assert_non_null(strstr(pair.server.error, "cannot issue identities for another cluster"));
 }
 
 static void two_cas_of_one_domain_are_both_valid(void **state)
@@ -127,7 +127,7 @@ static void client_accepts_only_servers_of_its_domain(void **state)
     assert_non_null(strstr(pair.client.error, "belongs to another cluster"));
     assert_true(client_accepts(world, world->fixture.ca, TT_IDENTITY_SERVER, &pair));
     assert_false(client_accepts(world, world->fixture.ca, TT_IDENTITY_AGENT, &pair));
-    assert_non_null(strstr(pair.client.error, "no server of the cluster"));
+    assert_non_null(strstr(pair.client.error, "not a server of the cluster"));
 }
 
 static void a_context_does_not_change_its_cluster(void **state)

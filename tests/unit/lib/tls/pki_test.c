@@ -237,7 +237,7 @@ static void invalid_subjects_are_rejected(void **state)
         TT_AUTO_BUF struct tt_buf cert = {0};
         TT_AUTO_BUF struct tt_buf key = {0};
         if (tt_pki_issue(fixture->ca, &bad[i], now_ms(), &cert, &key, NULL) != TT_EINVALID) {
-            fail_msg("subject %zu was not refused", i);
+            fail_msg("subject %zu was not rejected", i);
         }
         assert_int_equal(cert.len, 0);
         assert_int_equal(key.len, 0);

@@ -193,7 +193,7 @@ static void validation_work_is_bounded(void **state)
     assert_int_equal(create(f, crontab(f), json.ptr, &object), TT_EINVALID);
     struct tt_str message = f->issues.items[f->issues.count - 1].message;
     assert_true(f->issues.dropped > 0 ||
-                tt_str_find_str(message, TT_STR("more steps than one object may")) >= 0);
+                tt_str_find_str(message, TT_STR("exceeds the cost budget of one object")) >= 0);
 }
 
 static void a_name_belongs_to_the_older_definition(void **state)

@@ -39,7 +39,7 @@ static int check(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *
 static void check_case(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
 {
     struct tt_str types = tt_json_mut_get_str(golden, "types"); /* expected default policyTypes */
-    struct tt_str message = tt_json_mut_get_str(golden, "says");
+    struct tt_str message = tt_json_mut_get_str(golden, "message");
     int r = check(f, kind, golden);
     if (message.len == 0) {
         assert_int_equal(r, TT_OK);
@@ -85,7 +85,7 @@ static void records_too_large_for_an_update_are_rejected(void **state)
         f->arena,
         "{\"spec\":{\"zone\":\"a.test\",\"name\":\"w\",\"type\":\"TXT\",\"server\":\"ns\","
         "\"values\":[\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\",\"%4000d\"]},"
-        "\"field\":\"spec.values\",\"says\":\"bytes together\"}",
+        "\"field\":\"spec.values\",\"message\":\"bytes in total\"}",
         1, 2, 3, 4, 5);
     assert_int_equal(
         tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err),

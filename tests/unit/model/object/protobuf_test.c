@@ -87,9 +87,6 @@ static void a_deployment_of_kubectl_passes_strict_validation(void **state)
                             "Always"));
 }
 
-/* Note for every_truncation_is_rejected: a body truncated between envelope fields is still valid;
- * it lacks the object's content or the encoding name. Any other truncation must be rejected instead
- * of decoding as a smaller object. */
 /* Some fields are wrapper messages in protobuf but plain values in JSON. */
 static void a_definition_of_a_client_library_becomes_json(void **state)
 {
@@ -120,6 +117,8 @@ static void time_before_1970_is_decoded(void **state)
                 "\"name\":\"l\"},\"spec\":{\"acquireTime\":\"0001-01-01T00:00:02.000005Z\"}}");
 }
 
+/* A body truncated between envelope fields is still valid; it lacks the object's content or the
+ * encoding name. Any other truncation must be rejected instead of decoding as a smaller object. */
 static void every_truncation_is_rejected(void **state)
 {
     struct fixture *f = *state;

@@ -68,7 +68,7 @@ static void site_is_ready_without_observed_generation(void **state)
                       "\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}}";
     (void)state;
     expect("site.tutti.dev", "Site", ready, "");
-    expect("infra.tutti.dev", "Server", old, "the change has not been seen yet");
+    expect("infra.tutti.dev", "Server", old, "the latest change has not been observed yet");
 }
 
 /* Reports whether the kind's schema has status.conditions. */

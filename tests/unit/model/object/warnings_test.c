@@ -56,7 +56,8 @@ static void each_field_without_effect_is_named(void **state)
     (void)state;
     static const char *const expected[] = {
         "spec.template.spec.hostUsers: not supported yet: the pod's containers will not start",
-        "spec.template.spec.schedulingGates: not supported yet: it is stored and has no effect",
+        "spec.template.spec.schedulingGates: not supported yet: the field is stored but has no "
+        "effect",
         "spec.template.spec.containers[0].volumeMounts[1].recursiveReadOnly: not supported yet: "
         "the pod's containers will not start",
         "spec.template.spec.volumes[1].nfs: not supported yet: the pod's containers will not "
@@ -100,9 +101,9 @@ static void unenforced_limits_warn(void **state)
         "\"limits\":{\"memory\":\"1Mi\",\"ephemeral-storage\":\"1Mi\"}}}]}}",
         &text);
     assert_string_equal(
-        text.ptr, "spec.containers[0].resources.limits.ephemeral-storage: not supported yet: more "
-                  "than this may be used\nspec.volumes[1].emptyDir.sizeLimit: not supported yet: "
-                  "more than this may be used\n");
+        text.ptr, "spec.containers[0].resources.limits.ephemeral-storage: not supported yet: this "
+                  "limit is not enforced\nspec.volumes[1].emptyDir.sizeLimit: not supported yet: "
+                  "this limit is not enforced\n");
 }
 
 static void load_balancer_service_warns(void **state)
@@ -116,8 +117,8 @@ static void load_balancer_service_warns(void **state)
         "\"port\":80}]}}",
         &text);
     assert_string_equal(
-        text.ptr, "spec.type: there is no load balancer: the service is reached by its ports of "
-                  "nodes\n");
+        text.ptr,
+        "spec.type: no load balancer is provisioned: the service is reachable on its node ports\n");
 }
 
 int main(void)

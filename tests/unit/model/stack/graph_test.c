@@ -78,68 +78,67 @@ static const char *read_spec(struct fixture *fixture, const char *spec)
 static const struct {
     const char *what, *spec, *expected;
 } cases[] = {
-    {"nothing refers to anything: as listed", ALL(MAP("b", "") "," MAP("a", "")), "b a"},
-    {"needs come first, also out of texts",
+    {"no references: the listed order", ALL(MAP("b", "") "," MAP("a", "")), "b a"},
+    {"dependencies come first, including those inside strings",
      ALL(MAP("a", "\"x\":\"at ${b.data.y}!\"") "," MAP("b", "\"y\":\"1\"")), "b a"},
-    {"numbers become text where text is wanted",
+    {"a number is converted for a string field",
      ALL(MAP("a", "\"x\":\"${w.status.replicas}\"") "," WEB("w", "\"replicas\":2")), "w a"},
-    {"a kind that is served in two versions is one",
+    {"a kind served in two versions is unambiguous",
      ALL(MAP("a", "\"x\":\"${horizontalpodautoscaler/h:metadata.uid}\"")), "a"},
-    {"a literal is no reference", ALL(MAP("a", "\"x\":\"$${HOME}\"")), "a"},
+    {"an escaped reference is a literal", ALL(MAP("a", "\"x\":\"$${HOME}\"")), "a"},
     {"an unknown resource", ALL(MAP("a", "\"x\":\"${HOME.x}\"")),
-     AT("0") ".data.x: HOME.x: there is no resource of this name; $${ is the text ${"},
-    {"not a reference at all", ALL(MAP("a", "\"x\":\"${HOME}\"")),
-     AT("0") ".data.x: HOME: is no reference: write NAME.FIELD, parameters.NAME or "
-             "KIND/NAME:FIELD; $${ is the text ${ itself"},
+     AT("0") ".data.x: HOME.x: no such resource; write $${ for a literal ${"},
+    {"an invalid reference", ALL(MAP("a", "\"x\":\"${HOME}\"")),
+     AT("0") ".data.x: HOME: invalid reference: use NAME.FIELD, parameters.NAME or "
+             "KIND/NAME:FIELD; write $${ for a literal ${"},
     {"a cycle",
      ALL(MAP("a", "\"x\":\"${b.data.y}\"") "," MAP("b", "\"y\":\"${c.data.z}\"") "," MAP(
          "c", "\"z\":\"${b.data.y}\"")),
-     AT("1") ": \"b\": b needs c, c needs b"},
-    {"itself", ALL(MAP("a", "\"x\":\"${a.data.x}\"")), AT("0") ": \"a\": a needs a"},
+     AT("1") ": \"b\": b depends on c, c depends on b"},
+    {"a self-reference", ALL(MAP("a", "\"x\":\"${a.data.x}\"")), AT("0") ": \"a\": a depends on a"},
     {"a field that the kind does not have", ALL(MAP("a", "\"x\":\"${b.spec.y}\"") "," MAP("b", "")),
-     AT("0") ".data.x: ${b.spec.y}: there is no such field in a ConfigMap"},
-    {"a text where a number is wanted",
-     ALL(WEB("w", "\"replicas\":\"${a.data.x}\"") "," MAP("a", "")),
-     AT("0") ".spec.replicas: ${a.data.x}: a text, and the field wants a whole number"},
-    {"a list inside of a text",
+     AT("0") ".data.x: ${b.spec.y}: no such field in a ConfigMap"},
+    {"a string in an integer field", ALL(WEB("w", "\"replicas\":\"${a.data.x}\"") "," MAP("a", "")),
+     AT("0") ".spec.replicas: ${a.data.x}: a string, but the field requires an integer"},
+    {"a list inside a string",
      ALL(MAP("a", "\"x\":\"=${w.status.conditions}\"") "," WEB("w", "\"replicas\":1")),
-     AT("0") ".data.x: ${w.status.conditions}: a list cannot stand inside of a text"},
+     AT("0") ".data.x: ${w.status.conditions}: a list cannot be used inside a string"},
     {"an unknown field", ALL(WEB("w", "\"replicsa\":1")),
      AT("0") ".spec.replicsa: unknown field \"spec.replicsa\""},
-    {"a name twice", ALL(MAP("a", "") "," MAP("a", "")),
+    {"a duplicate name", ALL(MAP("a", "") "," MAP("a", "")),
      "spec.resources[1].name: \"a\": another resource has this name (and 1 more)"},
     {"an unknown parameter", ALL(MAP("a", "\"x\":\"${parameters.p}\"")),
-     AT("0") ".data.x: parameters.p: there is no such parameter in spec.parameters"},
+     AT("0") ".data.x: parameters.p: no such parameter in spec.parameters"},
     {"a parameter of the wrong type",
      "{\"parameters\":{\"n\":\"two\"},\"resources\":[" WEB("w",
                                                            "\"replicas\":\"${parameters.n}\"") "]}",
      NULL},
-    {"what a Secret holds leaks into no ConfigMap", ALL(MAP("a", "\"x\":\"${secret/s:data.k}\"")),
-     AT("0") ".data.x: ${secret/s:data.k}: what a Secret holds can only go into another Secret "
+    {"Secret data in a ConfigMap", ALL(MAP("a", "\"x\":\"${secret/s:data.k}\"")),
+     AT("0") ".data.x: ${secret/s:data.k}: Secret data can only be used in another Secret "
              "(and 1 more)"},
-    {"nor into outputs", "{\"resources\":[],\"outputs\":{\"x\":\"${secret/s:data.k}\"}}",
-     "spec.outputs.x: ${secret/s:data.k}: what a Secret holds can only go into another Secret"},
-    {"nor by way of what was applied",
+    {"Secret data in an output", "{\"resources\":[],\"outputs\":{\"x\":\"${secret/s:data.k}\"}}",
+     "spec.outputs.x: ${secret/s:data.k}: Secret data can only be used in another Secret"},
+    {"a Secret's last-applied annotation in an output",
      OUTPUT("secret/s:metadata.annotations[kubectl.kubernetes.io/last-applied-configuration]"),
      "spec.outputs.x: ${secret/s:metadata.annotations[kubectl.kubernetes.io/"
-     "last-applied-configuration]}: what a Secret holds can only go into another Secret"},
-    {"nor with all its annotations", OUTPUT("secret/s:metadata.annotations"),
-     "spec.outputs.x: ${secret/s:metadata.annotations}: what a Secret holds can only go into "
-     "another Secret"},
-    {"nor with the metadata of a stack", OUTPUT("stack/s:metadata"),
-     "spec.outputs.x: ${stack/s:metadata}: of a Stack only status can be used"},
-    {"nor out of what keeps a stack's spec", OUTPUT("stackrevision/s-1:spec.resources[0].object"),
-     "spec.outputs.x: ${stackrevision/s-1:spec.resources[0].object}: it may hold Secrets, and so "
-     "can only go into a Secret"},
-    {"one annotation is no secret", OUTPUT("secret/s:metadata.annotations[example.com/x]"), ""},
-    {"pods are made by others",
+     "last-applied-configuration]}: Secret data can only be used in another Secret"},
+    {"all annotations of a Secret in an output", OUTPUT("secret/s:metadata.annotations"),
+     "spec.outputs.x: ${secret/s:metadata.annotations}: Secret data can only be used in another "
+     "Secret"},
+    {"a Stack's metadata in an output", OUTPUT("stack/s:metadata"),
+     "spec.outputs.x: ${stack/s:metadata}: only the status of a Stack can be referenced"},
+    {"a StackRevision's spec in an output", OUTPUT("stackrevision/s-1:spec.resources[0].object"),
+     "spec.outputs.x: ${stackrevision/s-1:spec.resources[0].object}: this kind may contain "
+     "Secrets, so it can only be used in a Secret"},
+    {"a single annotation of a Secret is allowed",
+     OUTPUT("secret/s:metadata.annotations[example.com/x]"), ""},
+    {"a Pod is rejected",
      ALL("{\"name\":\"p\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}}"),
-     "spec.resources[0].object.kind: \"Pod\": a Deployment makes them"},
-    {"what is wrong in an inner stack",
+     "spec.resources[0].object.kind: \"Pod\": use a Deployment to create pods"},
+    {"an error in a nested Stack",
      ALL("{\"name\":\"s\",\"object\":{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Stack\","
          "\"spec\":" ALL(MAP("a", "\"x\":\"${b.data.x}\"")) "}}"),
-     AT("0") "." AT(
-         "0") ".data.x: b.data.x: there is no resource of this name; $${ is the text ${"},
+     AT("0") "." AT("0") ".data.x: b.data.x: no such resource; write $${ for a literal ${"},
 };
 
 static void each_spec_yields_its_order_or_error(void **state)
@@ -150,7 +149,7 @@ static void each_spec_yields_its_order_or_error(void **state)
         bool matches = cases[i].expected != NULL ? strcmp(actual, cases[i].expected) == 0
                                                  : strstr(actual, "spec.replicas") != NULL;
         if (!matches) {
-            print_error("%s:\n  is     %s\n  wanted %s\n", cases[i].what, actual,
+            print_error("%s:\n  actual   %s\n  expected %s\n", cases[i].what, actual,
                         cases[i].expected != NULL ? cases[i].expected
                                                   : "something of spec.replicas");
             failed++;
@@ -175,7 +174,7 @@ static const char *read_copies(struct fixture *fixture, unsigned count)
 static void parameter_expansion_is_limited(void **state)
 {
     assert_string_equal(read_copies(*state, 3), "r0 r1 r2");
-    assert_non_null(strstr(read_copies(*state, 1000), "more than 256 MiB"));
+    assert_non_null(strstr(read_copies(*state, 1000), "exceeds 256 MiB"));
 }
 
 static void paths_resolve_to_values(void **state)

@@ -454,10 +454,10 @@ static void an_unknown_value_hides_no_replacement(void **state)
     assert_non_null(strstr(plan_record(fixture, "", "b", later),
                            "replace default/shop r DNSRecordSet r spec.name "));
     assert_non_null(strstr(plan_record(fixture, protect, "b", later),
-                           "refuse default/shop r DNSRecordSet r it is protected"));
+                           "refuse default/shop r DNSRecordSet r the resource is protected"));
     assert_non_null(
         strstr(plan_record(fixture, "", later, "v"),
-               "replace default/shop r DNSRecordSet r spec.name, unless what is known"));
+               "replace default/shop r DNSRecordSet r spec.name, unless the value known"));
     assert_non_null(
         strstr(plan_record(fixture, protect, later, "v"),
                "update default/shop r DNSRecordSet r spec.name cannot be changed, and"));
@@ -484,7 +484,7 @@ static void assert_fixed(struct fixture *fixture, const char *kind, const char *
 static void certain_and_possible_replacements_are_distinguished(void **state)
 {
 #define LATER "\"${new.metadata.uid}\""
-    static const char maybe[] = "data, unless what is known later is as before";
+    static const char maybe[] = "data, unless the value known after apply is unchanged";
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/f",
         "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"," META(
@@ -516,7 +516,7 @@ static void change_reaches_another_stack_through_an_output(void **state)
     assert_non_null(strstr(plan(fixture, "[" FIRST "," SECOND "]"),
                            "ConfigMap u - -\n  data[a] after=\"2\"\n"));
     assert_non_null(
-        strstr(plan(fixture, "[" SECOND "," FIRST "]"), "ConfigMap k a stack before it"));
+        strstr(plan(fixture, "[" SECOND "," FIRST "]"), "ConfigMap k an earlier stack"));
 #undef SECOND
 #undef FIRST
 #undef OUTPUTS
@@ -528,9 +528,9 @@ static void change_unseen_by_an_earlier_stack_is_flagged(void **state)
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/given", MAP("given", "\"a\":\"1\""));
     assert_non_null(
-        strstr(plan(fixture, "[" USER "," MAP("given", "\"a\":\"2\"") "]"), "a stack before it"));
+        strstr(plan(fixture, "[" USER "," MAP("given", "\"a\":\"2\"") "]"), "an earlier stack"));
     assert_null(
-        strstr(plan(fixture, "[" MAP("given", "\"a\":\"2\"") "," USER "]"), "a stack before it"));
+        strstr(plan(fixture, "[" MAP("given", "\"a\":\"2\"") "," USER "]"), "an earlier stack"));
 #undef USER
 }
 

@@ -62,7 +62,7 @@ static void hello_of_another_version_is_rejected(void **state)
     assert_int_equal(tt_hello_decode(tt_bytes_view(bytes), &hello, &err), 0);
     tt_le32_put((uint8_t *)(uintptr_t)bytes->ptr, TT_HELLO_VERSION - 1);
     assert_int_equal(tt_hello_decode(tt_bytes_view(bytes), &hello, &err), TT_EPROTO);
-    assert_string_equal(tt_err_cause(&err), "a hello of version 4");
+    assert_string_equal(tt_err_cause(&err), "unsupported hello version 4");
     tt_bytes_unref(bytes);
 }
 

@@ -133,8 +133,8 @@ static void terraform_state_in_use_blocks_namespace_deletion(void **state)
     assert_false(exists(world, config_map("a")));
     assert_condition(world, 0,
                      "Some resources are remaining: terraformstates.infra.tutti.dev has 1 resource "
-                     "instances; terraformstates \"web\" still manages 3 resources: take them down "
-                     "(terraform destroy) or out of it (terraform state rm) first");
+                     "instances; terraformstates \"web\" still manages 3 resources: first destroy "
+                     "them (terraform destroy) or remove them from the state (terraform state rm)");
     world_edit(world, web, manage_nothing);
     for (int i = 0; i < 3; i++) {
         world->now_ms += 2000;
@@ -550,7 +550,7 @@ static void only_direct_metadata_members_match(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "ConfigMap", "shop",
-                 "{\"metadata\":{\"name\":\"says\",\"annotations\":{\"finalizers\":\"[]\","
+                 "{\"metadata\":{\"name\":\"decoy\",\"annotations\":{\"finalizers\":\"[]\","
                  "\"a\":\"\\\"finalizers\\\":\\\\\",\"ownerReferences\":\"}]\"},"
                  "\"labels\":{\"is\":\"finalizers\"}},\"data\":{\"finalizers\":\"x\"}}");
     world_create(world, "v1", "ConfigMap", "shop",
@@ -559,7 +559,7 @@ static void only_direct_metadata_members_match(void **state)
     struct tt_pass *pass = world_pass(world);
     struct tt_view decoy;
     struct tt_view has;
-    const struct tt_object_ref decoy_ref = config_map("says");
+    const struct tt_object_ref decoy_ref = config_map("decoy");
     const struct tt_object_ref has_ref = config_map("has");
     assert_int_equal(tt_pass_get(pass, &decoy_ref, &decoy, NULL), 0);
     assert_int_equal(tt_pass_get(pass, &has_ref, &has, NULL), 0);

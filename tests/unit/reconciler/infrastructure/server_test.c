@@ -11,9 +11,11 @@
 #define RULE_B     "{\"rule\":\"b/338b51d5c6f2395b\",\"protocol\":\"TCP\",\"ports\":[2]}"
 #define TWO        "a/8c2c700f55d26a14"
 #define RULE_TWO   "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1,4]}"
-#define LEFT(net)  "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1],\"from\":[\"" net "\"]}"
-#define LEFT_V4    LEFT("0.0.0.0/0")
-#define LEFT_V6    LEFT("::/0")
+#define LEFT(net)                                                                                  \
+    "{\"rule\":\"" TWO "\",\"protocol\":\"TCP\",\"ports\":[1],"                                    \
+    "\"from\":[\"" net "\"]}"
+#define LEFT_V4 LEFT("0.0.0.0/0")
+#define LEFT_V6 LEFT("::/0")
 enum { REFRESH_MS = 31000 }; /* longer than the refresh interval */
 
 static struct tt_object_ref server_ref(void)

@@ -91,7 +91,8 @@ static void result_of_a_superseded_run_is_remembered(void **state)
 
 static void set_unknown(struct tt_object *server)
 {
-    const struct tt_condition ready = {"Ready", "Unknown", "Unreachable", TT_STR("AWS is silent")};
+    const struct tt_condition ready = {"Ready", "Unknown", "Unreachable",
+                                       TT_STR("AWS is unreachable")};
     assert_true(tt_object_set_condition(server, &ready, 0, false));
 }
 

@@ -90,7 +90,8 @@ static void a_value_of_another_type_is_named(void **state)
     struct dns_record_set set = set_of("MX", &value, 1), none = set_of("MX", NULL, 0);
     struct dns_message message;
     assert_int_equal(dns_update(&set, &none, &no_key, &message, &f->err), TT_EINVALID);
-    assert_non_null(strstr(tt_err_cause(&f->err), "\"mail.example.test.\" is no value of type MX"));
+    assert_non_null(
+        strstr(tt_err_cause(&f->err), "\"mail.example.test.\" is not a valid MX value"));
 }
 
 static void unrelated_response_is_rejected(void **state)

@@ -160,7 +160,7 @@ static void timeout_kills_the_process_and_its_children(void **state)
                          TT_ETIMEOUT);
         timeout_ms *= 2;
     } while (world->out[0] == '\0' && timeout_ms < FIXTURE_TURN_MS_MAX);
-    assert_string_equal(world->message, "the program was not done in time");
+    assert_string_equal(world->message, "the program timed out");
     assert_exited(world->out);
     /* The script leaves a child running. */
     assert_int_equal(run(world, "sleep 1000 & echo $!", PLAIN), TT_OK);
@@ -174,7 +174,7 @@ static void start_and_read_line(struct world *world, const char *script, char li
     int ends[2];
     char pipe_env[64];
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-    (void)snprintf(pipe_env, sizeof pipe_env, "SAY=/proc/%d/fd/%d", (int)getpid(), ends[1]);
+    (void)snprintf(pipe_env, sizeof pipe_env, "PIPE=/proc/%d/fd/%d", (int)getpid(), ends[1]);
     const char *const env[] = {pipe_env, NULL};
     assert_int_equal(start(world, script, WITH(.env = env)), 0);
     ssize_t size = read(ends[0], line, 63);
@@ -189,7 +189,7 @@ static void cancelled_process_can_clean_up(void **state)
     struct world *world = *state;
     char line[64];
     start_and_read_line(
-        world, "trap 'echo tidy; exit' TERM; echo on >$SAY; while :; do sleep 0.02; done", line);
+        world, "trap 'echo tidy; exit' TERM; echo on >$PIPE; while :; do sleep 0.02; done", line);
     tt_process_cancel(world->call);
     wait_done(world);
     assert_int_equal(world->code, TT_ETIMEOUT);
@@ -205,7 +205,7 @@ static void death_by_signal_is_reported(void **state)
 {
     struct world *world = *state;
     assert_int_equal(run(world, "kill -KILL $$", PLAIN), TT_ETIMEOUT);
-    assert_string_equal(world->message, "the program was ended by signal 9");
+    assert_string_equal(world->message, "the program was killed by signal 9");
 }
 
 static void resource_limits_are_enforced(void **state)
@@ -240,7 +240,7 @@ static void nothing_outlives_the_server(void **state)
         struct world *own = NULL;
         (void)setenv("TMPDIR", world->dir, 1);
         (void)setup((void **)&own);
-        start_and_read_line(own, "sleep 1000 & echo $! >$SAY; wait", line);
+        start_and_read_line(own, "sleep 1000 & echo $! >$PIPE; wait", line);
         TT_IGNORE(write(ends[1], line, strlen(line)) < 0);
         wait_done(own);
         _exit(0);

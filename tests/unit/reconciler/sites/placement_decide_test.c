@@ -45,7 +45,7 @@ static int delivered_secret(void *ctx, yyjson_val *site, struct tt_str function,
                             struct tt_str *ret_secret)
 {
     (void)site;
-    *ret_secret = tt_json_str_of(named(yyjson_obj_get(ctx, "toldSecrets"), function));
+    *ret_secret = tt_json_str_of(named(yyjson_obj_get(ctx, "reportedSecrets"), function));
     return TT_OK;
 }
 

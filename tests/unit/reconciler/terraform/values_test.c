@@ -103,12 +103,12 @@ static void unset_field_is_null_or_an_empty_block(void **state)
 static void invalid_argument_is_named(void **state)
 {
     static const char *const wrong[][2] = {
-        {"{\"id\": \"x\"}", "id is set by the provider only"},
-        {"{\"nam\": \"x\"}", "there is no argument nam"},
+        {"{\"id\": \"x\"}", "id is read-only: the provider computes it"},
+        {"{\"nam\": \"x\"}", "unknown argument nam"},
         {"{\"on\": \"maybe\"}", "on must be true or false"},
         {"{\"tags\": [1]}", "tags must be an object"},
         {"{\"disk\": [{\"size\": \"big\"}]}", "size must be a number"},
-        {"{\"name\": [\"x\"]}", "name must be a text"},
+        {"{\"name\": [\"x\"]}", "name must be a string"},
     };
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {

@@ -684,8 +684,8 @@ static void workflow_cannot_delete_a_terraform_state_in_use(void **state)
     world_edit(world, web, manage_some);
     run_trusted(world, delete_state);
     assert_status(world, "status.cause",
-                  "\"terraformstates \\\"web\\\" still manages 3 resources: take them down "
-                  "(terraform destroy) or out of it (terraform state rm) first\"");
+                  "\"terraformstates \\\"web\\\" still manages 3 resources: first destroy them "
+                  "(terraform destroy) or remove them from the state (terraform state rm)\"");
 }
 
 /* Its tasks have an owner reference to it, so the garbage collector deletes them. */
@@ -703,7 +703,7 @@ static void missing_state_machine_is_reported(void **state)
     struct world *world = *state;
     run(world, quick, "\"stateMachine\":\"other\"");
     assert_status(world, "status.phase", "\"Failed\"");
-    assert_status(world, "status.cause", "\"there is no StateMachine of that name\"");
+    assert_status(world, "status.cause", "\"the StateMachine does not exist\"");
 }
 
 int main(void)

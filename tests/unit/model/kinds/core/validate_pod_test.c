@@ -85,7 +85,7 @@ static void invalid_pods_are_rejected_with_field_and_reason(void **state)
     {
         int r = create(f, pod_of(f, golden));
         if (r != TT_EINVALID || !has_issue(&f->issues, tt_json_mut_get_str(golden, "field"),
-                                           tt_json_mut_get_str(golden, "says"))) {
+                                           tt_json_mut_get_str(golden, "message"))) {
             print_error("%.*s: %s\n", TT_STR_ARG(tt_json_mut_get_str(golden, "what")),
                         r == TT_OK ? "accepted" : tt_err_cause(&f->err));
             wrong++;

@@ -349,9 +349,9 @@ static void a_pod_whose_terms_cannot_be_counted_waits(void **state)
     }
     world_settle(world);
     add(world, "web", "web", spec);
-    add(world, "wish", "web", SPREAD("zone", "ScheduleAnyway", ""));
+    add(world, "soft", "web", SPREAD("zone", "ScheduleAnyway", ""));
     assert_string_equal(node_of(world, "web"), "");
-    assert_string_equal(node_of(world, "wish"), "a0");
+    assert_string_equal(node_of(world, "soft"), "a0");
     assert_true(world_has_event(world, "0/1 nodes are available: too many different pod affinity"));
     force_delete_pod(world, "greedy0");
     world_settle(world);

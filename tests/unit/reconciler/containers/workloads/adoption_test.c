@@ -39,7 +39,7 @@ static int teardown(void **state)
 
 /* The pods with one `app` label that are not being deleted: their number, and the names of the
  * first 64. */
-struct census {
+struct pod_tally {
     const char *app;
     size_t count;
     size_t controlled;
@@ -48,7 +48,7 @@ struct census {
 
 static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct census *tally = ctx;
+    struct pod_tally *tally = ctx;
     struct tt_str unused;
     (void)err;
     if (tt_view_is_deleting(pod) ||
@@ -63,7 +63,7 @@ static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return 0;
 }
 
-static void tally_pods(struct world *world, const char *app, struct census *ret)
+static void tally_pods(struct world *world, const char *app, struct pod_tally *ret)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
@@ -89,7 +89,7 @@ static void label(struct world *world, const char *name, const char *app)
 static void a_pod_that_is_relabelled_is_adopted(void **state)
 {
     struct world *world = *state;
-    struct census tally;
+    struct pod_tally tally;
     world_create(world, "v1", "Pod", "default",
                  "{\"metadata\":{\"name\":\"alone\",\"labels\":{\"app\":\"none\"}},\"spec\":{"
                  "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
@@ -113,7 +113,7 @@ static void sets_stay_complete_under_random_relabelling(void **state)
 {
     struct world *world = *state;
     struct tt_rng rng;
-    struct census tally;
+    struct pod_tally tally;
     tt_rng_seed(&rng, 5);
     add_set(world, "Deployment", "red", "red");
     add_set(world, "ReplicaSet", "blue", "blue");

@@ -47,7 +47,7 @@ static void add_node(struct world *world, const char *name, const char *spec)
 }
 
 /* A summary of the existing pods. */
-struct census {
+struct pod_tally {
     struct tt_pass *pass; /* starts pending pods; NULL: only counts */
     /* Pods that are not being deleted; of those, the ready ones and those with the image i:2. */
     size_t count, ready, newer;
@@ -58,7 +58,7 @@ static int visit(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     static const char ready[] = "[{\"type\":\"Ready\",\"status\":\"True\",\"lastTransitionTime\":"
                                 "\"2023-11-14T22:13:20Z\"}]";
-    struct census *tally = ctx;
+    struct pod_tally *tally = ctx;
     struct tt_object object;
     yyjson_mut_doc *doc;
     (void)err;
@@ -88,9 +88,9 @@ static int visit(void *ctx, const struct tt_view *pod, struct tt_err *err)
     return tt_pass_replace(tally->pass, pod, &object, NULL);
 }
 
-static struct census tally_pods(struct world *world)
+static struct pod_tally tally_pods(struct world *world)
 {
-    struct census tally = {.pass = NULL};
+    struct pod_tally tally = {.pass = NULL};
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_each(pass, &pods, visit, &tally, NULL), 0);
@@ -101,7 +101,7 @@ static struct census tally_pods(struct world *world)
 /* Acts as the nodes: starts pending pods and removes deleted ones. */
 static void run_nodes(struct world *world)
 {
-    struct census tally = {.pass = world_pass(world)};
+    struct pod_tally tally = {.pass = world_pass(world)};
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
     assert_int_equal(tt_pass_each(tally.pass, &pods, visit, &tally, NULL), 0);
     world_commit(world, tally.pass);
@@ -558,7 +558,7 @@ static void budget_limits_evictions(void **state)
         "\"matchLabels\":{\"app\":\"x\"}}}}");
     settle_all(world);
     run_nodes(world);
-    struct census tally = tally_pods(world);
+    struct pod_tally tally = tally_pods(world);
     assert_int_equal(tally.ready, 3);
     struct tt_str names = tt_str_c(tally.names + 1);
     struct tt_str first;

@@ -489,8 +489,7 @@ static void eviction_stops_when_most_nodes_are_unreachable(void **state)
     run_agents(world);
     heartbeat_from(world, all, 3, 2);
     heartbeat_from(world, &all[2], 1, 130); /* two of three miss heartbeats beyond the toleration */
-    assert_true(
-        world_has_event(world, "Node/n1 Warning EvictionStopped 2 nodes fell silent together"));
+    assert_true(world_has_event(world, "Node/n1 Warning EvictionStopped 2 nodes failed together"));
     assert_int_equal(pod_counts(world, NULL, NULL).deleting, 0);
     heartbeat_from(world, NULL, 0, 130); /* all miss heartbeats */
     assert_int_equal(pod_counts(world, NULL, NULL).deleting, 0);
@@ -600,7 +599,7 @@ static void unschedulable_pod_reports_the_reason(void **state)
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     yyjson_val *condition = yyjson_arr_get(tt_json_get(view.root, "status.conditions"), 0);
     assert_string_equal(yyjson_get_str(yyjson_obj_get(condition, "message")),
-                        "0/2 nodes are available: 2 had too little free cpu (asked for 8000m, at "
+                        "0/2 nodes are available: 2 had too little free cpu (requested 8000m, at "
                         "most 1000m free)");
     tt_pass_free(pass);
     const char line[] =
@@ -765,38 +764,34 @@ static void a_replication_controller_keeps_its_pods(void **state)
     tt_pass_free(pass);
 }
 
+#define T(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_deployment_gets_its_pods_placed_evenly, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_of_a_set_pass_the_admission_of_clients, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(nothing_is_created_in_a_terminating_namespace, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_deleted_pod_is_replaced, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_replication_controller_keeps_its_pods, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_new_template_rolls_out_without_losing_availability, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(orphaned_replica_set_is_adopted, setup, teardown),
-        cmocka_unit_test_setup_teardown(relabelled_pod_is_released, setup, teardown),
-        cmocka_unit_test_setup_teardown(non_template_changes_reach_the_replica_set, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(pods_of_a_lost_node_run_elsewhere, setup, teardown),
-        cmocka_unit_test_setup_teardown(negative_toleration_expires_immediately, setup, teardown),
-        cmocka_unit_test_setup_teardown(huge_toleration_does_not_overflow, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_of_a_deleted_node_are_removed_without_polling, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(pod_bound_to_a_lost_node_is_evicted, setup, teardown),
-        cmocka_unit_test_setup_teardown(eviction_stops_when_most_nodes_are_unreachable, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(new_leader_restarts_eviction_timers, setup, teardown),
-        cmocka_unit_test_setup_teardown(manual_no_execute_taint_evicts_pods, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_node_without_its_runtime_is_tainted, setup, teardown),
-        cmocka_unit_test_setup_teardown(unschedulable_pod_reports_the_reason, setup, teardown),
-        cmocka_unit_test_setup_teardown(absurd_requests_fit_nowhere, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_node_of_absurd_pods_is_full, setup, teardown),
-        cmocka_unit_test_setup_teardown(huge_node_ranks_highest, setup, teardown),
-        cmocka_unit_test_setup_teardown(pod_creation_failure_is_reported, setup, teardown),
+        T(a_deployment_gets_its_pods_placed_evenly),
+        T(pods_of_a_set_pass_the_admission_of_clients),
+        T(nothing_is_created_in_a_terminating_namespace),
+        T(a_deleted_pod_is_replaced),
+        T(a_replication_controller_keeps_its_pods),
+        T(a_new_template_rolls_out_without_losing_availability),
+        T(orphaned_replica_set_is_adopted),
+        T(relabelled_pod_is_released),
+        T(non_template_changes_reach_the_replica_set),
+        T(pods_of_a_lost_node_run_elsewhere),
+        T(negative_toleration_expires_immediately),
+        T(huge_toleration_does_not_overflow),
+        T(pods_of_a_deleted_node_are_removed_without_polling),
+        T(pod_bound_to_a_lost_node_is_evicted),
+        T(eviction_stops_when_most_nodes_are_unreachable),
+        T(new_leader_restarts_eviction_timers),
+        T(manual_no_execute_taint_evicts_pods),
+        T(a_node_without_its_runtime_is_tainted),
+        T(unschedulable_pod_reports_the_reason),
+        T(absurd_requests_fit_nowhere),
+        T(a_node_of_absurd_pods_is_full),
+        T(huge_node_ranks_highest),
+        T(pod_creation_failure_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -413,8 +413,8 @@ static void a_class_has_its_own_bound(void **state)
         (void)snprintf(id, sizeof id, "e%d", i);
         request_effect(f, id, 1, "fake");
     }
-    request_effect(f, "other", 1, "nobody");
-    WAIT_UNTIL(row_contains(f, "other", "this server does no effects of class nobody"));
+    request_effect(f, "other", 1, "unknown");
+    WAIT_UNTIL(row_contains(f, "other", "this server has no effector for class unknown"));
     WAIT_UNTIL(tt_effects_running(f->effects) == SHARE_MAX);
     for (size_t i = 0; i < 10; i++) {
         WAIT_UNTIL(count(f->fake, &f->fake->started) > i);

@@ -329,14 +329,14 @@ static void a_pool_is_ready_only_when_its_records_are(void **state)
     report_status(world, "software", "True", "");
     report_status(world, "loadbalancerbackends", "True", "");
     assert_string_equal(readiness(world),
-                        "False Updating: 2 of 2 serve; its records: they have yet to be written");
+                        "False Updating: 2 of 2 serving; DNS records: not written yet");
     report_status(world, "dnsrecordsets", "False", "");
-    assert_string_equal(readiness(world), "False RecordsNotReady: 2 of 2 serve; its records: so");
+    assert_string_equal(readiness(world), "False RecordsNotReady: 2 of 2 serving; DNS records: so");
     report_status(world, "dnsrecordsets", "True", "");
-    assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
+    assert_string_equal(readiness(world), "True Serving: 2 of 2 serving");
     report_status(world, "dnsrecordsets", "False", "");
     update(world, drop_records);
-    assert_string_equal(readiness(world), "True Serving: 2 of 2 serve");
+    assert_string_equal(readiness(world), "True Serving: 2 of 2 serving");
 }
 
 static void change_ttl(struct tt_object *pool)
@@ -352,7 +352,7 @@ static void a_pool_is_not_ready_in_the_pass_that_changes_its_records(void **stat
     world_edit(world, WEB, change_ttl);
     assert_true(world_step(world, 0));
     assert_string_equal(readiness(world),
-                        "False Updating: 2 of 2 serve; its records: they have yet to be written");
+                        "False Updating: 2 of 2 serving; DNS records: not written yet");
 }
 
 static void set_software_timeout(struct tt_object *pool)

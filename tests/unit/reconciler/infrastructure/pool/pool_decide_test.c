@@ -29,36 +29,36 @@ static const struct {
     int64_t leaving;
 } cases[] = {
     {"an empty pool is filled", 2, "", true, POOL_NO_MEMBER},
-    {"all at a time", 3, "cc", true, POOL_NO_MEMBER},
-    {"and is waited for", 3, "cij", false, POOL_NO_MEMBER},
-    {"a full one is left alone", 2, "ss", false, POOL_NO_MEMBER},
-    {"one that may come back is waited for", 2, "sf", false, POOL_NO_MEMBER},
-    {"a failed one is replaced", 2, "sX", true, POOL_NO_MEMBER},
-    {"it stays while the new one is made", 2, "sXc", false, POOL_NO_MEMBER},
-    {"and installed", 2, "sXi", false, POOL_NO_MEMBER},
-    {"and joins", 2, "sXj", false, POOL_NO_MEMBER},
-    {"then it goes", 2, "sXs", false, 1},
-    {"and nothing follows", 2, "sls", false, POOL_NO_MEMBER},
-    {"one that comes back in time is kept, and the new one is not needed", 2, "s!sc", false, 2},
-    {"one that comes back late goes, not its successor", 2, "s!ss", false, 1},
-    {"of two that failed one is replaced", 2, "XXc", false, POOL_NO_MEMBER},
-    {"after the other", 2, "XXs", true, 1},
-    {"also when successors fail", 2, "sXX", true, 2},
-    {"one that fails before it has served is waited for", 1, "Xi", false, POOL_NO_MEMBER},
-    {"a single one is replaced the same way", 1, "Xs", false, 0},
-    {"a new template replaces one", 2, "SS", true, POOL_NO_MEMBER},
-    {"after the other, which serves until then", 2, "SSj", false, POOL_NO_MEMBER},
-    {"once the new one serves", 2, "SSs", true, 1},
-    {"what was being made from the old one is given up", 2, "ssC", false, 2},
-    {"also before another is made", 2, "SfC", false, 2},
-    {"fewer are wanted", 1, "sss", false, 2},
-    {"those that have yet to serve go first", 1, "scs", false, 1},
-    {"one that cannot be made is made elsewhere", 2, "s?", true, POOL_NO_MEMBER},
-    {"and stays while that one is made", 2, "s?c", false, POOL_NO_MEMBER},
-    {"until it serves", 2, "s?s", false, 1},
-    {"none is wanted, nor one that cannot be made", 0, "?", false, 0},
-    {"none is wanted", 0, "s", false, 0},
-    {"not even a failed one", 0, "X", false, 0},
+    {"all members are created in parallel", 3, "cc", true, POOL_NO_MEMBER},
+    {"new members are waited for", 3, "cij", false, POOL_NO_MEMBER},
+    {"a full pool is unchanged", 2, "ss", false, POOL_NO_MEMBER},
+    {"a member that may recover is waited for", 2, "sf", false, POOL_NO_MEMBER},
+    {"a failed member is replaced", 2, "sX", true, POOL_NO_MEMBER},
+    {"it is kept while its replacement is created", 2, "sXc", false, POOL_NO_MEMBER},
+    {"it is kept while its replacement is installed", 2, "sXi", false, POOL_NO_MEMBER},
+    {"it is kept while its replacement joins", 2, "sXj", false, POOL_NO_MEMBER},
+    {"it is deleted once its replacement serves", 2, "sXs", false, 1},
+    {"no action follows the replacement", 2, "sls", false, POOL_NO_MEMBER},
+    {"a member that recovers in time is kept instead of its replacement", 2, "s!sc", false, 2},
+    {"a member that recovers late is deleted, not its replacement", 2, "s!ss", false, 1},
+    {"the first of two failed members is replaced", 2, "XXc", false, POOL_NO_MEMBER},
+    {"the second failed member is replaced afterwards", 2, "XXs", true, 1},
+    {"replacement stays sequential when replacements fail", 2, "sXX", true, 2},
+    {"a member that fails before serving is waited for", 1, "Xi", false, POOL_NO_MEMBER},
+    {"a single member is replaced the same way", 1, "Xs", false, 0},
+    {"a new template replaces one member at a time", 2, "SS", true, POOL_NO_MEMBER},
+    {"an outdated member serves until it is replaced", 2, "SSj", false, POOL_NO_MEMBER},
+    {"the rollout continues once the replacement serves", 2, "SSs", true, 1},
+    {"a pending member of the old template is deleted", 2, "ssC", false, 2},
+    {"it is deleted before another member is created", 2, "SfC", false, 2},
+    {"the pool scales down", 1, "sss", false, 2},
+    {"members that are not serving yet are deleted first", 1, "scs", false, 1},
+    {"a failed creation moves to another location", 2, "s?", true, POOL_NO_MEMBER},
+    {"the failed member is kept during that creation", 2, "s?c", false, POOL_NO_MEMBER},
+    {"the failed member is deleted once its replacement serves", 2, "s?s", false, 1},
+    {"scaling to zero deletes a member whose creation failed", 0, "?", false, 0},
+    {"the pool scales to zero", 0, "s", false, 0},
+    {"scaling to zero deletes a failed member", 0, "X", false, 0},
 };
 
 static size_t read_members(const char *text, struct pool_member *members)
@@ -122,7 +122,7 @@ static void no_decision_removes_a_needed_member(void **state)
         }
         if (choice.needs_new && choice.leaving == POOL_NO_MEMBER &&
             count >= 2 * desired.replicas + 1) {
-            fail_msg("%s: it grows", text);
+            fail_msg("%s: the pool grows", text);
         }
     }
 }

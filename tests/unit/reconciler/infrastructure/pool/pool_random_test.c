@@ -91,7 +91,7 @@ static void run_pool(void)
     while (rest.len > 0 && tt_str_cut(&rest, '/', &name)) {
         bool has_left = tt_str_find_str(tt_str_c(leaving), name) >= 0;
         if (has_left && serving < (size_t)current->replicas) {
-            fail_msg("%.*s leaves, and only %s serve", TT_STR_ARG(name), after);
+            fail_msg("%.*s is removed while only %s are serving", TT_STR_ARG(name), after);
         }
     }
 }
@@ -114,7 +114,7 @@ static void answer(struct tt_object *object)
 {
     static const char *const bad[] = {"False", "Unknown"};
     bool is_good = draw(100) < current->health;
-    const struct tt_condition ready = {"Ready", is_good ? "True" : bad[draw(2)], "Said",
+    const struct tt_condition ready = {"Ready", is_good ? "True" : bad[draw(2)], "Reported",
                                        TT_STR("so")};
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
     yyjson_mut_val *values = tt_json_mut_get(object->root, "spec.values");

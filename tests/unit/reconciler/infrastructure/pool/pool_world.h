@@ -89,7 +89,7 @@ static inline struct found find(struct world *world, const char *group, const ch
 
 static inline void set_status(struct tt_object *object)
 {
-    const struct tt_condition ready = {"Ready", ready_status, "Said", TT_STR("so")};
+    const struct tt_condition ready = {"Ready", ready_status, "Reported", TT_STR("so")};
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
     assert_true(tt_object_set_condition(object, &ready, 0, false));
     assert_true(tt_json_set(object->doc, object->root, "status.observedGeneration",

@@ -1,5 +1,5 @@
 /* Models the desired state in a randomized scenario: the Stack "shop" as randomly generated plain
- * values, and its JSON text.
+ * values.
  *
  * Each object carries a text "t" in an immutable field, either its own or that of an earlier
  * resource, so changing the text replaces the object. Objects m0, m1, ... belong to the Stack; n00,
@@ -14,7 +14,7 @@
 
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
-enum { PARTS = 5, INNERS = 2, TEXTS = 4, BAD = 3, SPEC_SIZE_MAX = 16 << 10, NAME_SIZE = 32 };
+enum { RESOURCES = 5, INNERS = 2, TEXTS = 4, BAD = 3, SPEC_SIZE_MAX = 16 << 10, NAME_SIZE = 32 };
 /* The kinds of resources: a ConfigMap; a Deployment that eventually becomes ready, or never if its
  * text is BAD; a Job that finishes, and fails if its text is BAD; a nested Stack of ConfigMaps. */
 enum resource_kind { KIND_MAP, KIND_WEB, KIND_JOB, KIND_STACK, KIND_COUNT };
@@ -27,7 +27,7 @@ struct lifecycle {
     bool is_retained;
     bool may_adopt;
 };
-struct part {
+struct desired_resource {
     struct lifecycle lifecycle;
     enum resource_kind kind;
     /* First letter of the resource name. The same object may be listed under another name. */
@@ -37,8 +37,8 @@ struct part {
     unsigned text;  /* its own text */
     struct lifecycle inner[INNERS];
 };
-struct wish {
-    struct part resources[PARTS];
+struct desired_stack {
+    struct desired_resource resources[RESOURCES];
     bool rolls_back; /* failurePolicy is rollback */
 };
 
@@ -61,7 +61,7 @@ static inline struct lifecycle draw_lifecycle(struct tt_rng *rng, const struct p
                               .may_adopt = tt_rng_below(rng, 100) < profile->adopting};
 }
 
-static inline bool holds_protected(const struct part *resource)
+static inline bool holds_protected(const struct desired_resource *resource)
 {
     bool is_any = resource->lifecycle.is_listed && resource->lifecycle.is_protected;
     for (int j = 0; resource->lifecycle.is_listed && resource->kind == KIND_STACK && j < INNERS;
@@ -71,7 +71,7 @@ static inline bool holds_protected(const struct part *resource)
     return is_any;
 }
 
-static inline int draw_other(struct tt_rng *rng, const struct wish *desired, int below)
+static inline int draw_other(struct tt_rng *rng, const struct desired_stack *desired, int below)
 {
     int other =
         below > 0 && tt_rng_below(rng, 2) == 0 ? (int)tt_rng_below(rng, (uint64_t)below) : -1;
@@ -79,13 +79,13 @@ static inline int draw_other(struct tt_rng *rng, const struct wish *desired, int
 }
 
 static inline void draw_desired(struct tt_rng *rng, const struct profile *profile,
-                                struct wish *desired)
+                                struct desired_stack *desired)
 {
-    const struct wish before = *desired;
+    const struct desired_stack before = *desired;
     desired->rolls_back = tt_rng_below(rng, 3) > 0;
-    for (int i = 0; i < PARTS; i++) {
-        const struct part *old = &before.resources[i];
-        struct part *resource = &desired->resources[i];
+    for (int i = 0; i < RESOURCES; i++) {
+        const struct desired_resource *old = &before.resources[i];
+        struct desired_resource *resource = &desired->resources[i];
         bool must_keep = holds_protected(old);
         resource->lifecycle = draw_lifecycle(rng, profile, &old->lifecycle);
         resource->lifecycle.is_listed |= must_keep;
@@ -102,7 +102,7 @@ static inline void draw_desired(struct tt_rng *rng, const struct profile *profil
     }
 }
 
-static inline unsigned text_of(const struct wish *desired, int resource)
+static inline unsigned text_of(const struct desired_stack *desired, int resource)
 {
     while (desired->resources[resource].source >= 0) {
         resource = desired->resources[resource].source;
@@ -112,10 +112,10 @@ static inline unsigned text_of(const struct wish *desired, int resource)
 
 /* Returns the lifecycle settings of an object, given its resource and name ("m1", or its
  * replacement "m1-2"). Returns NULL if the desired state does not list it. */
-static inline const struct lifecycle *lifecycle_of(const struct wish *desired, struct tt_str plural,
-                                                   struct tt_str name)
+static inline const struct lifecycle *lifecycle_of(const struct desired_stack *desired,
+                                                   struct tt_str plural, struct tt_str name)
 {
-    const struct part *resource = &desired->resources[name.ptr[1] - '0'];
+    const struct desired_resource *resource = &desired->resources[name.ptr[1] - '0'];
     const struct lifecycle *lifecycle =
         name.ptr[0] == 'm' ? &resource->lifecycle : &resource->inner[name.ptr[2] - '0'];
     bool is_kind = name.ptr[0] == 'm'
@@ -124,115 +124,13 @@ static inline const struct lifecycle *lifecycle_of(const struct wish *desired, s
     return resource->lifecycle.is_listed && is_kind && lifecycle->is_listed ? lifecycle : NULL;
 }
 
-/* ---- JSON ---- */
-
-static inline void write_lifecycle(struct tt_buf *to, const struct lifecycle *lifecycle)
-{
-    tt_buf_printf(to, "%s%s%s%s",
-                  lifecycle->creates_first ? "\"replacementPolicy\":\"CreateFirst\"," : "",
-                  lifecycle->is_protected ? "\"protect\":true," : "",
-                  lifecycle->is_retained ? "\"deletionPolicy\":\"Retain\"," : "",
-                  lifecycle->may_adopt ? "\"adopt\":true," : "");
-}
-
-static inline void write_map(struct tt_buf *to, const char *name, const char *text)
-{
-    tt_buf_printf(to,
-                  "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"immutable\":true,"
-                  "\"metadata\":{\"name\":\"%s\",\"annotations\":{\"t\":\"%s\"}},"
-                  "\"data\":{\"t\":\"%s\"}}}",
-                  name, text, text);
-}
-
-#define POD "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]"
-
-static inline void write_inner(struct tt_buf *to, const struct wish *desired, int i,
-                               const char *text)
-{
-    const struct part *resource = &desired->resources[i];
-    bool is_first = true;
-    tt_buf_printf(to,
-                  "\"object\":{\"apiVersion\":\"" STACK "\",\"kind\":\"Stack\",\"metadata\":{"
-                  "\"name\":\"m%d\",\"annotations\":{\"t\":\"%s\"}},\"spec\":{\"parameters\":{"
-                  "\"t\":\"%s\"},\"failurePolicy\":\"%s\",\"progressDeadlineSeconds\":20,"
-                  "\"resources\":[",
-                  i, text, text, desired->rolls_back ? "Rollback" : "Keep");
-    for (int j = 0; j < INNERS; j++) {
-        char name[NAME_SIZE];
-        (void)snprintf(name, sizeof name, "n%d%d", i, j);
-        if (resource->inner[j].is_listed) {
-            tt_buf_printf(to, "%s{\"name\":\"%s\",", is_first ? "" : ",", name);
-            write_lifecycle(to, &resource->inner[j]);
-            write_map(to, name, "${parameters.t}");
-            is_first = false;
-        }
-    }
-    tt_buf_c(to, "]}}}");
-}
-
-static inline void write_part(struct tt_buf *to, const struct wish *desired, int i)
-{
-    const struct part *resource = &desired->resources[i];
-    char name[NAME_SIZE], text[64];
-    (void)snprintf(name, sizeof name, "m%d", i);
-    (void)snprintf(text, sizeof text, "%u", resource->text);
-    if (resource->source >= 0) {
-        (void)snprintf(text, sizeof text, "${%c%d.metadata.annotations.t}",
-                       desired->resources[resource->source].alias, resource->source);
-    }
-    tt_buf_printf(to, "{\"name\":\"%c%d\",", resource->alias, i);
-    if (resource->dependency >= 0) {
-        tt_buf_printf(to, "\"dependsOn\":[\"%c%d\"],",
-                      desired->resources[resource->dependency].alias, resource->dependency);
-    }
-    write_lifecycle(to, &resource->lifecycle);
-    if (resource->kind == KIND_MAP) {
-        write_map(to, name, text);
-    } else if (resource->kind == KIND_STACK) {
-        write_inner(to, desired, i, text);
-    } else if (resource->kind == KIND_WEB) {
-        tt_buf_printf(
-            to,
-            "\"object\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{"
-            "\"name\":\"%s\",\"annotations\":{\"t\":\"%s\"}},\"spec\":{\"selector\":{"
-            "\"matchLabels\":{\"t\":\"%s\"}},\"template\":{\"metadata\":{\"labels\":{"
-            "\"t\":\"%s\"}}," POD "}}}}}",
-            name, text, text, text);
-    } else {
-        tt_buf_printf(to,
-                      "\"object\":{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{"
-                      "\"name\":\"%s\",\"annotations\":{\"t\":\"%s\"}},\"spec\":{\"template\":{"
-                      "\"metadata\":{\"annotations\":{\"t\":\"%s\"}}," POD
-                      ",\"restartPolicy\":\"Never\"}}}}}",
-                      name, text, text);
-    }
-}
-
-static inline void write_desired(struct tt_buf *to, const struct wish *desired)
-{
-    bool is_first = true;
-    tt_buf_printf(to,
-                  "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"failurePolicy\":\"%s\","
-                  "\"progressDeadlineSeconds\":30,\"driftLimit\":2,\"resources\":[",
-                  desired->rolls_back ? "Rollback" : "Keep");
-    for (int i = 0; i < PARTS; i++) {
-        if (desired->resources[i].lifecycle.is_listed) {
-            tt_buf_c(to, is_first ? "" : ",");
-            write_part(to, desired, i);
-            is_first = false;
-        }
-    }
-    tt_buf_c(to, "]}}");
-    assert_true(tt_buf_ok(to));
-}
-
 /* ---- helpers ---- */
 
 /* Reports whether the desired state refers to the object of the inventory row named `row` ("" if
  * there is none), even while the object is being replaced. For example, resource a1 may refer to
  * "m1-2" while b1 refers to "m1". */
-static inline bool refers_to(const struct wish *desired, const char *name, struct tt_str row,
-                             bool is_replaced)
+static inline bool refers_to(const struct desired_stack *desired, const char *name,
+                             struct tt_str row, bool is_replaced)
 {
     if (row.len == 0 || name[0] != 'm') {
         return !is_replaced;

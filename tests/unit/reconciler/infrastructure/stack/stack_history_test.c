@@ -16,7 +16,7 @@ static void failed_change_rolls_back_to_the_last_ready_spec(void **state)
                           "\"v1\",\"kind\":\"ConfigMap\"}},{\"name\":\"new\",\"object\":{"
                           "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}"));
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+        world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
     assert_false(exists(world, map_ref("new")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_true(exists(world, map_ref("theirs")));
@@ -44,7 +44,7 @@ static void spec_with_reported_drift_is_a_rollback_target(void **state)
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
     update_spec(world, REPORTING(LINK("a", "1") "," LINK("data", "1") "," LINK("theirs", "1")));
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 3 has failed, 2 is in force"));
+        world_has_event(world, "Warning RollingBack generation 3 failed, rolling back to 2"));
     assert_true(exists(world, map_ref("data")));
 #undef REPORTING
 }
@@ -70,7 +70,7 @@ static void each_change_has_its_own_progress_deadline(void **state)
     world->now_ms += 700000;
     world_settle(world);
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+        world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
 }
 
 int main(void)

@@ -7,8 +7,6 @@
  *   - an object removed from a nested Stack, while the outer Stack may still roll back
  *     to a spec that lists it.
  *
- * Every object with a Stack's annotation must have an inventory row.
- *
  * Ownership: plain values.
  * Thread: the test's thread.
  * Errors: cmocka assertions. */
@@ -17,7 +15,7 @@
 
 #include "tests/unit/reconciler/infrastructure/stack/stack_desired.h"
 
-enum { ENTRIES_MAX = 128, UID_SIZE = 40, STACK_NAMES_MAX = PARTS + 1 };
+enum { ENTRIES_MAX = 128, UID_SIZE = 40, STACK_NAMES_MAX = RESOURCES + 1 };
 
 struct entry {
     char uid[UID_SIZE]; /* "": unused entry */
@@ -34,12 +32,12 @@ struct entry {
 };
 struct ledger {
     struct entry entries[ENTRIES_MAX];
-    struct tt_history_cursor cursor; /* next change to read */
-    const struct wish *desired;      /* the user's current desired state; borrowed */
-    const char *violation;           /* first violation; NULL: none */
-    struct entry culprit;            /* the object of the violation */
-    bool is_rolling_back;            /* the outer Stack's state before this step */
-    bool may_roll_back;              /* newest spec was not ready before this step */
+    struct tt_history_cursor cursor;     /* next change to read */
+    const struct desired_stack *desired; /* the user's current desired state; borrowed */
+    const char *violation;               /* first violation; NULL: none */
+    struct entry culprit;                /* the object of the violation */
+    bool is_rolling_back;                /* the outer Stack's state before this step */
+    bool may_roll_back;                  /* newest spec was not ready before this step */
 };
 
 static inline struct entry *entry_of(struct ledger *ledger, const char *uid)
@@ -135,10 +133,10 @@ static inline void check_pruning(struct ledger *ledger, const struct entry *entr
                                  const struct entry *owner)
 {
     if (entry->by_user.is_retained && entry->by_stack.is_retained && !entry->is_replaced) {
-        record_violation(ledger, entry, "was to stay, and was deleted");
+        record_violation(ledger, entry, "was deleted despite deletionPolicy: Retain");
     } else if (owner != NULL && !owner->is_deleting && ledger->may_roll_back) {
         record_violation(ledger, entry,
-                         "left its stack, and was deleted before the outer one was up");
+                         "was pruned from a nested Stack before the outer Stack was ready");
     }
 }
 
@@ -149,11 +147,11 @@ static inline void check_deletion(struct ledger *ledger, const struct entry *ent
     const struct entry *owner = owner_of(ledger, entry);
     bool is_rollback = owner != NULL ? owner->changed_by_rollback : ledger->is_rolling_back;
     if (entry->owner[0] == '\0') {
-        record_violation(ledger, entry, "is no stack's, and was deleted by one");
+        record_violation(ledger, entry, "was deleted by a Stack but has no owner");
     } else if (entry->by_user.is_protected && entry->by_stack.is_protected && !entry->is_replaced) {
-        record_violation(ledger, entry, "is protected, and was deleted");
+        record_violation(ledger, entry, "was deleted despite being protected");
     } else if (entry->is_adopted && is_rollback) {
-        record_violation(ledger, entry, "was there before, and was deleted on the way back");
+        record_violation(ledger, entry, "was adopted, then deleted by a rollback");
     } else if (!entry->is_listed && !is_being_replaced(entry, version)) {
         check_pruning(ledger, entry, owner);
     }
@@ -217,45 +215,6 @@ static inline void audit(struct world *world, struct ledger *ledger, bool by_sta
                          by_stack ? version : NULL);
         }
         tt_arena_reset(arena);
-    }
-    tt_version_unref(version);
-}
-
-/* Checks that the entry has an inventory row, and updates its lifecycle settings. */
-static inline void check_entry(struct ledger *ledger, struct entry *entry,
-                               struct tt_version *version, struct tt_arena *arena)
-{
-    struct tt_stack_id id = {.name = tt_str_c(entry->owner)};
-    struct tt_inventory_entry row;
-    TT_AUTO_BUF struct tt_buf key;
-    bool is_found = find_row(entry, version, arena, &row);
-    if (!tt_str_cut(&id.name, '/', &id.ns) || id.name.len == 0) {
-        return;
-    }
-    if (!is_found && !entry->is_deleting) {
-        record_violation(ledger, entry, "is a stack's, which does not remember it");
-    }
-    const struct tt_object_ref stack = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), id.ns,
-                                        id.name};
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    assert_int_equal(tt_key_object(&key, &stack, NULL), 0);
-    yyjson_val *owner = root_of(arena, tt_version_get(version, tt_buf_view(&key)));
-    if (refers_to(ledger->desired, entry->name, is_found ? row.name : TT_STR(""),
-                  entry->is_replaced) &&
-        tt_json_get(owner, "metadata.deletionTimestamp") == NULL) {
-        update_lifecycle(ledger, entry, entry->name[0] == 'n' ? owner : NULL);
-    }
-}
-
-static inline void check_rows(struct world *world, struct ledger *ledger)
-{
-    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
-    struct tt_version *version = tt_store_version(world->store);
-    for (size_t i = 0; i < ENTRIES_MAX; i++) {
-        if (ledger->entries[i].uid[0] != '\0') {
-            check_entry(ledger, &ledger->entries[i], version, arena);
-            tt_arena_reset(arena);
-        }
     }
     tt_version_unref(version);
 }

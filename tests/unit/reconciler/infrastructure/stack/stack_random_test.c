@@ -8,7 +8,8 @@
  * To repeat a scenario: stack_random_test SEED [COUNT]. Without a seed, the same scenarios run
  * every time, so that only a code change alters the result. SEED 0 picks random scenarios. */
 #include "model/stack/retention.h"
-#include "tests/unit/reconciler/infrastructure/stack/stack_ledger.h"
+#include "tests/unit/reconciler/infrastructure/stack/stack_desired_json.h"
+#include "tests/unit/reconciler/infrastructure/stack/stack_inventory_check.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_verdict.h"
 
 enum {
@@ -24,7 +25,7 @@ struct scenario {
     struct world *world;
     struct tt_rng rng;
     uint64_t seed;
-    struct wish desired; /* the Stack's current or last spec */
+    struct desired_stack desired; /* the Stack's current or last spec */
     struct ledger ledger;
     /* Results of the last find(). */
     char names[FOUND_MAX][NAME_SIZE];
@@ -233,7 +234,7 @@ static void change_text(struct tt_object *object)
 static void create_conflicting(void)
 {
     char name[NAME_SIZE], text[128];
-    (void)snprintf(name, sizeof name, draw(2) ? "m%u" : "n%u%u", draw(PARTS), draw(INNERS));
+    (void)snprintf(name, sizeof name, draw(2) ? "m%u" : "n%u%u", draw(RESOURCES), draw(INNERS));
     if (!exists(current->world, map_ref(name))) {
         (void)snprintf(text, sizeof text,
                        "{\"metadata\":{\"name\":\"%s\"},\"immutable\":%s,\"data\":{\"t\":\"%u\"}}",
@@ -342,8 +343,8 @@ static void log_desired(void)
 {
     struct tt_buf *to = &current->world->events;
     tt_buf_printf(to, "the user: %s", current->desired.rolls_back ? "Rollback" : "Keep");
-    for (int i = 0; i < PARTS; i++) {
-        const struct part *resource = &current->desired.resources[i];
+    for (int i = 0; i < RESOURCES; i++) {
+        const struct desired_resource *resource = &current->desired.resources[i];
         if (!resource->lifecycle.is_listed) {
             continue;
         }
@@ -384,7 +385,7 @@ static void declare(const struct profile *profile)
  * request. */
 static void delete_stack(void)
 {
-    for (int i = 0; i < PARTS; i++) {
+    for (int i = 0; i < RESOURCES; i++) {
         if (holds_protected(&current->desired.resources[i])) {
             return;
         }
@@ -393,7 +394,8 @@ static void delete_stack(void)
         world_edit(current->world, stack_ref(), record_retained);
         log_action("the user", "deletes the stack");
         world_delete(current->world, stack_ref());
-        current->desired = (struct wish){.rolls_back = false}; /* nothing is listed any more */
+        current->desired =
+            (struct desired_stack){.rolls_back = false}; /* nothing is listed any more */
         check_invariants(false);
     }
 }
@@ -445,8 +447,8 @@ static void check_stack(const char *name, bool is_good)
     }
     if (is_good && verdict.wrong + verdict.kept > 0) {
         show_tail();
-        fail_msg("seed %llu: stack %s: nothing is in the way of %s",
-                 (unsigned long long)current->seed, name, verdict.explained);
+        fail_msg("seed %llu: stack %s: nothing blocks %s", (unsigned long long)current->seed, name,
+                 verdict.explained);
     }
 }
 
@@ -472,8 +474,8 @@ static void check_deleted(void)
         const struct entry *entry = &current->ledger.entries[i];
         if (entry->uid[0] != '\0' && strcmp(entry->owner, "default/shop") == 0) {
             show_tail();
-            fail_msg("seed %llu: %s %s is left", (unsigned long long)current->seed, entry->plural,
-                     entry->name);
+            fail_msg("seed %llu: %s %s was not deleted", (unsigned long long)current->seed,
+                     entry->plural, entry->name);
         }
     }
 }
@@ -517,7 +519,7 @@ static void stack_converges_or_reports_the_reason(void **state)
     uint64_t first = given[0] > 0 ? given[0] : 1 + tt_random_u64() % 1000000;
     uint64_t count = given[1];
     (void)state;
-    print_message("%llu plays, seeds from %llu\n", (unsigned long long)count,
+    print_message("%llu scenarios, seeds from %llu\n", (unsigned long long)count,
                   (unsigned long long)first);
     for (uint64_t seed = first; seed < first + count; seed++) {
         play(seed);

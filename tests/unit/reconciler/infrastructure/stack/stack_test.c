@@ -365,7 +365,7 @@ static void a_job_is_waited_for_until_it_ends(void **state)
     world_edit(world, world_ref("batch", "jobs", "default", "migrate"), fail_job);
     world_settle(world);
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+        world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
 #undef JOB
 }
 
@@ -395,11 +395,11 @@ static void unmet_dependency_fails_at_the_deadline(void **state)
         const char *spec, *why;
     } cases[] = {
         {SPEC_THAT("Rollback", WEB "," CONFIG "," LINK("new", "${config.data.never}")),
-         "new: still waits for config.data.never"},
+         "new: still waiting for config.data.never"},
         {SPEC_THAT("Rollback", WEB "," CONFIG ",{\"name\":\"far\",\"object\":{\"apiVersion\":"
                                    "\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"namespace\":"
                                    "\"nowhere\"}}}"),
-         "far: still waits for the namespace nowhere"},
+         "far: still waiting for the namespace nowhere"},
     };
     struct world *world = *state;
     bring_up(world);
@@ -429,7 +429,7 @@ static void type_mismatch_blocks_no_other_resource(void **state)
                  "," LINK("bad", MISFIT) "," CONFIG "]}}");
     world_settle(world);
     assert_string_equal(steps(world), "inner:Ready config:Ready bad:Failed");
-    assert_true(strstr(not_ready_reason(world), "stands inside of a text") != NULL);
+    assert_true(strstr(not_ready_reason(world), "cannot be used inside a string") != NULL);
     update_spec(world, "{\"spec\":{\"resources\":[" PRODUCER "," CONFIG
                        "],\"outputs\":{\"bad\":\"" MISFIT "\",\"size\":\"${config.data.size}\"}}}");
     assert_string_equal(steps(world), "inner:Ready config:Ready");
@@ -454,7 +454,7 @@ static void outputs_come_from_the_active_spec(void **state)
             "1") "],"
                  "\"outputs\":{\"p\":\"${parameters.p}\",\"new\":\"${new.metadata.name}\"}}}");
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+        world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
     assert_false(exists(world, map_ref("new")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_string_equal(text_at(world, stack_ref(), "status.outputs.p"), "");
@@ -475,8 +475,8 @@ static void rollback_keeps_adopted_and_protected_objects(void **state)
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
     update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
     assert_true(
-        world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
-    assert_true(world_has_event(world, "Normal Released ConfigMap db stays"));
+        world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
+    assert_true(world_has_event(world, "Normal Released ConfigMap db is retained"));
     assert_true(exists(world, map_ref("db")));
     assert_true(exists(world, map_ref("safe")) && exists(world, map_ref("key")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready key:Ready safe:Ready");
@@ -507,7 +507,7 @@ static void retain_applies_without_an_intervening_reconcile(void **state)
     update_spec(world, SPEC(WEB "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Ready");
     assert_true(exists(world, map_ref("last")));
-    assert_true(world_has_event(world, "Normal Released ConfigMap last stays"));
+    assert_true(world_has_event(world, "Normal Released ConfigMap last is retained"));
 }
 
 static void retain_all(struct tt_object *stack)
@@ -659,7 +659,7 @@ static void admission_also_rejects_updates_by_a_stack(void **state)
     world->now_ms += 31000;
     world_settle(world);
     assert_string_equal(steps(world), "config:Ready m:Ready");
-    assert_true(strstr(text_at(world, stack_ref(), "status.failure"), "rights") != NULL);
+    assert_true(strstr(text_at(world, stack_ref(), "status.failure"), "permissions") != NULL);
 }
 
 /* A resource keeps its name but now denotes another object. The old object is deleted last. */

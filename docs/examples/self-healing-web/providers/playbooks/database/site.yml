@@ -1,4 +1,5 @@
-# A Redis that stores one string. variables.yml lists the variables that objects can set. The firewall controls access.
+# A Redis that stores one string. variables.yml lists the variables that objects can set.
+# The firewall controls access.
 - hosts: all
   gather_facts: false
   tasks:

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/network/dns_notes.h"
+#include "agent/network/dns_pending.h"
 #include "base/mem.h"
 
 static struct dns_forward *add_query(struct dns_pending *notes, uint32_t client_ip,

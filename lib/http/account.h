@@ -1,0 +1,55 @@
+/* Tracks what each client of the HTTP server uses, so that one client cannot exhaust the server.
+ *
+ * Ownership: the server owns the accounts; each connection holds one reference.
+ * Thread: the loop's.
+ * Errors: none. */
+#ifndef LIB_HTTP_ACCOUNT_H
+#define LIB_HTTP_ACCOUNT_H
+
+#include "lib/http/server.h"
+
+struct http_conn;
+
+/* The combined usage and limits of all authenticated clients, or of all unauthenticated ones. */
+struct http_share {
+    size_t body_bytes;       /* request bytes awaiting a response */
+    size_t body_bytes_max;   /* exceeding it gives 429 */
+    size_t out_bytes;        /* queued response bytes */
+    size_t out_bytes_max;    /* above it, streams queue one write at a time */
+    uint32_t connections;    /* currently open */
+    uint32_t exchanges;      /* requests in progress */
+    uint32_t exchanges_max;  /* above it, HTTP/2 streams are refused */
+    size_t body_size_max;    /* per request; exceeding it gives 413 */
+    size_t header_bytes_max; /* per request; exceeding it gives 431 */
+    uint64_t idle_timeout_ms;
+};
+
+/* The current usage of one client: an identity, or a network before authentication. */
+struct http_account {
+    struct http_share *share; /* also charged for this usage */
+    uint32_t refs;            /* referencing connections; freed at 0 */
+    uint32_t requests;        /* being handled or responded to */
+    size_t body_bytes;        /* request bytes awaiting a response */
+    size_t out_bytes;         /* queued response bytes */
+    char key[272];            /* "id:<URI>" or "ip:<network>"; key in `accounts` */
+};
+
+struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
+struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
+void http_account_unref(struct tt_http_server *server, struct http_account *account);
+/* Transfers the connection and its current usage to the account of the identity `uri`. */
+void http_account_move(struct http_conn *conn, struct tt_str uri);
+
+static inline void http_account_body(struct http_account *account, size_t added, size_t removed)
+{
+    account->body_bytes += added - removed;
+    account->share->body_bytes += added - removed;
+}
+
+static inline void http_account_out(struct http_account *account, size_t added, size_t removed)
+{
+    account->out_bytes += added - removed;
+    account->share->out_bytes += added - removed;
+}
+
+#endif
