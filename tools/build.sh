@@ -4,5 +4,5 @@ dev_build() {
     need build
     configure release
     build_targets release tuttid tuttictl generated_reference
-    say "built build/tuttid and build/tuttictl; the reference is in build/reference/"
+    log "built build/tuttid and build/tuttictl; the reference is in build/reference/"
 }

@@ -53,7 +53,7 @@ dev_check() {
     git rev-parse --verify --quiet "$base^{commit}" >/dev/null ||
         usage_error "'$base' is not a git revision"
     if [ $# -eq 0 ] && [ -z "$(changed_files HEAD)" ]; then
-        say "no uncommitted changes: checking the last commit"
+        log "no uncommitted changes: checking the last commit"
         base=HEAD~
     fi
     mapfile -t files < <(changed_files "$base")

@@ -267,7 +267,7 @@ cluster_start() {
     for ((i = 1; i <= AGENTS; i++)); do cluster_spawn "n$i"; done
     cluster_wait_nodes
     cluster_json
-    say "cluster of $SERVERS servers and $AGENTS agents runs; KUBECONFIG=$DIR/admin.kubeconfig"
+    log "cluster of $SERVERS servers and $AGENTS agents runs; KUBECONFIG=$DIR/admin.kubeconfig"
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.
@@ -314,7 +314,7 @@ cluster_stop() {
         cluster_end "$(basename "$(dirname "$path")")"
     done
     rm -f "$DIR/cluster.json"
-    say "stopped what ran in $DIR"
+    log "stopped what ran in $DIR"
 }
 
 dev_cluster() {

@@ -100,7 +100,7 @@ containerd_start() {
         containerd_pid "$dir" >/dev/null || break
         sleep 0.2
     done
-    say "containerd is not responding, see $dir/containerd.log:"
+    log "containerd is not responding, see $dir/containerd.log:"
     tail -5 "$dir/containerd.log" >&2
     return 1
 }

@@ -59,7 +59,7 @@ delivery_all() {
     if (delivery_root noble) >/dev/null; then
         DELIVERY_SYSTEM=noble delivery_run install again upgrade || status=1
     else
-        say "skipping Ubuntu: its archive is not responding" && tally 0 0 1
+        log "skipping Ubuntu: its archive is not responding" && tally 0 0 1
     fi
     return "$status"
 }

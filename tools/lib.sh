@@ -2,18 +2,18 @@
 
 SKIP=77 # the exit code of a skipped test
 
-say() {
+log() {
     printf '%s\n' "dev: $*" >&2
 }
 
 die() {
-    say "$*"
+    log "$*"
     exit 1
 }
 
 # Reports a usage error and exits with code 2.
 usage_error() {
-    say "$*"
+    log "$*"
     exit 2
 }
 
@@ -99,7 +99,7 @@ format_files() {
     local mode=$1
     shift
     if ! command -v clang-format-14 >/dev/null; then
-        say "format: skipped, needs clang-format-14"
+        log "format: skipped, needs clang-format-14"
         return "$SKIP"
     fi
     printf '%s\n' "$@" | xargs -r -P "$(nproc)" -n 100 clang-format-14 -Werror "$mode"

@@ -73,7 +73,7 @@ lint_one() {
     0) result=passed ;;
     "$SKIP") result=skipped ;;
     esac
-    say "lint $1: $result ($((SECONDS - start)) s)"
+    log "lint $1: $result ($((SECONDS - start)) s)"
     return "$status"
 }
 

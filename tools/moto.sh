@@ -13,7 +13,7 @@ moto_install() {
     local new=$MOTO_DIR.$$
     [ ! -d "$MOTO_DIR" ] || return 0
     need clouds
-    say "installing moto $MOTO_VERSION"
+    log "installing moto $MOTO_VERSION"
     rm -rf "$new"
     python3 -m venv "$new" &&
         retry "$new/bin/python" -m pip install -q --disable-pip-version-check \

@@ -111,7 +111,7 @@ retry() {
     local pause_s
     for pause_s in 5 10 20 40 60; do
         "$@" && return
-        say "command failed; retrying in $pause_s s"
+        log "command failed; retrying in $pause_s s"
         sleep "$pause_s"
     done
     "$@"
@@ -214,7 +214,7 @@ need() {
     done
     missing=$(missing_packages "${specs[@]}" | sort -u)
     [ -n "$missing" ] || return 0
-    say "installing: $(tr '\n' ' ' <<<"$missing")"
+    log "installing: $(tr '\n' ' ' <<<"$missing")"
     case $(debian_codename) in
     bookworm) add_suites ;;
     trixie) ;;

@@ -143,7 +143,7 @@ release_verify() {
     diff "$first/SHA256SUMS" "$copy/dist/SHA256SUMS" || status=1
     rm -rf "$copy"
     [ "$status" -eq 0 ] || die "the build is not reproducible: the packages differ"
-    say "the build is reproducible: both packages are identical"
+    log "the build is reproducible: both packages are identical"
 }
 
 dev_release() {
@@ -156,6 +156,6 @@ dev_release() {
     rm -rf "$out"
     release_pack build "$out"
     [ $# -eq 0 ] || release_verify "$out"
-    say "packages in $out/:"
+    log "packages in $out/:"
     ls "$out"
 }

@@ -15,7 +15,7 @@ TERRAFORM_BUILD_S=1800 # limit for one build and its downloads; detects hangs on
 
 terraform_need_go() {
     command -v go >/dev/null || die "$1 is built with Go, which is not installed"
-    say "building $1"
+    log "building $1"
 }
 
 terraform_go() {
@@ -61,7 +61,7 @@ terraform_cli() {
         return 0
     fi
     command -v micromamba >/dev/null || die "neither terraform nor micromamba is installed"
-    say "installing terraform"
+    log "installing terraform"
     rm -rf "$place"
     retry micromamba create -y -q -p "$place" -c conda-forge terraform >&2 ||
         die "terraform cannot be installed"

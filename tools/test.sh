@@ -20,7 +20,7 @@ tally_run() {
     0) tally 1 0 0 ;;
     "$SKIP") tally 0 0 1 ;;
     *)
-        say "$name: FAILED"
+        log "$name: FAILED"
         tally 0 1 0
         return 1
         ;;
@@ -41,7 +41,7 @@ build_preset() {
     fi
     configure "$preset" "${arguments[@]}" || return 1
     build_targets "$preset" "$@" || return 1
-    say "build $preset: $((SECONDS - start)) s"
+    log "build $preset: $((SECONDS - start)) s"
 }
 
 # run_ctest PRESET JOBS SELECTION...: runs the selected tests and counts their cases.
@@ -85,16 +85,16 @@ install_peer() {
     haproxy) source tools/haproxy.sh && haproxy_install ;;
     sshd) need_idle servers sshd ssh.service && need ansible ;;
     redis) need_idle database redis-server redis-server.service ;;
-    libvirt) (source tools/guest.sh && guest_install) || say "tests of libvirt will be skipped" ;;
-    moto) (source tools/moto.sh && moto_install) || say "tests of AWS will be skipped" ;;
+    libvirt) (source tools/guest.sh && guest_install) || log "tests of libvirt will be skipped" ;;
+    moto) (source tools/moto.sh && moto_install) || log "tests of AWS will be skipped" ;;
     terraform)
         source tools/terraform.sh
-        (terraform_programs "$providers") || say "tests of Terraform providers will be skipped"
-        (terraform_cli) || say "comparisons with the terraform CLI will be skipped"
+        (terraform_programs "$providers") || log "tests of Terraform providers will be skipped"
+        (terraform_cli) || log "comparisons with the terraform CLI will be skipped"
         ;;
     openstack)
         source tools/terraform.sh
-        (terraform_openstack "$providers") || say "the test of OpenStack will be skipped"
+        (terraform_openstack "$providers") || log "the test of OpenStack will be skipped"
         ;;
     *) die "a test needs '$1', which tools/test.sh cannot install" ;;
     esac
@@ -179,9 +179,9 @@ stage_delivery() {
 # run_stage NAME: runs a stage as a process of its own, in which `set -e` applies.
 run_stage() {
     local start=$SECONDS result=passed
-    say "stage $1"
+    log "stage $1"
     "$TT_ROOT/tools/stage.sh" "$1" || result=FAILED
-    say "stage $1: $result in $((SECONDS - start)) s"
+    log "stage $1: $result in $((SECONDS - start)) s"
     [ "$result" = passed ]
 }
 
@@ -283,7 +283,7 @@ with_tally() {
     export TT_TALLY
     trap 'rm -f "$TT_TALLY"' EXIT
     "$@" || status=1
-    say "total: $((SECONDS - start)) s"
+    log "total: $((SECONDS - start)) s"
     awk -v status="$status" '
         { passed += $1; failed += $2; skipped += $3 }
         END {

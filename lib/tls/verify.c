@@ -73,7 +73,7 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
         time_text(X509_get0_notAfter(at), when);
         return TT_FAIL(err, TT_ETLS,
                        "the certificate of %s%s expired at %s: issue a new one "
-                       "(docs/ops/joining.md, \"When a certificate has expired\")",
+                       "(docs/ops/joining.md, \"Replacing an expired certificate\")",
                        of, subject, when);
     }
     if (error == X509_V_ERR_CERT_NOT_YET_VALID) {

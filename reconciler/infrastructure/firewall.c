@@ -199,7 +199,7 @@ static bool compare_rule(struct tt_pass *pass, const struct firewall *fw, yyjson
         bool is_reported = found != NULL && !is_partial ? !is_field_same(rule, found, fields[i])
                                                         : strcmp(fields[i], "ports") == 0;
         struct tt_str text =
-            is_partial ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
+            is_partial ? TT_STR("partial") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
         ok = !is_reported ||
              yyjson_mut_arr_append(
                  ret->drift,

@@ -196,7 +196,7 @@ static bool evaluate_drift(struct server_pass *server)
         server->down = tt_json_get_str(server->run.result, "down");
     }
     if (server->down.len > 0) {
-        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), TT_STR("runs"), server->down);
+        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), TT_STR("running"), server->down);
     }
     if (ok && server->firewall.is_known) {
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);

@@ -67,7 +67,7 @@ def can(user, *query, groups=()):
     return words[0] == "yes"
 
 
-def call(method, path, body=None, user="nobody", **headers):
+def call(method, path, body=None, user="unprivileged", **headers):
     sent = {name.replace("_", "-"): value for name, value in headers.items()}
     return server.call(method, path, body, user=user, headers=sent)
 
@@ -302,7 +302,7 @@ class AccessRevocation(unittest.TestCase):
     def test_revocation_closes_a_watch(self):
         run("create", "clusterrolebinding", "wat", "--clusterrole=view", "--user=nobody")
         path = "/api/v1/namespaces/test/configmaps?watch=true"
-        watch = server.watch(path, user="nobody")
+        watch = server.watch(path, user="unprivileged")
         self.assertEqual(watch.response.status, 200)
         run("create", "clusterrolebinding", "other", "--clusterrole=view", "--user=z")
         call("POST", "/api/v1/namespaces/test/configmaps", {"metadata": {"name": "marker"}},
@@ -315,11 +315,11 @@ class AccessRevocation(unittest.TestCase):
             pass
         self.assertLess(time.monotonic() - began, CUT_S)
         watch.close()
-        self.assertEqual(call("GET", path, user="nobody").code, 403)
+        self.assertEqual(call("GET", path, user="unprivileged").code, 403)
 
     def test_binding_changes_apply_to_the_next_request(self):
         path = "/api/v1/namespaces/test/configmaps"
-        created = binding("flip", "edit", "nobody")
+        created = binding("flip", "edit", "unprivileged")
         for i in range(50):
             bound = call("POST", f"{RBAC}/namespaces/test/rolebindings", created, user="admin")
             self.assertEqual(bound.code, 201)

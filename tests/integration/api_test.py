@@ -298,7 +298,8 @@ class Logs(ApiTest):
         self.rejected(self.call("GET", self.pods + "/unbound/log"), 400, "BadRequest", "host")
         self.rejected(self.call("GET", self.pods + "/stray/log"), 404, "NotFound", "n7")
         self.rejected(self.call("GET", self.pods + "/nope/log"), 404, "NotFound")
-        self.rejected(self.call("GET", self.pods + "/one/log", user="nobody"), 403, "Forbidden")
+        self.rejected(self.call("GET", self.pods + "/one/log", user="unprivileged"), 403,
+                      "Forbidden")
 
     def abandon_logs(self):
         for _ in range(ABANDONED_LOGS):
@@ -600,8 +601,8 @@ class Security(ApiTest):
         self.rejected(self.call("GET", SECRETS, user="reader"), 403, "Forbidden")
         response = self.call("POST", CONFIGMAPS, configmap("x"), user="reader")
         self.rejected(response, 403, "Forbidden")
-        self.rejected(self.call("GET", CONFIGMAPS, user="nobody"), 403, "Forbidden")
-        self.assertEqual(self.call("GET", "/apis", user="nobody").code, 200)
+        self.rejected(self.call("GET", CONFIGMAPS, user="unprivileged"), 403, "Forbidden")
+        self.assertEqual(self.call("GET", "/apis", user="unprivileged").code, 200)
 
     def test_agent_creates_only_its_own_node(self):
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}
@@ -697,7 +698,7 @@ class Security(ApiTest):
         self.assertEqual(listed, [serial])
 
     def test_only_admins_mint_tokens(self):
-        for user in ("reader", "nobody", "agent-n1"):
+        for user in ("reader", "unprivileged", "agent-n1"):
             response = self.call("POST", "/tutti/v1/tokens", {"role": "agent"}, user=user)
             self.rejected(response, 403, "Forbidden")
 

@@ -116,7 +116,7 @@ class Servers(AwsTest):
                      IpPermissions_1_IpRanges_1_CidrIp="0.0.0.0/0")  # fmt: skip
         wait_for("the drift is reported", lambda: self.ready(RULES, "web")[1] == "Drifted", 60)
         differences = self.cluster.drift()
-        self.assertEqual(differences["FirewallRule/web"], {"ports on web": ("in part", "[80,443]")})
+        self.assertEqual(differences["FirewallRule/web"], {"ports on web": ("partial", "[80,443]")})
         self.assertNotIn("Server/web", differences)
         self.assertEqual(self.allowed(uid), {("80", "0.0.0.0/0")})
 
@@ -140,7 +140,7 @@ class Servers(AwsTest):
                  lambda: self.ready(SERVERS, "reported")[:2] == ("False", "Drifted"), 60)
         wait_for("the rule is back", lambda: self.allowed(uid) == {("443", "0.0.0.0/0")}, 60)
         actual = f"the instance {machine} no longer exists"
-        expected = {"Server/reported": {"machine": (actual, "runs")}}
+        expected = {"Server/reported": {"machine": (actual, "running")}}
         wait_for("no other drift remains", lambda: self.cluster.drift() == expected)
         self.check_rule_drift_is_only_reported(uid, group)
         self.assertEqual(self.alive(reporting_uid), [])

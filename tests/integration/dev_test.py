@@ -33,7 +33,8 @@ class DevTest(unittest.TestCase):
         for arguments in (
             ["nothing"], ["down", "now"], ["run", "fast"], ["build", "debug"], ["format", "x.c"],
             ["test", "--ful"], ["check", "no-such-revision"], ["check", "HEAD", "HEAD"],
-            ["test", "unti"], ["lint", "one"], ["lint", "tidy", "nope"], ["bench"], ["bench", "x"],
+            ["test", "no-such-test"], ["lint", "one"],
+            ["lint", "tidy", "nope"], ["bench"], ["bench", "x"],
             ["cluster"], ["cluster", "start"], ["cluster", "restart", "--dir", target],
             [*start, "--servers", "0"], [*start, "--servers", "10"], [*start, "--servers", "03"],
             [*start, "--agents", "-1"], [*start, "--base-port", "70000"], [*start, "--servers"],

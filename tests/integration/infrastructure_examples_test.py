@@ -46,7 +46,7 @@ class InfrastructureExamples(unittest.TestCase):
         self.assertIn("network", ready)
         self.assertEqual(sorted(CHAIN[1:], key=ready.get), [*CHAIN[1:]])
         self.assertIn("The shop is open", up)
-        waiting = times_of(timeline(down), r"(\w+) Deleting waiting for \d+ dependents")
+        waiting = times_of(timeline(down), r"(\w+) Deleting waiting for \d+ dependent\(s\)")
         deleting = times_of(timeline(down), r"(\w+) Deleting *")
         self.assertIn("network", waiting, "the firewall rule is deleted last")
         seen = [part for part in reversed(CHAIN) if part in deleting]

@@ -217,7 +217,7 @@ class Leaders(ServerTest):
             self.assertFalse(self.machine(uid))
         wait_for("the lost one is recreated", lambda: self.machine(lost_uid), 60)
         wait_for("drift is reported", lambda: self.ready(left)[:2] == ("False", "Drifted"), 60)
-        expected = {"Server/left": {"machine": ("its file is gone", "runs")}}
+        expected = {"Server/left": {"machine": ("its file is gone", "running")}}
         wait_for("nothing else differs", lambda: self.cluster.drift() == expected)
         self.assertFalse(self.machine(left_uid))
         self.remove(lost)

@@ -185,7 +185,7 @@ class Stacks(unittest.TestCase):
         manifest = stack("shop", config_map("shop-a", {"n": "1"}), secret)
         path, saved = self.write("shop.json", manifest), f"{self.cluster.dir}/shop.plan"
         text = self.ctl("plan", "-f", path, "--out", saved, code=2)
-        self.assertIn("Plan: 3 to create.", text)
+        self.assertIn("Plan: 3 to add.", text)
         self.assertIn('data[n]: "1"', text)
         with open(saved, encoding="utf-8") as handle:
             self.assertNotIn("hunter2", text + handle.read())
@@ -265,9 +265,9 @@ class Stacks(unittest.TestCase):
                       {**self.call("GET", f"{MAPS}/{changed}"), "data": {"n": "2"}})  # fmt: skip
             self.call("DELETE", f"{MAPS}/{gone}")
             self.assertIn("No changes", self.ctl("plan", "-f", path))
-            self.assertIn("1 to create, 1 to change", self.ctl("drift", "stays", code=2))
+            self.assertIn("1 to add, 1 to change", self.ctl("drift", "stays", code=2))
             self.write("stays.json", stack("stays", *parts, driftPolicy=policy, driftLimit=3))
-            self.assertIn("1 to create, 1 to change, 1 unchanged",
+            self.assertIn("1 to add, 1 to change, 1 unchanged",
                           self.ctl("plan", "-f", path, code=2))  # fmt: skip
             self.call("DELETE", f"{STACKS}/stays")
             wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
@@ -360,7 +360,7 @@ class Stacks(unittest.TestCase):
         self.assertIn("large: ready", self.ctl("apply", "-f", path, "--wait"))
         self.assertIn("No changes", self.ctl("plan", "-f", path))
         self.write("large.json", stack("large", *parts[1:]))
-        self.assertIn("1 to change, 1 to delete", self.ctl("plan", "-f", path, code=2))
+        self.assertIn("1 to change, 1 to destroy", self.ctl("plan", "-f", path, code=2))
         self.ctl("apply", "-f", path)
         self.assertEqual(len(self.call("GET", f"{STACKS}/large")["spec"]["resources"]), 1199)
         self.ctl("delete", "stack", "large")
@@ -372,7 +372,7 @@ class Stacks(unittest.TestCase):
         before_last = self.call("GET", f"{MAPS}/{link(48)}")
         self.call("PUT", f"{MAPS}/{link(48)}", {**before_last, "data": {"n": "theirs"}})
         self.call("DELETE", f"{MAPS}/{link(49)}")
-        self.assertIn("1 to create, 1 to change, 48 unchanged", self.ctl("drift", "calm", code=2))
+        self.assertIn("1 to add, 1 to change, 48 unchanged", self.ctl("drift", "calm", code=2))
         self.ctl("delete", "stack", "calm")
 
     def test_plan_sees_other_files_in_any_order(self):

@@ -92,7 +92,7 @@ static int create_identities(struct testd *d, struct tt_err *err)
         {"server", {TT_IDENTITY_SERVER, "s1", "127.0.0.1,localhost", NULL, 0, NULL, 0}},
         {"admin", {TT_IDENTITY_USER, "admin", NULL, "tutti:admins", 0, NULL, 0}},
         {"reader", {TT_IDENTITY_USER, "reader", NULL, "tutti:readers", 0, NULL, 0}},
-        {"nobody", {TT_IDENTITY_USER, "nobody", NULL, NULL, 0, NULL, 0}},
+        {"unprivileged", {TT_IDENTITY_USER, "nobody", NULL, NULL, 0, NULL, 0}},
         {"agent-n1", {TT_IDENTITY_AGENT, "n1", "127.0.0.1", NULL, 0, NULL, 0}},
     };
     path_of(d, d->ca_path, "ca.crt");
@@ -127,7 +127,7 @@ static int write_kubeconfig(struct testd *d, const char *user, struct tt_err *er
 
 static int write_kubeconfigs(struct testd *d, struct tt_err *err)
 {
-    static const char *const users[] = {"admin", "reader", "nobody", "agent-n1"};
+    static const char *const users[] = {"admin", "reader", "unprivileged", "agent-n1"};
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < sizeof users / sizeof users[0]; i++) {
         r = write_kubeconfig(d, users[i], err);
@@ -212,7 +212,7 @@ static void agent_request(void *ctx, struct tt_http_exchange *ex)
     bool known = tt_str_find_str(request->path, TT_STR("/missing/")) < 0;
     if (known) {
         tt_buf_printf(&buf, "%.*s?%.*s by %s\n", TT_STR_ARG(request->path),
-                      TT_STR_ARG(request->query), peer ? peer->uri : "nobody");
+                      TT_STR_ARG(request->query), peer ? peer->uri : "anonymous");
     } else {
         tt_buf_c(&buf, "no such container");
     }

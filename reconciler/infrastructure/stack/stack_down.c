@@ -346,7 +346,7 @@ static void report_removal(struct stack_pass *stack, const struct removal *remov
         .ref = removal->entry->ref,
         .step = removal->is_kept ? STACK_READY : STACK_DELETING,
         .message = removal->dependents > 0
-                       ? stack_printf(stack, "waiting for %u dependents", removal->dependents)
+                       ? stack_printf(stack, "waiting for %u dependent(s)", removal->dependents)
                        : removal->needed};
 }
 
