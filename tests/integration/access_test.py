@@ -300,7 +300,7 @@ class AccessRevocation(unittest.TestCase):
     """Revoking a permission also affects requests in progress."""
 
     def test_revocation_closes_a_watch(self):
-        run("create", "clusterrolebinding", "wat", "--clusterrole=view", "--user=nobody")
+        run("create", "clusterrolebinding", "wat", "--clusterrole=view", "--user=unprivileged")
         path = "/api/v1/namespaces/test/configmaps?watch=true"
         watch = server.watch(path, user="unprivileged")
         self.assertEqual(watch.response.status, 200)
