@@ -44,7 +44,8 @@ int agent_servers_parse(const char *list, const char *option, struct tt_endpoint
                         uint32_t *count, struct tt_err *err) TT_MUST_USE;
 int agent_options_parse(int argc, char **argv, struct agent_options *ret,
                         struct tt_err *err) TT_MUST_USE;
-void agent_options_free(struct agent_options *options); /* also frees `options` itself */
+/* Frees what the options own, and `options` itself. */
+void agent_options_free(struct agent_options *options);
 void agent_options_help(struct tt_buf *buf);
 
 #endif

@@ -24,11 +24,12 @@ struct identity_files {
     const char *key_path;  /* PEM; generated locally */
     const char *ca_path;   /* PEM; trusted CAs */
 };
-/* Returns an agent's identity_files: the node name and the paths from `options`. */
+/* Returns the node name and the paths of the certificate, key and CA files of an agent with these
+ * options. */
 struct identity_files identity_files_of(const struct agent_options *options);
-/* Requests a certificate if --token-file is set and the certificate is missing or expired;
- * otherwise does nothing. If an expired certificate cannot be replaced, logs the error and
- * succeeds, so that the node keeps running its pods. */
+/* Obtains the agent's certificate from the servers with the join token, if --token-file is set and
+ * the certificate is missing or expired; otherwise does nothing. If an expired certificate cannot
+ * be replaced, logs the error and succeeds, so that the node keeps running its pods. */
 int identity_join(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
 
 struct identity {
@@ -45,8 +46,8 @@ void identity_init(struct identity *identity, const struct identity_files *files
                    struct tt_api_client *client);
 /* Rereads the certificate and reschedules renewal after the files have been replaced. */
 void identity_replaced(struct identity *identity);
-/* Starts a renewal if one is due. Call about once a second. The caller must reload its TLS contexts
- * to pick up the renewed certificate. */
+/* Starts renewing the certificate if that is due. Call about once a second. The caller must reload
+ * its TLS contexts to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 void identity_fini(struct identity *identity);
 

@@ -30,7 +30,8 @@ struct request {
 };
 extern const struct tt_api_resource request_pods, request_nodes, request_leases, request_events;
 
-/* Starts the request. If this function fails, `done` is not called. */
+/* Sends an API request asynchronously and calls request->done with the response. If this function
+ * fails, `done` is not called. */
 int request_send(struct tt_api_client *client, const struct request *request,
                  struct tt_err *err) TT_MUST_USE;
 

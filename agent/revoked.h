@@ -24,14 +24,17 @@ struct revoked {
     bool is_polling;                   /* a request is in flight (at most one) */
     bool is_failure_logged;            /* the current failure has been logged */
 };
-/* Deletes the list on disk unless it comes from `store_id`, the store that the node has just joined
- * with a token, so that the node can connect to a recreated cluster. Call before revoked_init. */
+/* Deletes the certificate revocation list on disk unless it comes from `store_id`, the store that
+ * the node has just joined with a token, so that the node can connect to a recreated cluster. Call
+ * before revoked_init. */
 void revoked_joined(const char *root, const char *store_id);
-/* Initializes `revoked` and applies the list stored on disk, if any. */
+/* Initializes `revoked` and applies the certificate revocation list stored under `root`, if any, to
+ * both TLS contexts. */
 void revoked_init(struct revoked *revoked, struct tt_api_client *client,
                   struct tt_tls_context *port_tls, struct tt_tls_context *client_tls,
                   const char *root);
-/* Polls the servers if a poll is due. Call about once a second. */
+/* Requests the certificate revocation list from the servers if a poll is due. Call about once a
+ * second. */
 void revoked_tick(struct revoked *revoked, uint64_t mono_ms);
 
 #endif

@@ -24,8 +24,9 @@ struct tt_buf {
 };
 
 void tt_buf_init(struct tt_buf *buf, size_t size_max);
-void tt_buf_fini(struct tt_buf *buf);  /* accepts NULL and zeroed structs */
-void tt_buf_reset(struct tt_buf *buf); /* clears len and failed; keeps the memory */
+void tt_buf_fini(struct tt_buf *buf); /* accepts NULL and zeroed structs */
+/* Empties the buffer and clears `failed`, but keeps the memory. */
+void tt_buf_reset(struct tt_buf *buf);
 void tt_buf_append(struct tt_buf *buf, const void *bytes, size_t size);
 void tt_buf_str(struct tt_buf *buf, struct tt_str s);
 void tt_buf_c(struct tt_buf *buf, const char *c_string);
@@ -39,13 +40,15 @@ static inline void tt_buf_char(struct tt_buf *buf, char c)
         tt_buf_append(buf, &c, 1);
     }
 }
-void tt_buf_u64(struct tt_buf *buf, uint64_t value); /* decimal */
+/* Appends `value` in decimal. */
+void tt_buf_u64(struct tt_buf *buf, uint64_t value);
 void tt_buf_printf(struct tt_buf *buf, const char *fmt, ...) TT_PRINTF(2, 3);
 void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args) TT_PRINTF(2, 0);
 /* Reserves at least `size` more bytes and returns where to write them, or NULL if they exceed the
  * limit. The caller adds the number of bytes written to `len`. */
 char *tt_buf_reserve(struct tt_buf *buf, size_t size);
-void tt_buf_consume(struct tt_buf *buf, size_t size); /* removes leading bytes (memmove) */
+/* Removes the first `size` bytes and moves the rest to the front. */
+void tt_buf_consume(struct tt_buf *buf, size_t size);
 /* Empties the buffer and returns its bytes, which the caller frees with tt_free. */
 char *tt_buf_take(struct tt_buf *buf, size_t *ret_size);
 static inline bool tt_buf_ok(const struct tt_buf *buf)
@@ -75,18 +78,21 @@ struct tt_bytes *tt_bytes_new(const void *bytes, size_t size);
 /* Returns the range [from, from + size) of `of` without copying. The slice holds a reference, so
  * the whole underlying byte string stays in memory until the slice is released. */
 struct tt_bytes *tt_bytes_slice(struct tt_bytes *of, size_t from, size_t size);
-/* Concatenates into a copy. */
+/* Returns a new byte string that holds a copy of the concatenated parts. */
 struct tt_bytes *tt_bytes_join(struct tt_bytes *const *parts, size_t count);
 /* Allocates an uninitialized byte string. Fill it through *ret_data before sharing it, and do not
  * modify it afterwards. */
 struct tt_bytes *tt_bytes_new_uninit(size_t size, uint8_t **ret_data);
-/* Truncates a partly filled payload. */
+/* Truncates a partly filled byte string to `size` bytes. The caller must hold the only
+ * reference. */
 void tt_bytes_shorten(struct tt_bytes *unshared, size_t size);
 static inline struct tt_str tt_bytes_view(const struct tt_bytes *bytes)
 {
     return (struct tt_str){(const char *)bytes->ptr, bytes->size};
 }
-struct tt_bytes *tt_bytes_ref(struct tt_bytes *bytes); /* any thread */
-void tt_bytes_unref(struct tt_bytes *bytes);           /* any thread; accepts NULL */
+/* Takes a reference and returns `bytes`. Callable from any thread. */
+struct tt_bytes *tt_bytes_ref(struct tt_bytes *bytes);
+/* Releases a reference. Callable from any thread; accepts NULL. */
+void tt_bytes_unref(struct tt_bytes *bytes);
 
 #endif

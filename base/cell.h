@@ -12,9 +12,13 @@
 #include "base/mem.h"
 
 struct tt_cell;
-struct tt_cell *tt_cell_new(size_t size); /* zeroed; size in bytes */
+/* Creates a cell: a zeroed buffer of `size` bytes that threads share by copying a value in and
+ * out. */
+struct tt_cell *tt_cell_new(size_t size);
 void tt_cell_free(struct tt_cell *cell);
-void tt_cell_write(struct tt_cell *cell, const void *value); /* copies the cell's size in bytes */
-void tt_cell_read(struct tt_cell *cell, void *ret_value);    /* copies the cell's size in bytes */
+/* Copies `value`, which must have the cell's size, into the cell. */
+void tt_cell_write(struct tt_cell *cell, const void *value);
+/* Copies the cell's contents to `ret_value`, which must have the cell's size. */
+void tt_cell_read(struct tt_cell *cell, void *ret_value);
 
 #endif

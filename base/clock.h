@@ -42,12 +42,14 @@ struct tt_date {
 struct tt_date tt_date_of_days(int64_t days);
 
 enum { TT_TIME_TEXT_SIZE = 40 };
-/* "2026-01-02T03:04:05Z" (metav1.Time). */
+/* Writes a metav1.Time, such as "2026-01-02T03:04:05Z", and returns its length. */
 size_t tt_time_format(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]);
-/* "...05.000006Z" (metav1.MicroTime). */
+/* Writes a metav1.MicroTime, such as "2026-01-02T03:04:05.000006Z", and returns its length. */
 size_t tt_time_format_micro(uint64_t wall_us, char out[TT_TIME_TEXT_SIZE]);
-size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]); /* "...05.004Z" (logs) */
-/* Accepts fractions and offsets. */
+/* Writes a log timestamp, such as "2026-01-02T03:04:05.004Z", and returns its length. */
+size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]);
+/* Parses an RFC 3339 timestamp, which may have a fraction and an offset, into Unix milliseconds.
+ * Returns false if it is malformed or precedes 1970. */
 bool tt_time_parse(struct tt_str rfc3339, uint64_t *ret_wall_ms);
 
 /* A timestamp that may precede 1970, as user-supplied timestamps can. */
@@ -57,6 +59,7 @@ struct tt_time {
     int digits;        /* 0, 3 or 6 */
 };
 size_t tt_time_write(const struct tt_time *time, char out[TT_TIME_TEXT_SIZE]);
-bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time); /* millisecond precision */
+/* Parses an RFC 3339 timestamp with millisecond precision. Returns false if it is invalid. */
+bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time);
 
 #endif

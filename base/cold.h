@@ -26,14 +26,16 @@ struct tt_cold;
 struct tt_cold_extent;
 struct tt_cold *tt_cold_new(const struct tt_cold_config *config);
 void tt_cold_free(struct tt_cold *cold); /* accepts NULL */
-/* Copies `bytes` into the store and returns the copy, which is valid until the matching
- * tt_cold_drop of *ret_extent. Returns NULL if there is no space; the caller must then store the
- * bytes elsewhere. */
+/* Copies `bytes` into file-backed storage for rarely read data, and returns a pointer to the copy.
+ * The copy is valid until *ret_extent (the block that holds it) is passed to tt_cold_drop. Returns
+ * NULL if there is no space; the caller must then store the bytes elsewhere. */
 const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent);
 void tt_cold_drop(struct tt_cold_extent *extent);
-/* Asynchronously releases the resident pages of written extents. Call it after a bulk read. */
+/* Asynchronously evicts from memory the cold-storage data that is already written to its file. The
+ * data stays readable and is paged in on access. Call it after a bulk read. */
 void tt_cold_trim(struct tt_cold *cold);
-uint64_t tt_cold_size(struct tt_cold *cold); /* bytes stored in the file */
+/* Returns the number of bytes that the cold storage holds in its backing file. */
+uint64_t tt_cold_size(struct tt_cold *cold);
 
 #endif

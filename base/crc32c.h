@@ -10,9 +10,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-uint32_t tt_crc32c(uint32_t crc, const void *bytes, size_t size); /* start with 0; chainable */
+/* Updates the running CRC-32C checksum `crc` with `bytes` and returns the result. Pass 0 for the
+ * first chunk. */
+uint32_t tt_crc32c(uint32_t crc, const void *bytes, size_t size);
 
-/* Computes the CRC with the lookup table on any CPU. Tests use it as the reference. */
+/* Updates the running CRC-32C `crc` with `bytes` and returns the result, using a lookup table
+ * instead of CPU instructions. Tests use it as the reference. */
 uint32_t tt_crc32c_portable(uint32_t crc, const void *bytes, size_t size);
 
 #endif

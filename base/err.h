@@ -47,10 +47,12 @@ static inline void tt_err_init(struct tt_err *err)
     err->frame_count = 0;
 }
 
-/* Implement TT_FAIL and TT_WRAP; use the macros instead. Both return `code`, which allows `return
- * TT_FAIL(...)`. `err` may be NULL. */
+/* Records a new error with a formatted message and its source location in `err`, which may be NULL.
+ * Returns `code`. Call it through TT_FAIL, as in `return TT_FAIL(...)`. */
 int tt_err_fail(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
+/* Adds a formatted context message to the error in `err`, which may be NULL, and returns `code`.
+ * Call it through TT_WRAP. */
 int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
 #ifdef __clang_analyzer__ /* the analyzer sees one file at a time, so make the result explicit */
@@ -73,17 +75,22 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
 #define TT_FAIL_ERRNO(err, errno_value, ...)                                                       \
     tt_err_errno((err), __FILE__, __LINE__, (errno_value), __VA_ARGS__)
 
-/* Writes "outer: inner: cause" to `out`, always NUL-terminated, and returns the length without the
- * NUL. */
+/* Writes the error's chain of messages to `out` as "outer: inner: cause", always NUL-terminated.
+ * Returns the length without the NUL. */
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size);
-/* Returns the message of the innermost frame, borrowed from `err`, or "" if there is none. */
+/* Returns the error's root cause (its innermost message), borrowed from `err`, or "" if there is
+ * none. */
 const char *tt_err_cause(const struct tt_err *err);
 
-const char *tt_err_name(int code);   /* "TT_ENOTFOUND"; "TT_OK"; "TT_E?" for an unknown value */
-int tt_err_http_status(int code);    /* 200 for TT_OK, 500 for unknown */
-const char *tt_err_reason(int code); /* Kubernetes Status reason; "" for TT_OK */
+/* Returns the name of a code, such as "TT_ENOTFOUND" or "TT_OK", or "TT_E?" if it is unknown. */
+const char *tt_err_name(int code);
+/* Returns the HTTP status for a code: 200 for TT_OK and 500 for an unknown code. */
+int tt_err_http_status(int code);
+/* Returns the Kubernetes Status reason for a code, or "" for TT_OK. */
+const char *tt_err_reason(int code);
 bool tt_err_retryable(int code);
-int tt_err_exit_code(int code); /* tuttictl exit code; 0 for TT_OK */
+/* Returns the exit code of tuttictl for an error code, or 0 for TT_OK. */
+int tt_err_exit_code(int code);
 
 /* Logs file:line and the expression, then aborts. Assertions stay enabled in release builds; never
  * use them to validate external input. */

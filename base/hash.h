@@ -15,7 +15,8 @@
 #define TT_FNV_OFFSET_BASIS UINT64_C(0xcbf29ce484222325)
 #define TT_FNV_PRIME        UINT64_C(0x100000001b3)
 
-/* Returns hash extended by the given bytes. Start with TT_FNV_OFFSET_BASIS. */
+/* Updates the running 64-bit FNV-1a `hash` with `bytes` and returns the result. Start with
+ * TT_FNV_OFFSET_BASIS. */
 uint64_t tt_fnv1a(uint64_t hash, const void *bytes, size_t size);
 uint64_t tt_fnv1a_str(uint64_t hash, struct tt_str text);
 

@@ -48,7 +48,7 @@ static inline uint64_t tt_u64_max(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
 }
-/* Write and read the little-endian fields of disk and wire formats. */
+/* Writes `v` to the four bytes at `p` in little-endian order, as disk and wire formats use. */
 static inline void tt_le32_put(uint8_t *p, uint32_t v)
 {
     for (unsigned i = 0; i < 4; i++) {

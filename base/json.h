@@ -19,21 +19,24 @@ struct tt_json_writer {
     unsigned depth;     /* at most 63 */
 };
 void tt_json_begin(struct tt_json_writer *w, struct tt_buf *buf);
-/* In all of the following functions, `key` is NULL inside arrays and at the top level. */
+/* Opens a JSON object as the member `key`. Here and in all of the following functions, `key` is
+ * NULL inside arrays and at the top level. */
 void tt_json_object(struct tt_json_writer *w, const char *key);
 void tt_json_object_end(struct tt_json_writer *w);
 void tt_json_array(struct tt_json_writer *w, const char *key);
 void tt_json_array_end(struct tt_json_writer *w);
-/* Writes a complete array of strings. */
+/* Writes `list` as a JSON array of strings under `key` (NULL outside an object). */
 void tt_json_strs(struct tt_json_writer *w, const char *key, const struct tt_str *list,
                   size_t count);
 void tt_json_str(struct tt_json_writer *w, const char *key, struct tt_str value);
-void tt_json_c(struct tt_json_writer *w, const char *key, const char *value); /* NULL writes null */
+/* Writes `value` as a JSON string, or null if it is NULL, under `key` (NULL outside an object). */
+void tt_json_c(struct tt_json_writer *w, const char *key, const char *value);
 void tt_json_u64(struct tt_json_writer *w, const char *key, uint64_t value);
 void tt_json_i64(struct tt_json_writer *w, const char *key, int64_t value);
 void tt_json_double(struct tt_json_writer *w, const char *key, double value);
 void tt_json_bool(struct tt_json_writer *w, const char *key, bool value);
-/* Trusted JSON, verbatim. */
+/* Writes `json` verbatim as the value of `key` (NULL outside an object). It must be valid JSON from
+ * a trusted source. */
 void tt_json_raw(struct tt_json_writer *w, const char *key, struct tt_str json);
 
 #endif

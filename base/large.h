@@ -18,17 +18,21 @@
 enum { TT_LARGE_SIZE_MIN = 12 << 10, TT_LARGE_ALIGN = 4 << 10 };
 
 void tt_large_start(void);
-void *tt_large_alloc(size_t size);        /* aligned to TT_LARGE_ALIGN; contents are undefined */
-void *tt_large_alloc_zeroed(size_t size); /* zeroed, without touching fresh pages */
-bool tt_large_owns(const void *p);        /* p is from this allocator; false for NULL */
+/* Allocates an uninitialized block aligned to TT_LARGE_ALIGN, or returns NULL. */
+void *tt_large_alloc(size_t size);
+/* Allocates a zeroed block without touching fresh pages, or returns NULL. */
+void *tt_large_alloc_zeroed(size_t size);
+/* Reports whether `p` came from the large-block allocator (tt_large_alloc). Returns false for
+ * NULL. */
+bool tt_large_owns(const void *p);
 /* Returns the capacity of a block in bytes. */
 size_t tt_large_size(const void *block);
 /* Grows a block in place to at least `size` bytes and returns whether it succeeded. Never shrinks a
  * block. */
 bool tt_large_resize(void *block, size_t size);
 void tt_large_free(void *block);
-/* Releases the memory cached during a busy period once the process is idle. Call it about once a
- * second. */
+/* Returns the large-block allocator's cached free memory to the kernel if little was freed since
+ * the previous call, which indicates an idle process. Call it about once a second. */
 void tt_large_tick(void);
 /* Returns all free blocks to the kernel. Call it after freeing much memory that will not be
  * reused. */

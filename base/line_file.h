@@ -13,13 +13,14 @@
 #include "base/str.h"
 
 struct tt_line_file;
-/* size_max: bytes per file. */
+/* Creates a writer for `path` that rotates the file at `size_max` bytes. */
 struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
-void tt_line_file_free(struct tt_line_file *file); /* flushes pending lines; accepts NULL */
-/* Queues newline-terminated lines to be written contiguously. Returns false if the queue is
- * full. */
+/* Flushes the pending lines and frees the writer. Accepts NULL. */
+void tt_line_file_free(struct tt_line_file *file);
+/* Queues newline-terminated lines to be appended to the file contiguously. Returns false, dropping
+ * them, if the queue is full. */
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines);
-/* Number of additions that failed to be written. */
+/* Returns the number of queued writes (from tt_line_file_add) that failed to reach the file. */
 uint64_t tt_line_file_failed(const struct tt_line_file *file);
 
 #endif

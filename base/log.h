@@ -62,11 +62,12 @@ struct tt_log_field {
 bool tt_log_enabled(enum tt_log_level level);
 void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
                   const struct tt_log_field *fields);
-/* Configures logging; call it before starting threads. Borrows `fd` and copies up to 63 bytes of
- * `node`, which may be NULL. */
+/* Directs log messages of at least `level` to `fd`, which is borrowed, and labels them with the
+ * name `node` (up to 63 bytes, copied; may be NULL). Call it before starting threads. */
 void tt_log_setup(int fd, enum tt_log_level level, const char *node);
 void tt_log_set_level(enum tt_log_level level);
 bool tt_log_level_parse(struct tt_str text, enum tt_log_level *ret);
-uint64_t tt_log_dropped_count(void); /* lines that could not be written */
+/* Returns the number of lines that could not be written. */
+uint64_t tt_log_dropped_count(void);
 
 #endif

@@ -31,20 +31,25 @@ struct tt_loop_config {
 };
 struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *err) TT_MUST_USE;
 int tt_loop_start(struct tt_loop *loop, struct tt_err *err) TT_MUST_USE;
-void tt_loop_stop(struct tt_loop *loop); /* any thread, idempotent */
+/* Requests the loop to stop. Idempotent and callable from any thread. */
+void tt_loop_stop(struct tt_loop *loop);
 /* Stops the loop and waits for its thread. The closed mailbox remains until tt_loop_free. Call it
  * only on the owner's thread. */
 void tt_loop_join(struct tt_loop *loop);
-void tt_loop_free(struct tt_loop *loop); /* stops and joins; accepts NULL */
+/* Stops the loop, joins its thread and frees it. Accepts NULL. */
+void tt_loop_free(struct tt_loop *loop);
 /* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for
  * the main thread and tests. */
 void tt_loop_run_here(struct tt_loop *loop);
 uv_loop_t *tt_loop_uv(struct tt_loop *loop);
 struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);
 int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
-bool tt_loop_is_current(const struct tt_loop *loop); /* for assertions */
-uint64_t tt_loop_now_ms(struct tt_loop *loop);       /* monotonic, cached per turn */
-/* Names the current operation for the stall watchdog. `operation` must be a static string. */
+/* Reports whether the caller runs on the loop's thread. Intended for assertions. */
+bool tt_loop_is_current(const struct tt_loop *loop);
+/* Returns the monotonic time, which is cached for each loop iteration. */
+uint64_t tt_loop_now_ms(struct tt_loop *loop);
+/* Records the name of the operation that the event loop is running, for the watchdog to report if
+ * the loop stalls. `operation` must be a static string. */
 void tt_loop_mark(struct tt_loop *loop, const char *operation);
 
 /* An embeddable timer. All calls and callbacks happen on the loop. Close the timer before freeing
@@ -56,12 +61,14 @@ struct tt_timer {
 };
 void tt_timer_init(struct tt_timer *timer, struct tt_loop *loop,
                    void (*fire)(struct tt_timer *timer));
-/* Restarts a running timer. */
+/* Starts or restarts the timer, so that it fires after `delay_ms` and then every `repeat_ms`. A
+ * `repeat_ms` of 0 fires it only once. */
 void tt_timer_start(struct tt_timer *timer, uint64_t delay_ms, uint64_t repeat_ms);
 void tt_timer_stop(struct tt_timer *timer);
 void tt_timer_close(struct tt_timer *timer, void (*closed)(struct tt_timer *timer));
 
-/* Converts the negative libuv error `uv_code` to an error code and reports it at the call site. */
+/* Converts the negative libuv error `uv_code` to a TT_E* code, records it in `err` as a failure of
+ * the operation `what` at file:line, and returns the code. */
 int tt_err_uv(struct tt_err *err, const char *file, int line, int uv_code, const char *what);
 #define TT_FAIL_UV(err, uv_code, what) tt_err_uv((err), __FILE__, __LINE__, (uv_code), (what))
 

@@ -13,16 +13,19 @@
 struct tt_map;
 struct tt_map *tt_map_new(size_t count_max, void (*free_value)(void *value));
 void tt_map_free(struct tt_map *map);
-void *tt_map_get(const struct tt_map *map, struct tt_str key); /* borrowed, NULL when absent */
+/* Returns the borrowed value for `key`, or NULL if the key is absent. */
+void *tt_map_get(const struct tt_map *map, struct tt_str key);
 /* Returns the map's own copy of `key`, valid while the entry exists, or TT_STR_NONE if the key is
  * absent. */
 struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key);
-/* Value non-NULL; TT_EBUSY when full. */
+/* Inserts or replaces the value for `key`. `value` must not be NULL. Returns TT_EBUSY if the key is
+ * new and the map is full. */
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err) TT_MUST_USE;
 bool tt_map_remove(struct tt_map *map, struct tt_str key);
 size_t tt_map_count(const struct tt_map *map);
-/* Returns the next entry, or false at the end. The current entry may be removed during iteration.
- * Usage: for (size_t i = 0; tt_map_next(map, &i, &key, &value);) */
+/* Stores the map's next entry in *ret_key and *ret_value, or returns false at the end. The current
+ * entry may be removed during iteration. Usage: for (size_t i = 0; tt_map_next(map, &i, &key,
+ * &value);) */
 bool tt_map_next(const struct tt_map *map, size_t *cursor, struct tt_str *ret_key,
                  void **ret_value);
 

@@ -21,7 +21,7 @@ void *tt_xrealloc(void *p, size_t size) __attribute__((returns_nonnull));
 void *tt_xaligned(size_t alignment, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xmemdup(const void *p, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
-/* Always NUL-terminated. */
+/* Returns a copy of up to `size` bytes of `s`, always NUL-terminated. */
 char *tt_xstrndup(const char *s, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));
@@ -70,7 +70,7 @@ static inline void tt_free_auto_(void *p)
 struct tt_arena;
 struct tt_arena *tt_arena_new(size_t chunk_size, size_t size_max);
 void tt_arena_free(struct tt_arena *arena);
-/* Keeps one chunk, so a reused arena does not allocate. */
+/* Releases all allocations but keeps one chunk, so that a reused arena does not allocate. */
 void tt_arena_reset(struct tt_arena *arena);
 /* Allocates 16-byte aligned memory. Returns NULL if the arena's limit would be exceeded. */
 void *tt_arena_alloc(struct tt_arena *arena, size_t size) TT_MUST_USE;

@@ -58,9 +58,9 @@ struct tt_option_file {
     struct tt_buf text; /* file contents; option values point into it */
 };
 enum { TT_OPTION_FILE_SIZE_MAX = 64 << 10 };
-/* Parses a daemon's command line and configuration file. Rejects the last `command_only` options of
- * the set (--config, --help) in the file, and rejects positional arguments. Finalize file->text
- * after the last use of the values. */
+/* Parses a daemon's command line and configuration file into the options of `set`. Rejects
+ * positional arguments. The last `command_only` options of the set (--config, --help) are not
+ * allowed in the file. Values may point into file->text, so finalize it after their last use. */
 int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only, int argc,
                             char **argv, struct tt_option_file *file,
                             struct tt_err *err) TT_MUST_USE;

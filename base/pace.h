@@ -17,17 +17,22 @@
 enum { TT_PACE_PAUSE_MS_MAX = 100 }; /* limit of a single sleep */
 
 struct tt_pace;
-struct tt_pace *tt_pace_new(unsigned share_percent); /* 1 to 100 */
+/* Creates a throttle that allows work for `share_percent` (1 to 100) of the time. */
+struct tt_pace *tt_pace_new(unsigned share_percent);
 void tt_pace_free(struct tt_pace *pace);
-/* Sets the share of time spent working, starting with the next sleep. */
+/* Sets the percentage of time that a throttled worker may spend working, starting with its next
+ * sleep. */
 void tt_pace_set_share(struct tt_pace *pace, unsigned share_percent);
-/* Interrupts any sleep in progress. From then on, tt_pace_sleep returns false. */
+/* Cancels the throttle so that its workers abort: interrupts any sleep in progress, and makes
+ * tt_pace_sleep return false from then on. */
 void tt_pace_cancel(struct tt_pace *pace);
-/* Sleeps as long as the share requires after a chunk that cost `worked_ns`. Returns false if the
- * throttle was cancelled; the worker should then abort. */
+/* Throttles a background worker: after `worked_ns` of work, sleeps long enough to keep the worker
+ * within its configured share of the time. Returns false if the throttle was cancelled; the worker
+ * should then abort. */
 bool tt_pace_sleep(struct tt_pace *pace, uint64_t worked_ns) TT_MUST_USE;
 
-/* Returns the sleep time, in nanoseconds, that is due after `worked_ns` of work. Pure. */
+/* Returns how many nanoseconds a worker must sleep after `worked_ns` of work in order to work only
+ * `share_percent` of the time. Pure. */
 uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent);
 
 #endif

@@ -62,26 +62,30 @@ struct tt_msg {
 };
 
 struct tt_mailbox;
-/* Creates a mailbox. The posting thread calls wake(ctx) when a drained mailbox becomes non-empty,
- * at most once per drain. */
+/* Creates a mailbox, a cross-thread queue of at most `count_max` messages. The posting thread calls
+ * wake(ctx) when a drained mailbox becomes non-empty, at most once per drain. */
 struct tt_mailbox *tt_mailbox_new(size_t count_max, void (*wake)(void *ctx), void *ctx);
-void tt_mailbox_free(struct tt_mailbox *box); /* must be drained and closed */
+/* Frees a mailbox, which must be drained and closed. */
+void tt_mailbox_free(struct tt_mailbox *box);
 int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
-/* Posts a response. Responses are bounded by the requests in flight, so they do not count against
- * the limit and are rejected only if the mailbox is closed. */
+/* Queues the response `msg` for the mailbox's consumer, even if the mailbox is full, because
+ * responses are bounded by the requests in flight. Returns TT_ECLOSED if the mailbox is closed. */
 int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 /* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup. */
 int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first,
                               struct tt_msg *last) TT_MUST_USE;
 /* Runs the messages that were queued at the time of the call and returns their number. */
 size_t tt_mailbox_drain(struct tt_mailbox *box);
-/* Drains the mailbox and suppresses wakeups until tt_mailbox_sleep returns true. Use it in a
- * consumer that checks the mailbox again before sleeping. */
+/* Runs the queued messages and returns their number. Later posts do not wake the consumer until
+ * tt_mailbox_sleep returns true. Use it in a consumer that checks the mailbox again before
+ * sleeping. */
 size_t tt_mailbox_drain_awake(struct tt_mailbox *box);
-/* Returns true if the mailbox is empty, in which case the next post wakes the consumer. Returns
- * false if the consumer must drain it first. */
+/* Prepares the consumer to sleep; it does not block. Returns true if the mailbox is empty, in which
+ * case the next post wakes the consumer. Returns false if the consumer must drain it first. */
 bool tt_mailbox_sleep(struct tt_mailbox *box);
-void tt_mailbox_close(struct tt_mailbox *box);   /* later posts fail with TT_ECLOSED */
-size_t tt_mailbox_count(struct tt_mailbox *box); /* a snapshot, for metrics */
+/* Closes the mailbox, so that later posts fail with TT_ECLOSED. */
+void tt_mailbox_close(struct tt_mailbox *box);
+/* Returns the current number of queued messages, for metrics. */
+size_t tt_mailbox_count(struct tt_mailbox *box);
 
 #endif

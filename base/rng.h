@@ -16,16 +16,24 @@ struct tt_rng {
 /* Seeds the generator with splitmix64, so similar seeds produce unrelated streams. */
 void tt_rng_seed(struct tt_rng *rng, uint64_t seed);
 uint64_t tt_rng_u64(struct tt_rng *rng);
-uint64_t tt_rng_below(struct tt_rng *rng, uint64_t bound); /* uniform in [0, bound); bound > 0 */
-uint64_t tt_rng_range(struct tt_rng *rng, uint64_t low, uint64_t high); /* uniform in [low, high] */
-double tt_rng_unit(struct tt_rng *rng);                                 /* [0, 1) */
+/* Returns a uniform value in [0, bound). `bound` must be positive. */
+uint64_t tt_rng_below(struct tt_rng *rng, uint64_t bound);
+/* Returns a uniform value in [low, high]. */
+uint64_t tt_rng_range(struct tt_rng *rng, uint64_t low, uint64_t high);
+/* Returns a uniform value in [0, 1). */
+double tt_rng_unit(struct tt_rng *rng);
 _Bool tt_rng_chance(struct tt_rng *rng, double probability);
-void tt_rng_fill(struct tt_rng *rng, void *out, size_t size); /* the u64 stream, as bytes */
+/* Fills `out` with `size` reproducible pseudo-random bytes, taken from successive tt_rng_u64
+ * values. */
+void tt_rng_fill(struct tt_rng *rng, void *out, size_t size);
 
-void tt_random_bytes(void *out, size_t size); /* getrandom(2) */
+/* Fills `out` with system randomness from getrandom(2). */
+void tt_random_bytes(void *out, size_t size);
 uint64_t tt_random_u64(void);
 enum { TT_UUID_TEXT_SIZE = 37 };
-void tt_uuid_v4(char out[TT_UUID_TEXT_SIZE]);                      /* lower case, NUL-terminated */
-void tt_rng_uuid(struct tt_rng *rng, char out[TT_UUID_TEXT_SIZE]); /* reproducible version 4 UUID */
+/* Writes a random version 4 UUID, in lower case and NUL-terminated. */
+void tt_uuid_v4(char out[TT_UUID_TEXT_SIZE]);
+/* Writes a reproducible version 4 UUID drawn from `rng`. */
+void tt_rng_uuid(struct tt_rng *rng, char out[TT_UUID_TEXT_SIZE]);
 
 #endif

@@ -8,7 +8,8 @@
 #ifndef BASE_SERVICE_H
 #define BASE_SERVICE_H
 
-/* Sends `state`, such as "READY=1" or "STOPPING=1", to the service manager. */
+/* Sends `state`, such as "READY=1" or "STOPPING=1", to systemd through $NOTIFY_SOCKET. Does nothing
+ * if that variable is unset. */
 void tt_service_notify(const char *state);
 
 #endif

@@ -30,6 +30,7 @@ struct tt_sm {
 #define TT_SM_BIT(state) (UINT32_C(1) << (state))
 void tt_sm_init(struct tt_sm *sm, const struct tt_sm_def *def, uint32_t state);
 void tt_sm_move(struct tt_sm *sm, uint32_t state);
+/* Asserts that the state machine is in a final state and that its invariant holds. */
 void tt_sm_fini(const struct tt_sm *sm);
 static inline uint32_t tt_sm_state(const struct tt_sm *sm)
 {

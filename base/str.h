@@ -39,42 +39,57 @@ static inline bool tt_str_eq_c(struct tt_str a, const char *b)
 {
     return tt_str_eq(a, tt_str_c(b));
 }
-/* Bytewise, shorter first: the store's key order. */
+/* Compares bytewise, with a prefix sorting first, which is the store's key order. Returns a
+ * negative, zero or positive value. */
 int tt_str_cmp(struct tt_str a, struct tt_str b);
-bool tt_str_eq_nocase(struct tt_str a, struct tt_str b); /* ASCII */
+/* Reports whether the strings are equal, ignoring ASCII case. */
+bool tt_str_eq_nocase(struct tt_str a, struct tt_str b);
 bool tt_str_starts(struct tt_str s, struct tt_str prefix);
 bool tt_str_ends(struct tt_str s, struct tt_str suffix);
-struct tt_str tt_str_skip(struct tt_str s, size_t count); /* count is clamped */
-struct tt_str tt_str_head(struct tt_str s, size_t count); /* count is clamped */
-struct tt_str tt_str_trim(struct tt_str s);     /* strips ASCII whitespace from both ends */
-ptrdiff_t tt_str_find(struct tt_str s, char c); /* index or -1 */
+/* Returns `s` without its first `count` bytes. `count` is clamped to the length. */
+struct tt_str tt_str_skip(struct tt_str s, size_t count);
+/* Returns the first `count` bytes of `s`. `count` is clamped to the length. */
+struct tt_str tt_str_head(struct tt_str s, size_t count);
+/* Returns `s` without leading and trailing ASCII whitespace. */
+struct tt_str tt_str_trim(struct tt_str s);
+/* Returns the index of the first `c` in `s`, or -1 if there is none. */
+ptrdiff_t tt_str_find(struct tt_str s, char c);
 ptrdiff_t tt_str_find_str(struct tt_str s, struct tt_str needle);
 /* Splits *s at the first `sep`: *ret_part receives the text before it and *s the text after it.
  * Without a `sep`, *ret_part receives all of *s and *s becomes TT_STR_NONE. Returns false only if
  * *s was TT_STR_NONE (a NULL ptr), so "a," yields "a" and "" and then stops. */
 bool tt_str_cut(struct tt_str *s, char sep, struct tt_str *ret_part);
-/* Parse all of `s` as a decimal number. Return false and leave *ret unchanged if it is malformed or
- * out of range. */
+/* Parses all of `s` as an unsigned decimal number into *ret. Returns false and leaves *ret
+ * unchanged if it is malformed or out of range. */
 bool tt_str_to_u64(struct tt_str s, uint64_t *ret);
+/* Parses all of `s` as a signed decimal number into *ret. Returns false and leaves *ret unchanged
+ * if it is malformed or out of range. */
 bool tt_str_to_i64(struct tt_str s, int64_t *ret);
 enum { TT_U64_DIGITS_MAX = 20 };
 /* Writes `value` in decimal, without a NUL, and returns the number of digits. */
 size_t tt_u64_digits(uint64_t value, char out[TT_U64_DIGITS_MAX]);
-char *tt_str_xdup(struct tt_str s);    /* NUL-terminated copy; free with tt_free */
-uint64_t tt_str_hash(struct tt_str s); /* not stable across versions: never persist it */
+/* Returns a NUL-terminated copy, which the caller frees with tt_free. */
+char *tt_str_xdup(struct tt_str s);
+/* Returns a hash of `s`. The hash is not stable across versions, so never persist it. */
+uint64_t tt_str_hash(struct tt_str s);
 
 /* Text codecs. Decoders return the number of bytes, or -1 if the input is invalid or out_size is
  * too small. */
-size_t tt_hex_encode(const void *bytes, size_t size, char *out); /* writes 2*size chars + NUL */
+/* Encodes `bytes` into `out` as 2 * `size` hex digits and a NUL. Returns the number of digits. */
+size_t tt_hex_encode(const void *bytes, size_t size, char *out);
 ptrdiff_t tt_hex_decode(struct tt_str text, void *out, size_t out_size);
-size_t tt_base64_encoded_size(size_t size); /* with padding, without NUL */
-/* Writes tt_base64_encoded_size chars + NUL. */
+/* Returns the base64 length of `size` bytes, including the padding but not the NUL. */
+size_t tt_base64_encoded_size(size_t size);
+/* Encodes `bytes` as padded, NUL-terminated base64 into `out`, which needs
+ * tt_base64_encoded_size(size) + 1 bytes. Returns the length without the NUL. */
 size_t tt_base64_encode(const void *bytes, size_t size, char *out);
-/* Standard alphabet, strict padding. */
+/* Decodes base64 with the standard alphabet and strict padding into `out`. Returns the number of
+ * bytes, or -1 if `text` is malformed or `out_size` is too small. */
 ptrdiff_t tt_base64_decode(struct tt_str text, void *out, size_t out_size);
-/* Encode and decode unpadded base64url (RFC 4648, section 5). The encoder's `out` must be large
- * enough for padded output. */
+/* Encodes `bytes` as unpadded base64url (RFC 4648, section 5) and returns the length. `out` must be
+ * large enough for padded output. */
 size_t tt_base64url_encode(const void *bytes, size_t size, char *out);
+/* Decodes unpadded base64url into `out`. Returns the number of bytes, or -1 on failure. */
 ptrdiff_t tt_base64url_decode(struct tt_str text, void *out, size_t out_size);
 bool tt_utf8_valid(struct tt_str s);
 /* Returns the number of UTF-8 characters in `s`. */

@@ -44,7 +44,8 @@ static inline bool tt_wire_tag(struct tt_wire *wire, uint8_t tag)
     wire->at++;
     return true;
 }
-/* Read a minimally encoded varint of at most 64 bits. */
+/* Consumes a minimally encoded protobuf varint of at most 64 bits into *ret. Returns false if it is
+ * malformed. This is the slow path of tt_wire_varint. */
 bool tt_wire_long_varint(struct tt_wire *wire, uint64_t *ret);
 static inline bool tt_wire_varint(struct tt_wire *wire, uint64_t *ret)
 {
@@ -64,8 +65,9 @@ static inline bool tt_wire_bytes(struct tt_wire *wire, struct tt_str *ret)
     wire->at += size;
     return true;
 }
-/* Read an optional field. If another tag or the end follows, they return true and leave *ret
- * unchanged. */
+/* Reads an optional protobuf varint field with `tag` into *ret. If another tag or the end follows,
+ * returns true and leaves *ret unchanged. Returns false if the value is malformed or exceeds
+ * `max`. */
 static inline bool tt_wire_maybe_varint(struct tt_wire *wire, uint8_t tag, uint64_t max,
                                         uint64_t *ret)
 {
@@ -79,6 +81,8 @@ static inline bool tt_wire_maybe_varint(struct tt_wire *wire, uint8_t tag, uint6
     *ret = value;
     return true;
 }
+/* Reads an optional length-delimited protobuf field. If another tag or the end follows, returns
+ * true and leaves *ret unchanged. Returns false if the field is invalid. */
 static inline bool tt_wire_maybe_bytes(struct tt_wire *wire, uint8_t tag, size_t size_max,
                                        struct tt_str *ret)
 {
@@ -93,8 +97,9 @@ static inline bool tt_wire_maybe_bytes(struct tt_wire *wire, uint8_t tag, size_t
     return true;
 }
 
-/* Writing: compute the size first, then write into a buffer of exactly that size. Each put function
- * returns the position of the next byte. */
+/* Returns the number of bytes that `value` takes as a protobuf varint. Writers compute the size
+ * first and then fill a buffer of exactly that size with the put functions, each of which returns
+ * the position of the next byte. */
 static inline size_t tt_wire_varint_size(uint64_t value)
 {
     return (size_t)(70 - __builtin_clzll(value | 1)) / 7; /* significant bits / 7, rounded up */

@@ -15,7 +15,8 @@
 const struct ctl_command *ctl_commands_find(int argc, char **argv, int *ret_used);
 /* Prints all commands by section. */
 void ctl_commands_print(FILE *out);
-/* Counts the subcommands of `word`, such as "pki", and prints them unless `out` is NULL. */
+/* Returns the number of subcommands of `word`, such as "pki", and prints them to `out` unless that
+ * is NULL. */
 size_t ctl_commands_family(const char *word, FILE *out);
 
 #endif

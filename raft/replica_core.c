@@ -151,7 +151,7 @@ static void publish_leader(struct replica_core *core)
     tt_node_view(core->node, &view);
     bool same = view.leader_id == core->published.leader_id && view.term == core->published.term &&
                 view.state == core->published.state;
-    if (!same && !REPLICA_FAULT(core, leader_untold)) {
+    if (!same && !REPLICA_FAULT(core, stale_leader_status)) {
         write_status(core);
     }
 }
@@ -175,7 +175,7 @@ static void io_leading(void *ctx, uint64_t term)
     for (struct tt_list *link = head->next; link != head; link = link->next) {
         struct tt_leadership_listener *listener =
             TT_CONTAINER_OF(link, struct tt_leadership_listener, link);
-        if (core->leading_term != 0 && !REPLICA_FAULT(core, lost_untold)) {
+        if (core->leading_term != 0 && !REPLICA_FAULT(core, loss_unreported)) {
             listener->lost(listener);
         }
         if (term != 0) {

@@ -130,8 +130,10 @@ void replica_core_init(struct replica_core *core, const struct tt_replica_config
 void replica_core_fini(struct replica_core *core);
 /* Returns the node's configuration except for `log` and `seed`, which the owner sets. */
 struct tt_node_config replica_core_node_config(struct replica_core *core);
-void replica_core_start(struct replica_core *core); /* reports a failure to env.fault */
-/* Runs the node's turn and flushes the responses. Call it after each batch of inputs. */
+/* Starts the Raft node, and reports a failure to the env.fault callback. */
+void replica_core_start(struct replica_core *core);
+/* Lets the Raft node process its queued work, then delivers the responses of completed requests.
+ * Call it after each batch of inputs. */
 void replica_core_turn(struct replica_core *core);
 /* Checks disk space, proposes a due compaction and updates the status for other threads. Call it
  * about every 100 ms. A leader change is published earlier, by the turn that observes it. */
@@ -139,21 +141,24 @@ void replica_core_housekeeping(struct replica_core *core);
 /* Completes pending ops and rejects new ones. Jobs may still be in flight; each calls env.idle when
  * it completes. */
 void replica_core_stop(struct replica_core *core);
-bool replica_core_idle(const struct replica_core *core); /* true if no job is in flight */
+/* Reports whether all of the replica's background jobs have completed. */
+bool replica_core_idle(const struct replica_core *core);
 
-/* Opens or bootstraps the data directory (replica_disk.c). TT_ECORRUPT means that the member was
- * quarantined. */
+/* Opens the replica's data directory, or initialises a new one. Returns TT_ECORRUPT if the data was
+ * damaged and has been moved into quarantine. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
 /* Checks free disk space and transfers leadership if it is low (replica_space.c). Part of
  * housekeeping. */
 void replica_space_check(struct replica_core *core);
-/* Persists changed watermarks (replica_marks.c). Part of housekeeping. */
+/* Starts a background write of each peer's highest reported term, vote and commit index, if they
+ * have changed. Called periodically. */
 void replica_marks_write(struct replica_core *core);
-/* Returns the node's snapshot callbacks (replica_snapshots.c). */
+/* Returns the callbacks through which the Raft node writes, reads and installs snapshots. */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);
 /* Adjusts the CPU share of the snapshot in progress. Part of housekeeping. */
 void replica_snapshots_pace(struct replica_core *core);
-/* Resubmits parked jobs; call periodically. */
+/* Resubmits the snapshot jobs that the worker pool could not accept earlier. Call it
+ * periodically. */
 void replica_snapshots_resume(struct replica_core *core);
 void replica_snapshots_fini(struct replica_core *core);
 

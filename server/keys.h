@@ -15,16 +15,17 @@
 struct server_keys;
 int server_keys_new(const struct server_options *options, struct server_keys **ret_keys,
                     struct tt_err *err) TT_MUST_USE;
-void server_keys_free(struct server_keys *keys);                            /* accepts NULL */
-const struct tt_sealer *server_keys_sealer(const struct server_keys *keys); /* NULL without a key */
+void server_keys_free(struct server_keys *keys); /* accepts NULL */
+/* Returns the interface that encrypts Secrets, or NULL if the server has no root key. */
+const struct tt_sealer *server_keys_sealer(const struct server_keys *keys);
 /* Returns the encryption interface for controllers, or NULL without a key. */
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys);
 /* Returns the contents of the --encryption-key file, or NULL without one. */
 const struct tt_secret *server_keys_root(const struct server_keys *keys);
 
-/* Returns false if a stored object needs a root key that this server lacks, and stores that key's
- * ID in *ret_missing. Checks only the first Secret, Stack and StackRevision. *ret_any reports
- * whether any of them exists. */
+/* Checks that this server can decrypt the stored data. Returns false if an object needs a root key
+ * that the server lacks, and stores that key's ID in *ret_missing. Checks only the first Secret,
+ * Stack and StackRevision. *ret_any reports whether any of them exists. */
 bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
                        uint64_t *ret_missing);
 

@@ -14,10 +14,11 @@
 
 #include "store/store.h"
 
-/* Returns the first term of the new cluster, given the last known term of the old one. */
+/* Returns the first Raft term of a recovered or restored cluster, which is well above `last_term`,
+ * the last known term of the old cluster. */
 uint64_t offline_term(uint64_t last_term);
-/* Returns the new cluster's first store command, which advances the revision and deletes all join
- * tokens. */
+/* Returns the first store command of a recovered or restored cluster, which advances the revision
+ * and deletes all join tokens. */
 struct tt_bytes *offline_bump_command(void);
 
 int offline_restore(int argc, char **argv, struct tt_err *err) TT_MUST_USE;

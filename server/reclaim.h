@@ -21,14 +21,16 @@ struct server_reclaimer {
 };
 void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *pool,
                            const char *data_dir);
-/* Performs periodic trimming. Call it about once a second, always on the same thread. */
+/* Returns unused memory to the kernel: the allocator's cached blocks and, periodically, the cached
+ * pages of values stored on disk. Call it about once a second, always on the same thread. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer);
 /* Releases the memory that only startup needed. Later calls do nothing. */
 void server_reclaimer_settle(struct server_reclaimer *reclaimer);
 /* Returns free blocks and the read-only pages of the executable and its libraries to the kernel.
  * Pages that are still used are faulted back in. */
 void server_release_memory(void);
-/* Stops throttling, for shutdown. Like server_reclaimer_fini, it accepts a zeroed struct. */
+/* Lets the background freeing of old store versions run at full speed, for shutdown. Accepts a
+ * zeroed struct. */
 void server_reclaimer_unthrottle(struct server_reclaimer *reclaimer);
 /* Frees the reclaimer's resources. Call it after the pool has been freed. */
 void server_reclaimer_fini(struct server_reclaimer *reclaimer);

@@ -31,15 +31,16 @@ void server_renewal_init(struct server_renewal *renewal, const struct server_opt
 /* Reports whether the certificate should be checked now: once a minute, more often if it is
  * short-lived, and never while a check is running. */
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms);
-/* server_renewal_check_soon makes a check due because the certificate was replaced.
- * server_renewal_check starts a check that is due. */
+/* Makes the next certificate renewal check due now. Call it when the certificate was replaced. */
 void server_renewal_check_soon(struct server_renewal *renewal);
+/* Starts a check that renews the server's certificate if needed. Call it when server_renewal_is_due
+ * returns true. */
 void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
                           uint64_t now_ms);
 
-/* Checks the certificate and renews it if it is due; blocks. Always sets *ret_interval_ms, and sets
- * *ret_renewed if the file was replaced. If renewal is due, returns TT_EUNAVAILABLE without
- * --ca-key and TT_EFORBIDDEN if the certificate is revoked. */
+/* Checks the server's certificate and renews it if it is due; blocks. Always sets *ret_interval_ms
+ * to the time until the next check, and sets *ret_renewed if the file was replaced. If renewal is
+ * due, returns TT_EUNAVAILABLE without --ca-key and TT_EFORBIDDEN if the certificate is revoked. */
 int server_renew_if_due(const struct server_options *options,
                         const struct server_renew_input *input, bool *ret_renewed,
                         uint64_t *ret_interval_ms, struct tt_err *err) TT_MUST_USE;

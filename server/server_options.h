@@ -44,7 +44,8 @@ struct server_options {
 
 int server_options_parse(int argc, char **argv, struct server_options *ret,
                          struct tt_err *err) TT_MUST_USE;
-void server_options_fini(struct server_options *options); /* invalidates the strings */
+/* Frees the text of the --config file, which invalidates the strings in `options`. */
+void server_options_fini(struct server_options *options);
 void server_options_help(struct tt_buf *buf);
 
 #endif

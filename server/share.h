@@ -18,7 +18,8 @@ struct server_share {
     struct tt_http_limits http; /* limits without a server-wide total are 0 */
     uint32_t tunnels_max;       /* agent connections for sessions and pod requests */
 };
-/* Returns the limits of one of `threads` API threads. */
+/* Returns the connection, memory and tunnel limits of one API thread, given the process's file
+ * descriptor limit `descriptors` and the number of API threads. */
 struct server_share server_share(uint64_t descriptors, uint64_t threads);
 
 #endif

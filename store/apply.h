@@ -26,22 +26,26 @@ struct tt_store {
     struct tt_store_reclaimer *reclaimer; /* borrowed; NULL: large versions are freed inline */
 };
 
-/* store_apply_put and store_apply_delete each consume the next revision. */
+/* Sets the value of `key` and consumes the next revision. */
 void store_apply_put(struct tt_store *store, struct tt_str key, const struct tt_value *value);
-/* False: key absent, no revision consumed. */
+/* Deletes `key` and consumes the next revision. Returns false, and consumes none, if the key is
+ * absent. */
 bool store_apply_delete(struct tt_store *store, struct tt_str key);
-/* Creates an unsealed item in the open batch. Its value is in memory, or on disk if the reclaimer
- * classifies it as cold. */
+/* Allocates the item for a key and value in the batch being applied, without inserting it or
+ * setting its revisions (store_item_seal). The value is copied to memory, or to disk if the
+ * reclaimer classifies it as rarely read. */
 struct store_item *store_row_new(const struct tt_store *store, struct tt_str key,
                                  const struct tt_value *value);
-/* Inserts a snapshot row as it was at the compaction revision. Adds no history and consumes no
- * revision. */
+/* Inserts a key-value item from a snapshot being restored, as it was at the compaction revision.
+ * Adds no history and consumes no revision. */
 void store_apply_row(struct tt_store *store, struct store_item *item);
-/* Returns the state hash (hash.h) of a working copy or a version. */
+/* Returns the hash of a store state (hash.h), which cluster members compare to detect
+ * divergence. */
 uint64_t store_state_hash(const struct store_state *state);
-/* Empties a working copy that was filled by a restore and never published. */
+/* Discards the unpublished contents that an incomplete snapshot restore left in the store. */
 void store_discard(struct tt_store *store);
-/* Publishes the working copy without notifying the listeners. */
+/* Makes the applied changes visible to readers as a new version, without notifying the
+ * listeners. */
 void store_publish_quietly(struct tt_store *store);
 
 #endif

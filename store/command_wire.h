@@ -28,14 +28,16 @@ struct store_command {
     struct tt_compare compares[TT_TXN_COMPARES_MAX];
     struct tt_txn_op ops[TT_TXN_OPS_MAX]; /* txn.op_count entries; a delete has a zero value */
 };
-/* Parses a complete command. Returns false, leaving *ret_command unspecified, if it is invalid or
- * not in canonical form. */
+/* Parses a protobuf-encoded store command into *ret_command. Returns false, leaving *ret_command
+ * unspecified, if it is invalid or not encoded exactly as store_command_write encodes it. */
 bool store_command_read(struct tt_str bytes, struct store_command *ret_command) TT_MUST_USE;
-/* Reports whether the edited value stays within TT_VALUE_SIZE_MAX. */
+/* Reports whether the value that results from `edit`, an operation that replaces part of a stored
+ * value, stays within TT_VALUE_SIZE_MAX. */
 bool store_edit_fits(const struct tt_txn_op *edit);
 /* Returns the encoded size of the command for `txn`, which must respect the limits of txn.h. */
 size_t store_command_size(const struct tt_txn *txn);
-/* Writes the command for `txn` with a zero timestamp. `size` must equal store_command_size(txn). */
+/* Encodes `txn` into `out` as a protobuf Command with a zero timestamp. `size` must equal
+ * store_command_size(txn). */
 void store_command_write(const struct tt_txn *txn, uint8_t *out, size_t size);
 
 #endif

@@ -15,18 +15,21 @@
 #include "store/store.h"
 
 struct tt_direct;
-/* Creates a direct proposer. `clock` timestamps the commands; if it is NULL, timestamps are 0 and
- * leader time does not advance. */
+/* Creates a proposer for tests that applies commands directly to `store`, without Raft. `clock`
+ * timestamps the commands; if it is NULL, timestamps are 0 and the store's time does not
+ * advance. */
 struct tt_direct *tt_direct_new(struct tt_store *store, const struct tt_clock *clock);
 void tt_direct_free(struct tt_direct *direct);
-/* Valid as long as `direct`. */
 TT_DEFINE_AUTO(tt_direct)
+/* Returns the interface for submitting commands to the test proposer. It is valid as long as
+ * `direct`. */
 struct tt_proposer *tt_direct_proposer(struct tt_direct *direct);
-/* Returns the cluster interface. `read_index` responds immediately. `change` fails with
- * TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and do nothing. `listen` calls
- * `gained` immediately if the proposer is the leader. */
+/* Returns the test proposer's single-server implementation of tt_cluster. Its `read_index` responds
+ * immediately. `change` fails with TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and
+ * do nothing. `listen` calls `gained` immediately if the proposer is the leader. */
 struct tt_cluster *tt_direct_cluster(struct tt_direct *direct);
-/* Gains leadership (in a new term) or loses it, and notifies the listeners. */
+/* Simulates gaining Raft leadership in a new term (`leading` is true) or losing it, and notifies
+ * the listeners. */
 void tt_direct_lead(struct tt_direct *direct, bool leading);
 /* Fails the next `count` proposals with `code`, to test error handling. With TT_ETIMEOUT the
  * proposals are still applied; with other codes they are not. */

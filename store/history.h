@@ -43,8 +43,8 @@ struct store_history {
     uint64_t revision;                 /* newest change; equals `compacted` if empty */
 };
 
-/* Appends the change with revision history->revision + 1. Takes ownership of `prev`, which has left
- * the tree. */
+/* Records a change to one key as revision history->revision + 1. `item` is the new item and `prev`
+ * the one that it replaced in the tree; the history takes ownership of `prev`. */
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
 /* Drops the changes up to and including `revision`, where compacted < revision <=
@@ -55,15 +55,17 @@ uint64_t store_history_compact(struct store_history *history, struct store_tree_
  * change gets revision + 1. Returns the number of bytes released. */
 uint64_t store_history_leap(struct store_history *history, struct store_tree_writer *writer,
                             uint64_t revision);
-/* Returns the change at a retained revision. */
+/* Returns the change recorded at `revision`, which must exist and not be compacted. */
 const struct store_change *store_history_get(const struct store_history *history,
                                              uint64_t revision);
-/* Returns the chunk that holds a retained revision. */
+/* Returns the block of consecutive changes that contains `revision`, which must not be
+ * compacted. */
 struct store_chunk *store_history_chunk(const struct store_history *history, uint64_t revision);
-/* Returns the bytes charged for a change whose previous item is `prev`: the memory that only the
- * history retains. */
+/* Returns how many bytes a change counts towards the history's size limit: the memory that only the
+ * history retains. `prev` is the item that the change replaced. */
 uint64_t store_history_bytes(const struct store_item *prev);
-/* Adds the chunks and the directory to the garbage list. */
+/* Adds all of the history's memory (its chunks of changes and their directory) to `list`, to be
+ * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
 /* Returns the revision to compact to, in whole chunks, so that at least `bytes_over` bytes are
  * released and no retained chunk is older than `time_ms_min`. Returns history->compacted if no

@@ -60,9 +60,9 @@ struct tt_version {
  * can release rows that were already read (store_clone_release_before). Returns one reference,
  * which must not be shared. Callable from any thread. */
 struct tt_version *store_version_clone(struct tt_version *version);
-/* Releases the clone's replaced rows that sort before `key` (empty: all rows). Keeps rows newer
- * than the compaction revision, which the snapshot still needs for its changes. Scans everything
- * that was replaced. */
+/* Reduces the memory that a snapshot's private `clone` retains: releases its items that sort before
+ * `key` (empty: all) and that the store has since replaced. Keeps items newer than the compaction
+ * revision, which the snapshot still needs for its changes. Scans everything that was replaced. */
 void store_clone_release_before(struct tt_version *clone, struct tt_str key);
 
 /* The published version. One word holds the pointer and the number of references acquired through
@@ -72,19 +72,22 @@ struct store_slot {
 };
 struct tt_version *store_slot_acquire(struct store_slot *slot);
 
-/* Creates a lineage whose first version is `state` and publishes it in `slot`. The lineage of the
+/* Creates a lineage, which tracks a store's successive versions in order to free their memory.
+ * Publishes `state` as its first version in `slot`, where readers find it. The lineage of the
  * slot's previous version, if any, must have ended. */
 struct store_lineage *store_lineage_new(struct store_slot *slot, const struct store_state *state,
                                         uint64_t batch, struct tt_store_reclaimer *reclaimer);
-/* Publishes `state` as a new version. Takes the nodes that the batch removed from `retired`,
- * leaving it empty. */
+/* Makes `state` the newest version that readers get from `slot`. Takes over `retired`, the nodes
+ * that the write batch `batch` removed, to free them once no version can reach them; the list is
+ * left empty. */
 void store_lineage_publish(struct store_lineage *lineage, struct store_slot *slot,
                            const struct store_state *state, uint64_t batch,
                            struct store_garbage_list *retired);
-/* Marks the published version as the last one, so that the trees and the history are freed with
- * it. */
+/* Marks the version published in `slot` as the last of its lineage (a store's sequence of
+ * versions), so that the trees and the history are freed with it. */
 void store_lineage_end(struct store_lineage *lineage, const struct store_slot *slot);
-/* Ends the lineage and empties the slot. The lineage frees itself after its last version. */
+/* Ends a store's sequence of versions and removes the published version from `slot`. The lineage
+ * frees itself when its last version is released. */
 void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot);
 
 #endif

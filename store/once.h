@@ -29,22 +29,24 @@ struct store_once_record {
     struct tt_str actor;      /* sender's identity; a view, like request_id */
     struct tt_str request_id; /* not empty */
 };
-/* Decodes an entry; the result borrows from `item`. Returns false if the item is not a valid
- * entry. */
+/* Decodes an entry of the exactly-once table, which holds the result of an applied request.
+ * *ret_record borrows from `item`. Returns false if the item is not a valid entry. */
 bool store_once_decode(const struct tt_item *item, struct store_once_record *ret_record);
 
 struct store_once;
 struct store_once *store_once_new(void);
 void store_once_free(struct store_once *once);
-/* Finds the recorded result of a request. Returns false if there is none or it has expired at
+/* Looks up the result of the already applied request `request_id` from `actor`, so that a retry is
+ * not applied again. Fills *ret_record, or returns false if there is none or it has expired at
  * `time_ms`. */
 bool store_once_find(const struct store_once *once, struct tt_str actor, struct tt_str request_id,
                      uint64_t time_ms, struct store_once_record *ret_record);
-/* Adds an entry, replacing any entry for the same request and evicting others to stay within the
- * limits. record->sequence must exceed all existing sequences. */
+/* Records the result of an applied request in the exactly-once table, so that retries can return
+ * it. Replaces any entry for the same request and evicts others to stay within the limits.
+ * record->sequence must exceed all existing sequences. */
 void store_once_add(struct store_once *once, struct store_state *state,
                     struct store_tree_writer *writer, const struct store_once_record *record);
-/* Removes at most STORE_ONCE_EXPIRE_STEP expired entries. */
+/* Removes at most STORE_ONCE_EXPIRE_STEP expired request results from the exactly-once table. */
 void store_once_expire(struct store_once *once, struct store_state *state,
                        struct store_tree_writer *writer);
 

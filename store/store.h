@@ -41,25 +41,28 @@ struct tt_store_reclaimer {
      * `cold` is NULL. */
     bool (*is_cold)(struct tt_str key, const struct tt_value *value);
 };
-/* Frees a released version. A long-held version can leave a million items, so `pace` (NULL: none)
- * pauses every few thousand: the memory returns to threads that are latency-sensitive. */
+/* Frees a store version that has no references left. That can involve a million items, so it sleeps
+ * on the throttle `pace` (NULL: never) every few thousand, to avoid delaying the latency-sensitive
+ * threads that the memory returns to. */
 void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace);
 
 struct tt_store *tt_store_new(void);
 /* Frees the store. Versions that readers still hold stay valid. */
 void tt_store_free(struct tt_store *store);
 TT_DEFINE_AUTO(tt_store)
-/* Sets the reclaimer; call it before the first apply. Borrows `reclaimer` until the store and all
- * its versions are freed. */
+/* Sets the reclaimer, which frees large released versions in the background and selects the values
+ * to keep on disk. Call it before the first apply. Borrows `reclaimer` until the store and all its
+ * versions are freed. */
 void tt_store_reclaim_with(struct tt_store *store, struct tt_store_reclaimer *reclaimer);
-/* Starts tracking the last revision at which a key with `prefix` changed (tt_version_marked), for
- * caches compiled from such rows. `prefix` must be static. */
+/* Starts tracking, under the identifier `mark`, the last revision at which a key with `prefix`
+ * changed. Caches built from those keys read it with tt_version_marked to detect that they are
+ * stale. `prefix` must be static. */
 void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_str prefix);
 /* Resets the store to empty at revision 0 and publishes that, before a snapshot is installed.
  * Listeners stay registered but are not called. */
 void tt_store_clear(struct tt_store *store);
-/* Applies one encoded Command at the Raft index `index`, which must be strictly increasing. Readers
- * see the result after tt_store_publish. */
+/* Applies one encoded Command from the Raft log to the store and writes its outcome to *ret. The
+ * log index `index` must be strictly increasing. Readers see the result after tt_store_publish. */
 int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command,
                    struct tt_apply_result *ret, struct tt_err *err) TT_MUST_USE;
 /* Validates a command from another server before it enters the log. Returns TT_ECORRUPT if
@@ -67,21 +70,22 @@ int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command
  * writer's thread. */
 int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err *err) TT_MUST_USE;
 void tt_store_publish(struct tt_store *store);
-/* Borrows the listener. */
+/* Registers a listener that is called after each publish. Borrows the listener. */
 void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener);
 void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listener);
-/* Rolling hash of the applied state; equal on members at the same index. */
+/* Returns the rolling hash of the applied state, which is equal on members at the same index. */
 uint64_t tt_store_hash(const struct tt_store *store);
 /* Formats that older binaries cannot read are written only after the feature level has been raised
  * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
 enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
 uint32_t tt_store_feature_level(const struct tt_store *store);
-/* tt_command_compact and tt_command_feature_level encode a compaction and a feature level
- * change. */
+/* Encodes a store command that discards the change history up to and including `revision`. */
 struct tt_bytes *tt_command_compact(uint64_t revision);
+/* Encodes a store command that sets the cluster's feature level, which determines the command
+ * features that may be used. */
 struct tt_bytes *tt_command_feature_level(uint32_t level);
-/* Encodes a revision leap for recovery and restore, which forces clients that saw a lost revision
- * to relist. */
+/* Encodes a store command that jumps the revision forward and discards the history. Recovery and
+ * restore use it to force clients that saw a lost revision to relist. */
 struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
 /* Writes the leader's time into a command just before it is appended; apply makes the time
  * monotonic. The fixed-width field is overwritten in place, so the bytes must not be shared yet. */
@@ -94,11 +98,12 @@ uint64_t tt_store_compaction_due(const struct tt_store *store);
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
  * incrementally into an empty store. */
 struct tt_snapshot_writer;
-/* Keeps the version's contents alive. */
+/* Creates a writer that serializes the store version `version` as a snapshot stream, and keeps the
+ * version's contents alive. */
 struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version);
-/* Makes the writer release rows that were sent and have since been replaced, after each sixteenth
- * of the rows instead of at the end. A release can take 100 ms, so avoid it on a latency-sensitive
- * thread. */
+/* Reduces a snapshot's memory use: makes the writer release items that it has written and the store
+ * has since replaced, after each sixteenth of the items instead of at the end. A release can take
+ * 100 ms, so avoid it on a latency-sensitive thread. */
 void tt_snapshot_writer_release_early(struct tt_snapshot_writer *writer);
 /* Appends about `max_size` bytes of the stream to `out`, exceeding that by less than one frame (2
  * MiB). Sets *ret_done after the last frame. */
@@ -107,12 +112,12 @@ int tt_snapshot_writer_next(struct tt_snapshot_writer *writer, size_t max_size, 
 void tt_snapshot_writer_free(struct tt_snapshot_writer *writer);
 TT_DEFINE_AUTO(tt_snapshot_writer)
 struct tt_snapshot_reader;
-/* Borrows the store. */
+/* Creates a reader that restores a snapshot into `empty_store`, which it borrows. */
 struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store);
-/* The stream may be split anywhere. */
+/* Restores the next bytes of the stream, which may be split anywhere. */
 int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str bytes,
                             struct tt_err *err) TT_MUST_USE;
-/* Verifies completeness and hash, then publishes. */
+/* Verifies that the snapshot is complete and that its hash matches, then publishes the state. */
 int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader, struct tt_err *err) TT_MUST_USE;
 /* Frees the reader. Leaves the store empty unless tt_snapshot_reader_finish succeeded. */
 void tt_snapshot_reader_free(struct tt_snapshot_reader *reader);

@@ -60,11 +60,11 @@ _Static_assert(STORE_TREE_INNER_MAX <= UINT8_MAX && STORE_TREE_LEAF_MAX < UINT8_
                "node indexes fit in a path");
 
 struct store_item *store_tree_get(const struct store_tree *tree, struct tt_str key);
-/* store_tree_find_begin and store_tree_find_end look up a key in two steps and record its path for
- * a put. The first step only prefetches the item, so the caller can do other work before the
- * second, which returns the item or NULL. */
+/* Starts looking up `key`: records its position in *ret_path and prefetches the item, so that the
+ * caller can do other work before store_tree_find_end. The path also serves a later put. */
 void store_tree_find_begin(const struct store_tree *tree, struct tt_str key,
                            struct store_tree_path *ret_path);
+/* Completes the lookup that store_tree_find_begin started. Returns the item for `key`, or NULL. */
 struct store_item *store_tree_find_end(struct store_tree_path *path, struct tt_str key);
 /* Inserts `item`, taking its initial reference. Returns the replaced item, which the caller must
  * retire, or NULL. */
@@ -77,13 +77,15 @@ struct store_item *store_tree_put_at(struct store_tree *tree, struct store_tree_
 /* Removes `key`. Returns its item, which the caller must retire, or NULL if the key is absent. */
 struct store_item *store_tree_remove(struct store_tree *tree, struct store_tree_writer *writer,
                                      struct tt_str key);
-/* Frees `node` if the current batch created it, and otherwise adds it to the retired list. */
+/* Disposes of a node that was removed from the tree. Frees it if the current write batch created
+ * it; otherwise older versions may still use it, so it goes on the writer's list to be freed
+ * later. */
 void store_tree_retire(struct store_tree_writer *writer, struct store_node *node);
 /* Returns the number of items whose key is less than `key`. */
 uint64_t store_tree_rank(const struct store_tree *tree, struct tt_str key);
-/* Adds everything reachable from the root to the garbage list. */
+/* Adds everything reachable from the tree's root to `list`, to be freed later. */
 void store_tree_collect(const struct store_tree *tree, struct store_garbage_list *list);
-/* Checks the order, counts and occupancy of every node. For tests. */
+/* Reports whether the key order, counts and occupancy of every tree node are valid. For tests. */
 bool store_tree_valid(const struct store_tree *tree);
 
 struct store_tree_cursor {

@@ -29,27 +29,32 @@ struct tree_keys {
     tree_key_at *at;
 };
 
-/* Runs the first step of a search, using only the hints. If an entry has the word of `key`, returns
- * its index and sets *ret_maybe. Otherwise `key` is absent, and the result is the first entry with
- * a greater key. */
+/* Starts searching a tree node for `key`, using only the hints: four cached bytes of each key. If
+ * an entry's hint matches, returns its index and sets *ret_maybe. Otherwise `key` is absent, and
+ * the result is the index of the first greater key. */
 size_t tree_hints_guess(const struct tree_hints *hints, const struct tree_keys *keys,
                         struct tt_str key, bool *ret_maybe);
-/* Completes a search for which tree_hints_guess set *ret_maybe. Returns the first entry whose key
- * is not less than `key`, and sets *ret_found if it is equal. */
+/* Completes a search of a tree node by comparing full keys, starting at the candidate `guess` from
+ * tree_hints_guess. Returns the index of the first key that is not less than `key`, and sets
+ * *ret_found if it is equal. */
 size_t tree_hints_confirm(const struct tree_hints *hints, const struct tree_keys *keys,
                           struct tt_str key, size_t guess, bool *ret_found);
-/* Returns the first entry whose key is not less than `key`, and sets *ret_found if it is equal. */
+/* Searches a tree node's sorted keys. Returns the index of the first key that is not less than
+ * `key`, and sets *ret_found if it is equal. */
 size_t tree_hints_find(const struct tree_hints *hints, const struct tree_keys *keys,
                        struct tt_str key, bool *ret_found);
-/* Copies the hints of a node with `count` entries. */
+/* Copies the search hints (cached bytes of each key) of a tree node with `count` entries. */
 void tree_hints_copy(struct tree_hints *to, const struct tree_hints *from, size_t count);
-/* Rebuilds the hints from all keys. */
+/* Rebuilds a tree node's search hints (the common prefix and four bytes of each key) from
+ * `keys`. */
 void tree_hints_build(struct tree_hints *hints, const struct tree_keys *keys);
-/* Updates the hints after entry `at` was inserted. `keys` includes the new entry. */
+/* Updates a tree node's search hints (cached bytes of each key) after an entry was inserted at
+ * index `at`. `keys` includes the new entry. */
 void tree_hints_insert(struct tree_hints *hints, const struct tree_keys *keys, size_t at);
-/* Updates the hints after entry `at` was removed. `count` is the number of remaining entries. */
+/* Updates a tree node's search hints (cached bytes of each key) after the entry at index `at` was
+ * removed. `count` is the number of remaining entries. */
 void tree_hints_remove(struct tree_hints *hints, size_t count, size_t at);
-/* Reports whether the hints match the keys. For tests. */
+/* Reports whether a tree node's search hints (cached bytes of each key) match `keys`. For tests. */
 bool tree_hints_valid(const struct tree_hints *hints, const struct tree_keys *keys);
 
 #endif

@@ -54,9 +54,9 @@ struct tt_txn {
  * unchanged if the saving is small or the cluster's feature level does not allow edits. */
 void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
-/* Encodes `txn` as a Command for the proposer. Operations apply in order and each consumes the next
- * revision, except that a delete of an absent key changes nothing and consumes none (add a compare
- * where that matters). */
+/* Encodes `txn` as a protobuf Command in *ret_command, ready to be proposed to Raft. Operations
+ * apply in order and each consumes the next revision, except that a delete of an absent key changes
+ * nothing and consumes none (add a compare where that matters). */
 int tt_txn_encode(const struct tt_txn *txn, struct tt_bytes **ret_command,
                   struct tt_err *err) TT_MUST_USE;
 

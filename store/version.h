@@ -46,27 +46,39 @@ enum { TT_ITEM_NOTE_MAX = UINT16_MAX };
 unsigned tt_item_note(const struct tt_item *item);
 void tt_item_set_note(const struct tt_item *item, unsigned note);
 
-/* The newest published version, with a new reference. */
+/* Returns the newest published version, an immutable view of the store. The caller releases it with
+ * tt_version_unref. */
 struct tt_version *tt_store_version(struct tt_store *store);
 struct tt_version *tt_version_ref(struct tt_version *version);
 void tt_version_unref(struct tt_version *version);
-void tt_version_free(struct tt_version *version); /* alias of unref, for TT_AUTO */
-/* Revision of its newest change. */
+/* Releases a reference. It is an alias of tt_version_unref for TT_AUTO. */
+void tt_version_free(struct tt_version *version);
 TT_DEFINE_AUTO(tt_version)
+/* Returns the revision of the version's newest change. */
 uint64_t tt_version_revision(const struct tt_version *version);
-/* Changes up to and including this revision are compacted. */
+/* Returns the compaction revision: changes up to and including it are compacted. */
 uint64_t tt_version_compacted(const struct tt_version *version);
-uint64_t tt_version_index(const struct tt_version *version); /* last applied Raft index */
-uint64_t tt_version_count(const struct tt_version *version); /* live keys */
-uint64_t tt_version_bytes(const struct tt_version *version); /* size of live keys and values */
+/* Returns the last applied Raft index. */
+uint64_t tt_version_index(const struct tt_version *version);
+/* Returns the number of live keys. */
+uint64_t tt_version_count(const struct tt_version *version);
+/* Returns the total size of the live keys and values. */
+uint64_t tt_version_bytes(const struct tt_version *version);
 
 /* Caches that are compiled from rows and need to detect changes to them (tt_store_mark). */
 enum tt_store_mark { TT_MARK_PERMISSIONS, TT_MARK_DEFINITIONS, TT_MARK_WEBHOOKS, TT_MARK_COUNT };
-/* Returns a revision after which no key with the mark's prefix has changed. */
+/* Returns a revision after which no key has changed under the prefix that tt_store_mark registered
+ * for `mark`. Caches use it to detect that they are stale. */
 uint64_t tt_version_marked(const struct tt_version *version, enum tt_store_mark mark);
-uint64_t tt_version_hash(const struct tt_version *version); /* state hash at its index (hash.h) */
-uint64_t tt_version_time_ms(const struct tt_version *version); /* latest leader time applied */
-uint32_t tt_version_feature_level(const struct tt_version *version); /* store.h */
+/* Returns the hash of the store's state in this version (hash.h), which is equal on all members at
+ * the same Raft index. */
+uint64_t tt_version_hash(const struct tt_version *version);
+/* Returns the store's clock in this version: the latest timestamp, in Unix milliseconds, that a
+ * Raft leader gave to an applied command. */
+uint64_t tt_version_time_ms(const struct tt_version *version);
+/* Returns the cluster's feature level in this version, which determines the command features that
+ * may be used (store.h). */
+uint32_t tt_version_feature_level(const struct tt_version *version);
 
 /* Returns the item for `key`, borrowed from the version, or NULL if it is absent. */
 const struct tt_item *tt_version_get(const struct tt_version *version, struct tt_str key);
@@ -76,10 +88,11 @@ const struct tt_item *tt_version_get(const struct tt_version *version, struct tt
  * consistent list pagination; it fails with TT_EEXPIRED if compacted and with TT_EINVALID if in the
  * future. */
 struct tt_scan;
-/* References the version; copies `from` and `to`. */
+/* Creates an iterator over the keys in [from, to) as they were at `at_revision` (0: the version's
+ * own). The scan takes a reference on the version and copies `from` and `to`. */
 int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to,
                 uint64_t at_revision, struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
-/* Borrowed until the scan is freed; NULL at the end. */
+/* Returns the next item, borrowed until the scan is freed, or NULL at the end. */
 const struct tt_item *tt_scan_next(struct tt_scan *scan);
 void tt_scan_free(struct tt_scan *scan);
 TT_DEFINE_AUTO(tt_scan)
@@ -104,9 +117,10 @@ struct tt_history_cursor {
  * if a later change was compacted. */
 int tt_history_seek(const struct tt_version *version, uint64_t after_revision,
                     struct tt_history_cursor *ret_cursor, struct tt_err *err) TT_MUST_USE;
-/* Returns the next change, which borrows from the version, or false at the version's end. A cursor
- * may continue in a later version, but stops permanently if its next change was compacted there.
- * Seek in each new version (O(1)) to detect that as TT_EEXPIRED. */
+/* Stores the next change, which borrows from the version, in *ret_change and advances the cursor.
+ * Returns false at the version's end. A cursor may continue in a later version, but stops
+ * permanently if its next change was compacted there. Seek in each new version (O(1)) to detect
+ * that as TT_EEXPIRED. */
 bool tt_history_next(const struct tt_version *version, struct tt_history_cursor *cursor,
                      struct tt_change *ret_change);
 

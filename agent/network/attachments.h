@@ -34,21 +34,28 @@ struct attachment_pod {
     struct tt_str uid;  /* may be empty */
 };
 struct attachments;
-/* Creates `directory` if necessary and loads the allocations stored in it. */
+/* Creates the table of pod IP and host port allocations, loading those stored in `directory`, which
+ * is created if necessary. */
 int attachments_new(const char *directory, struct attachments **ret_table,
                     struct tt_err *err) TT_MUST_USE;
-void attachments_free(struct attachments *table); /* keeps the files; accepts NULL */
-/* Sets the CIDR for new allocations. Its first host address is reserved for the node. */
+/* Frees the table of pod IP allocations but keeps its files on disk. Accepts NULL. */
+void attachments_free(struct attachments *table);
+/* Sets the CIDR from which new pod IPs are allocated. Its first host address is reserved for the
+ * node. */
 void attachments_set_range(struct attachments *table, struct tt_cidr range);
-uint32_t attachments_gateway(const struct attachments *table); /* node's address; 0 = no CIDR */
+/* Returns the node's own IPv4 address in the pod CIDR, which is the pods' gateway, or 0 if no CIDR
+ * is set. */
+uint32_t attachments_gateway(const struct attachments *table);
 /* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
  * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. */
 int attachments_add(struct attachments *table, struct tt_str sandbox,
                     const struct attachment_pod *pod, yyjson_val *ports,
                     const struct attachment **ret_entry, struct tt_err *err) TT_MUST_USE;
 const struct attachment *attachments_get(const struct attachments *table, struct tt_str sandbox);
-void attachments_remove(struct attachments *table, struct tt_str sandbox); /* no-op if absent */
-/* Returns the next entry, or NULL after the last. Start with *cursor set to 0. */
+/* Releases the pod IP and host ports allocated to `sandbox`, if any, and deletes their file. */
+void attachments_remove(struct attachments *table, struct tt_str sandbox);
+/* Returns the next sandbox's IP and host port allocation, or NULL after the last. Start with
+ * *cursor set to 0. */
 const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
 
 #endif

@@ -36,9 +36,11 @@ struct cni_server {
     struct tt_list connections;
     char path[108]; /* socket path */
 };
-/* Starts listening at `path`, replacing any stale socket. Set `handle` and `ctx` first. */
+/* Starts listening for CNI plugin calls on the Unix socket `path`, replacing any stale socket. Set
+ * server->handle and server->ctx first. */
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,
                      struct tt_err *err) TT_MUST_USE;
-void cni_server_close(struct cni_server *server); /* completes before the loop exits */
+/* Closes the CNI server's listener and connections. Closing completes before the loop exits. */
+void cni_server_close(struct cni_server *server);
 
 #endif

@@ -29,7 +29,8 @@ struct dns_forward {
 struct dns_pending {
     struct dns_forward all[DNS_PENDING_MAX]; /* unordered */
 };
-/* Returns a cleared slot for a query from `client`, evicting another query if necessary. */
+/* Returns a cleared entry for tracking a DNS query from `client` that is forwarded upstream,
+ * evicting another query if necessary. */
 struct dns_forward *dns_pending_alloc(struct dns_pending *pending,
                                       const struct sockaddr_in *client);
 void dns_pending_fini(struct dns_pending *pending);

@@ -23,12 +23,15 @@ enum dns_outcome {
     DNS_ALIAS,    /* CNAME to an external name; forward the query in out */
     DNS_IGNORED,  /* not a valid query */
 };
-/* Resets `out` and writes the response to `query` there. `size_max` is the client's UDP size limit,
- * or 0 for none; a longer response is replaced by one with the TC bit set. */
+/* Resets `out` and writes the response to the DNS message `query` there. The result specifies
+ * whether to send `out` to the client, forward the query upstream or ignore it. `size_max` is the
+ * client's UDP size limit, or 0 for none; a longer response is replaced by one with the TC bit
+ * set. */
 enum dns_outcome dns_reply(const struct services *services, struct tt_str query, size_t size_max,
                            struct tt_buf *out);
-/* Completes a DNS_ALIAS outcome: builds the response to the client's original `query` from the
- * upstream's `response` for the alias target. */
+/* Builds in `out` the DNS response to a client's `query` for an ExternalName Service, from the
+ * upstream server's `response` for the CNAME target. `size_max` is the UDP size limit, or 0.
+ * Returns DNS_IGNORED if either message is invalid. */
 enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str response, size_t size_max,
                                  struct tt_buf *out);
 

@@ -16,7 +16,8 @@
 struct dns_server;
 int dns_server_new(struct tt_loop *loop, const struct services *services,
                    struct dns_server **ret_server, struct tt_err *err) TT_MUST_USE;
-/* Closes the server. `services` may be freed after this call. */
+/* Closes the DNS server, which frees itself. The Service table passed to dns_server_new may be
+ * freed after this call. */
 void dns_server_close(struct dns_server *server);
 
 #endif

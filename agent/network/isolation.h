@@ -16,13 +16,14 @@
 struct isolation;
 struct isolation *isolation_new(void);
 void isolation_free(struct isolation *isolation); /* accepts NULL */
-/* Sets a namespace's NetworkIsolation. Empty `json` means that it was deleted, which lifts
- * isolation. */
+/* Records the NetworkIsolation object (compiled NetworkPolicies) of the namespace `ns` for the next
+ * isolation_apply. Empty `json` means that it was deleted, which lifts isolation. */
 void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str json);
-/* Marks the namespace of `pod` (namespace/name) for reapplying, after the pod is added or
- * removed. */
+/* Marks the NetworkPolicy rules of the namespace of `pod` (namespace/name) for reapplying, after
+ * the pod is added or removed. */
 void isolation_touch(struct isolation *isolation, struct tt_str pod);
-bool isolation_is_dirty(const struct isolation *isolation); /* changes are pending */
+/* Reports whether there are NetworkPolicy changes that isolation_apply has not applied yet. */
+bool isolation_is_dirty(const struct isolation *isolation);
 
 struct isolation_target {
     const struct attachments *pods;   /* this node's pods */

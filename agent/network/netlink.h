@@ -33,7 +33,8 @@ void netlink_close(struct netlink *netlink);
 void netlink_begin(struct netlink *netlink, uint16_t type, uint16_t flags, const void *body,
                    size_t size);
 void netlink_attr(struct netlink *netlink, uint16_t type, const void *value, size_t size);
-void netlink_text(struct netlink *netlink, uint16_t type, const char *text); /* includes the NUL */
+/* Appends a string attribute, including its NUL, to the netlink message under construction. */
+void netlink_text(struct netlink *netlink, uint16_t type, const char *text);
 void netlink_u32(struct netlink *netlink, uint16_t type, uint32_t value);
 /* Starts a nested attribute with `size` bytes of its own payload. Returns the offset to pass to
  * netlink_nest_end. */

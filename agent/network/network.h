@@ -26,8 +26,8 @@ struct network_config {
 };
 int network_new(const struct network_config *config, struct network **ret_network,
                 struct tt_err *err) TT_MUST_USE;
-/* Sets the runtime's CNI plugin and configuration directories. Call whenever the runtime becomes
- * ready. The strings are copied. */
+/* Sets the container runtime's CNI plugin and configuration directories, where the pod network
+ * installs its files. Call whenever the runtime becomes ready. The strings are copied. */
 void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
 struct network_request {
@@ -44,11 +44,12 @@ struct network_request {
     bool is_old;             /* has waited through one tick */
     struct tt_timer wait;    /* keeps the caller's loop alive; logs delays */
 };
-/* Requests the current Service environment variables for containers in request->namespace. */
+/* Requests from the network thread the Service environment variables for containers in
+ * request->namespace. Calls request->done with the result in request->variables. */
 void network_get_env(struct network *network, struct network_request *request);
-/* network_wait_drained completes when no Service routes to request->address any more, or after at
- * most NETWORK_DRAIN_S seconds. */
 enum { NETWORK_DRAIN_S = 4 };
+/* Calls request->done once no Service routes to the pod IP request->address any more, or after at
+ * most NETWORK_DRAIN_S seconds. */
 void network_wait_drained(struct network *network, struct network_request *request);
 /* Removes the CNI configuration, so that the runtime falls back to its other configurations. */
 void network_uninstall(const char *config_dir);

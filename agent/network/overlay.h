@@ -23,6 +23,7 @@ struct overlay_node {
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err) TT_MUST_USE;
 /* Adds the route to `node`'s pods. `gateway` is the source address for this node's own packets. */
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err) TT_MUST_USE;
-void overlay_remove(const struct overlay_node *node); /* no-op if absent */
+/* Removes the VXLAN route and neighbour entries for the pods of `node`, if they exist. */
+void overlay_remove(const struct overlay_node *node);
 
 #endif

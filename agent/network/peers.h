@@ -14,9 +14,10 @@
 
 struct peers;
 struct peers *peers_new(void);
-void peers_free(struct peers *peers); /* keeps the routes; accepts NULL */
-/* Updates a peer. `node` is NULL if the Node was deleted or has no CIDR or address yet. Returns
- * true if peers_apply has work to do. */
+/* Frees the table of other nodes but keeps their routes in the kernel. Accepts NULL. */
+void peers_free(struct peers *peers);
+/* Records the pod CIDR and address of the other node `name`. `node` is NULL if the Node was deleted
+ * or has no CIDR or address yet. Returns true if peers_apply has work to do. */
 bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node);
 
 struct peers_local {
@@ -25,7 +26,8 @@ struct peers_local {
     struct ruleset *rules;    /* receives the peers' rules; the caller commits */
     const char *table;        /* nftables table name */
 };
-/* Applies pending peer changes to the kernel. Set `is_new` if `own` changed since the last call. */
+/* Updates the kernel's routes to the pods of the other nodes that have changed. `own` describes
+ * this node; set `is_new` if it changed since the last call. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
 
 #endif

@@ -8,11 +8,12 @@
 
 #include "base/str.h"
 
-/* Installs the plugin and its configuration in the runtime's directories. `socket` is the path of
- * the CNI server (cni_server.h). */
+/* Installs the CNI plugin and its configuration in the container runtime's directories. `socket` is
+ * the path of the CNI server (cni_server.h). */
 int plugin_files_install(const char *plugin_dir, const char *config_dir, const char *socket,
                          struct tt_err *err) TT_MUST_USE;
-/* Removes the configuration, so that the runtime falls back to its other configurations. */
+/* Removes the CNI configuration from `config_dir`, so that the container runtime falls back to its
+ * other configurations. */
 void plugin_files_uninstall(const char *config_dir);
 
 #endif

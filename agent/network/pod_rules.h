@@ -11,9 +11,11 @@
 
 enum { POD_RULES_TABLE_SIZE = 200 };
 
-/* Formats the node's table name. It includes the node name, since agents may share a machine. */
+/* Formats the name of the node's nftables table. It includes the node name, since agents may share
+ * a machine. */
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE]);
-/* Appends the commands that create the ruleset's base sets, maps and chains. */
+/* Appends the nftables commands that create the base sets, maps and chains of `table`, for a node
+ * with the pod CIDR `range` and the address `gateway`. */
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out);
 int pod_rules_put(struct ruleset *ruleset, const char *table, const struct attachment *pod,
                   struct tt_err *err) TT_MUST_USE;

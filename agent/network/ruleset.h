@@ -14,16 +14,20 @@
 #include "base/str.h"
 
 struct ruleset;
-/* Creates a ruleset for `table` in the ip family. `base` holds the commands that add what the
- * sections depend on. Both are copied. */
+/* Creates a ruleset that manages the nftables table `table` in the ip family. `base` holds the
+ * commands that add what all later rules depend on. Both are copied. */
 struct ruleset *ruleset_new(const char *table, struct tt_str base);
-void ruleset_free(struct ruleset *ruleset); /* keeps the kernel's table; accepts NULL */
-/* Sets the section identified by `kind` (e.g. "pod") and `name`. Does nothing if `add` is
- * unchanged. */
+/* Frees the ruleset but keeps its nftables table in the kernel. Accepts NULL. */
+void ruleset_free(struct ruleset *ruleset);
+/* Records a group of nftables rules, identified by `kind` (e.g. "pod") and `name`, for the next
+ * ruleset_commit. `add` is the script that installs them and `remove` the one that removes them.
+ * Does nothing if `add` is unchanged. */
 int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
                 struct tt_str remove, struct tt_err *err) TT_MUST_USE;
-/* no-op if absent. */
+/* Marks the group of nftables rules identified by `kind` and `name` for removal by the next
+ * ruleset_commit. Does nothing if there is no such group. */
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name);
+/* Applies the recorded rule changes to the kernel's nftables table atomically. */
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
 
 #endif

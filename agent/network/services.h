@@ -15,10 +15,10 @@
 struct services;
 struct services *services_new(void);
 void services_free(struct services *services); /* accepts NULL */
-/* services_set updates a Service, services_set_slice an EndpointSlice. A NULL `object` deletes
- * it. */
+/* Adds or updates a Service in the node's table. A NULL `object` deletes it. */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);
+/* Adds or updates an EndpointSlice in the node's table. A NULL `object` deletes it. */
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
 /* The result of looking up a Service by name. */
@@ -26,15 +26,15 @@ struct services_name {
     uint32_t address;          /* cluster IP; 0 = headless */
     const char *external_name; /* externalName or NULL; valid until the next update */
 };
-/* False if not found. */
+/* Looks up a Service and sets *ret_name to its cluster IP and externalName. Returns false if it
+ * does not exist. */
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name);
 /* Writes the ready endpoint addresses of a Service to `out` and returns their number. A non-empty
  * `host` selects only the endpoints with that hostname. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max);
-/* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service.
- * services_targets returns the number of targets that it wrote. */
+/* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service. */
 struct services_target {
     uint32_t address; /* cluster IP or endpoint address */
     uint16_t port;
@@ -44,6 +44,8 @@ struct services_target {
 struct services_port {
     struct tt_str name, protocol; /* "http", "tcp" */
 };
+/* Writes up to `count_max` SRV targets of a named Service port to `out` and returns their number:
+ * the cluster IP, or the ready endpoints of a headless Service. */
 size_t services_targets(const struct services *services, struct tt_str ns, struct tt_str name,
                         const struct services_port *port, struct services_target *out,
                         size_t count_max);
@@ -56,9 +58,11 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 bool services_route_to(const struct services *services, uint32_t address);
 /* Returns the borrowed "namespace/name" of the Service with this cluster IP, or NULL. */
 const char *services_owner(const struct services *services, uint32_t address);
-/* Reports whether there are changes for services_apply to apply. */
+/* Reports whether any Service has changed since services_apply last generated the nftables
+ * rules. */
 bool services_are_dirty(const struct services *services);
-/* Writes changed Services to `rules`, or all of them if `is_new` is set. The caller commits. */
+/* Writes the nftables rules of changed Services to `rules`, or of all Services if `is_new` is set.
+ * The caller must then call ruleset_commit. */
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err) TT_MUST_USE;
 

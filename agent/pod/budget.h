@@ -25,7 +25,8 @@ struct budget {
 void budget_init(struct budget *budget);
 void budget_fini(struct budget *budget);
 int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err) TT_MUST_USE;
-/* Looks up a member of `object` and charges the budget. Sets *ret_value to NULL if it is absent. */
+/* Looks up the member `name` of a JSON object and deducts the lookup's cost from the work budget.
+ * Sets *ret_value to NULL if it is absent. Returns TT_ETOOLARGE if the budget is exhausted. */
 int budget_member(struct budget *budget, yyjson_val *object, struct tt_str name,
                   yyjson_val **ret_value, struct tt_err *err) TT_MUST_USE;
 

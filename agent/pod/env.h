@@ -30,7 +30,8 @@ struct env_context {
     struct tt_str services;        /* borrowed; Service "NAME=VALUE" lines, or "" */
     struct budget *budget;         /* charged for lookups; NULL = one per call */
 };
-/* Fills in config's env, command and args for the container config->index. */
+/* Resolves the environment variables, command and arguments of the container config->index to their
+ * final values, and stores them in `config`. */
 int env_resolve(const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
 /* Resolves the fieldRef `path` against the pod. *ret_value is allocated in the arena. */

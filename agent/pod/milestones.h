@@ -18,7 +18,8 @@ enum {
     MILESTONE_STARTED = 2, /* the startup probe has passed */
     MILESTONE_READY = 4,   /* the readiness probe is passing */
 };
-/* Returns the MILESTONE_* bits of the instance `id`, or 0 if none are recorded for it. */
+/* Reads from disk the MILESTONE_* bits (postStart finished, started, ready) of the instance `id` of
+ * the pod's container `index`. Returns 0 if none are recorded for it. */
 unsigned milestones_read(const char *root, const struct pod *pod, size_t index, const char *id);
 void milestones_write(const char *root, const struct pod *pod, size_t index, const char *id,
                       unsigned reached);

@@ -8,7 +8,8 @@
 
 #include "agent/pod/pod.h"
 
-/* Fills in pod->objects. The pod's containers must already be parsed. */
+/* Fills in pod->objects with the ConfigMaps, Secrets and RuntimeClass that the pod references. The
+ * pod's containers must already be parsed. */
 void pod_objects_read(struct pod *pod);
 
 #endif

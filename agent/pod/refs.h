@@ -46,12 +46,13 @@ int ref_handler(const struct ref_source *source, const struct pod *pod, struct t
 struct refs;
 struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
                       void (*changed)(void *ctx), void *ctx);
-/* Mark and sweep: call refs_begin, then refs_mark for each pod, then refs_end, which stops the
- * watches of unmarked objects. */
+/* Starts a mark-and-sweep round over the watched objects that pods reference. Call refs_mark for
+ * each pod next, and then refs_end, which stops the watches of unmarked objects. */
 void refs_begin(struct refs *refs);
 void refs_mark(struct refs *refs, const struct pod *pod);
 void refs_end(struct refs *refs);
 struct ref_source refs_source(struct refs *refs);
-void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx); /* frees refs */
+/* Stops all watches of referenced objects, frees `refs` and calls `closed`. */
+void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -11,8 +11,8 @@
 
 #include "agent/pod/env.h"
 
-/* Resolves `reference` to a decimal string. `own` is the default container; it is NULL for volumes,
- * where containerName is required. */
+/* Resolves the resourceFieldRef `reference` to a container's request or limit, as a decimal string.
+ * `own` is the default container; it is NULL for volumes, where containerName is required. */
 int resource_field(const struct env_context *context, const struct pod_container *own,
                    yyjson_val *reference, struct tt_arena *arena, const char **ret_value,
                    struct tt_err *err) TT_MUST_USE;

@@ -46,8 +46,8 @@ struct sync_config {
     const char *unsafe_sysctls; /* borrowed allowlist (guards.h); NULL = none */
 };
 struct sync *sync_new(const struct sync_config *config);
-/* Stops starting steps. The sync frees itself and calls `closed` once the running steps have
- * finished; closing the driver cancels them. */
+/* Stops the pod sync loop from starting new operations. It frees itself and calls `closed` once the
+ * running ones have finished; closing the runtime driver cancels them. */
 void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx);
 
 /* Sets a pod's desired state, as received from the servers. `json` is borrowed. */
@@ -58,15 +58,16 @@ void sync_pod_deleted(struct sync *sync, struct tt_str uid);
 /* Signals that the list of desired pods is complete, so any other pod in the runtime is an
  * orphan. */
 void sync_pods_complete(struct sync *sync);
-/* Requests a new snapshot because the runtime reported a change. */
+/* Makes the sync loop list the container runtime's sandboxes and containers again, because the
+ * runtime reported a change. */
 void sync_runtime_changed(struct sync *sync);
-/* Requeues all pods because a referenced object changed. */
+/* Schedules all pods to be synced because an object that pods reference, such as a ConfigMap or
+ * Secret, changed. */
 void sync_refs_changed(struct sync *sync);
 /* Requeues a pod because one of its service account tokens changed. */
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid);
 
-/* The location of a container instance's log, as returned by sync_find_log. That function fails
- * with TT_ENOTFOUND, or with TT_EBADREQUEST if the instance has not started. */
+/* The location of a container instance's log, as returned by sync_find_log. */
 struct sync_log {
     char directory[512]; /* ROOT/logs/NS_POD_UID, absolute */
     uint32_t attempt;    /* the file is CONTAINER/ATTEMPT.log */
@@ -78,11 +79,12 @@ struct sync_log_query {
     struct tt_str container; /* name; may be an init container */
     bool previous;           /* select the instance before the newest */
 };
+/* Finds the location of a container instance's log. Fails with TT_ENOTFOUND, or with TT_EBADREQUEST
+ * if the instance has not started. */
 int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                   struct sync_log *ret_log, struct tt_err *err) TT_MUST_USE;
 
-/* A container or sandbox to look up with sync_find_running, which fails with TT_ENOTFOUND, or with
- * TT_EBADREQUEST if it is not running. */
+/* A container or sandbox to look up with sync_find_running. */
 struct sync_target {
     struct tt_str namespace; /* borrowed, as are the next two */
     struct tt_str pod;       /* name */
@@ -93,6 +95,8 @@ struct sync_running {
     bool has_tty;        /* the container's main process has a TTY */
     char address[64];    /* pod IP, or the node's; "" = none yet */
 };
+/* Looks up the runtime ID and address of a running container or pod sandbox. Fails with
+ * TT_ENOTFOUND, or with TT_EBADREQUEST if it is not running. */
 int sync_find_running(const struct sync *sync, const struct sync_target *target,
                       struct sync_running *ret_running, struct tt_err *err) TT_MUST_USE;
 size_t sync_pod_count(const struct sync *sync);

@@ -130,35 +130,44 @@ uint64_t sync_wall_ms(const struct sync *sync);
 uint64_t sync_mono_ms(const struct sync *sync);
 struct env_context sync_env_context(const struct sync_pod *sp);
 
-/* Records a failed start and returns the retry delay in milliseconds (sync_slot.c). */
+/* Records in `slot` that its container or sandbox failed to start, and returns the retry delay in
+ * milliseconds. */
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);
-/* Reports whether the failure warrants an Event. Call before sync_slot_fail. */
+/* Reports whether the failure `err` to start a container or sandbox should be recorded as a
+ * Kubernetes Event. Call before sync_slot_fail. */
 bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err,
                            uint64_t mono_ms);
-/* Starts the step for `action`, unless it is heavy and the limit is reached (sync_step.c). */
+/* Starts executing `action` (such as starting or stopping a container) asynchronously, unless it
+ * loads the runtime and SYNC_HEAVY_MAX such actions are already running. */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
 /* Runs the postStart hook of a container whose start a previous agent did not complete. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels running httpGet and sleep hooks. */
 void sync_hooks_cancel(struct sync *sync);
-/* Frees the slots of a deleted pod whose postStart hooks are still running. */
+/* Stops waiting for the running postStart hooks of a deleted pod, so that its containers can be
+ * stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
-/* Refreshes the pod's volumes off the loop, pinning its entry until done (sync_files.c). */
+/* Updates the content of the pod's volumes on the thread pool. `sp` is not freed until that is
+ * done. */
 void sync_refresh_volumes(struct sync_pod *sp);
-/* Calls volumes_plan and charges its cost to the current pass. */
+/* Computes the desired content of the pod's volumes (volumes_plan), and counts the cost towards the
+ * work limit of the current sync pass. */
 int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
                       struct volumes **ret_volumes, struct tt_err *err) TT_MUST_USE;
-/* Reports whether this pass has used up its budget and must defer further work. */
+/* Reports whether the current sync pass has reached its limit of work on volumes and must defer
+ * further work. */
 bool sync_is_over_budget(const struct sync *sync);
 void sync_clean(struct sync_pod *sp);
-/* Requests the Service variables for a container. Returns false, without calling `done`, if the
- * node has no pod network (sync_services.c). */
+/* Requests the Service environment variables for a container of `pod`, and calls `done` with them
+ * in `request`. Returns false, without calling `done`, if the node has no pod network. */
 bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
-/* Checks that a container may start with the result of sync_get_services. TT_EBUSY means retry. */
+/* Checks that a container may start with the Service environment variables in `request`. Returns
+ * TT_EBUSY (retry later) if Services are not synced yet, or TT_ECANCELED if the agent is
+ * stopping. */
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
                         struct tt_err *err) TT_MUST_USE;
 /* Calls `done` once no Service routes to the pod, or after a few seconds. Returns false, without
@@ -173,9 +182,9 @@ void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
 void sync_checks_cancel(struct sync *sync);
 /* Rotates container logs that exceed the size limit (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
-/* sync_report writes the pod's status if it changed; sync_delete_object deletes the Pod object
- * (sync_report.c). */
+/* Writes the pod's status to the API server if it changed. */
 void sync_report(struct sync_pod *sp);
+/* Deletes the Pod object from the API server. */
 void sync_delete_object(struct sync_pod *sp);
 
 #endif

@@ -42,9 +42,11 @@ struct tokens_config {
 };
 struct tokens *tokens_new(const struct tokens_config *config);
 struct token_source tokens_source(struct tokens *tokens);
-/* Renews the tokens that are due. Call about once a second. */
+/* Renews the pods' ServiceAccount tokens that are due. Call about once a second. */
 void tokens_tick(struct tokens *tokens);
-void tokens_drop(struct tokens *tokens, struct tt_str pod_uid); /* after the pod is deleted */
-void tokens_free(struct tokens *tokens); /* close the client first; accepts NULL */
+/* Discards the ServiceAccount tokens of a pod. Call after the pod is deleted. */
+void tokens_drop(struct tokens *tokens, struct tt_str pod_uid);
+/* Frees the token cache. Close the API client first. Accepts NULL. */
+void tokens_free(struct tokens *tokens);
 
 #endif

@@ -17,10 +17,11 @@ struct probe_subject {
 };
 /* Resolves a port number or a named container port. Returns 0 if there is no such port. */
 uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port);
-/* probe_init_http sets the probe's host, port, is_tls and request from an httpGet action;
- * probe_init_tcp sets only the host and port. */
+/* Sets the probe's host, port, is_tls and request from the httpGet action `get`. The request text
+ * is written to `request`, which must outlive the probe. */
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                     struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
+/* Sets the probe's host and port from the action `target`. */
 void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yyjson_val *target);
 
 #endif

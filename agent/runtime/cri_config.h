@@ -26,8 +26,9 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
                                                  const char *log_directory);
 Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
                                                   const struct rt_container_config *config);
-/* cri_log_path formats "NAME/ATTEMPT.log", a log's path relative to the pod's log directory. */
 enum { CRI_LOG_PATH_SIZE = 96 };
+/* Formats "CONTAINER/ATTEMPT.log", the path of a container's log relative to the pod's log
+ * directory. */
 void cri_log_path(const char *container, uint32_t attempt, char out[CRI_LOG_PATH_SIZE]);
 /* Casts away const for a protobuf-c string field. Packing a message never modifies its strings. */
 char *cri_text(const char *text);

@@ -9,7 +9,8 @@
 #include "agent/runtime/runtime.h"
 #include "base/loop.h"
 
-/* Creates a driver for `endpoint`, a unix:// URL or an absolute socket path, which is copied. */
+/* Creates a container runtime driver that uses CRI at `endpoint`, a unix:// URL or an absolute
+ * socket path, which is copied. */
 int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver **ret_driver,
                    struct tt_err *err) TT_MUST_USE;
 

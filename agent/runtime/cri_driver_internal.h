@@ -45,23 +45,27 @@ struct cri_op {
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
 };
 
-/* Sends the first call of the chain. On failure, the caller still owns `op`. */
+/* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. On
+ * failure, the caller still owns `op`. */
 int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
                  struct tt_err *err) TT_MUST_USE;
-/* Sends the next call of the chain, or ends `op` if it cannot be sent. */
+/* Sends a further CRI gRPC call of the runtime operation `op`; op->next handles the reply. Ends
+ * `op` with the error if the call cannot be sent. */
 void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms);
 /* Frees `op` and calls the `done` callback of its rt_call. */
 void cri_op_end(struct cri_op *op, const struct tt_err *err);
 
-/* cri_recover.c */
+/* Starts listing the runtime's sandboxes and containers, to complete the RT_RECOVER `call` with a
+ * snapshot. */
 int cri_recover_start(struct cri_driver *driver, struct rt_call *call,
                       struct tt_err *err) TT_MUST_USE;
 void cri_details_free(void *detail);
-/* cri_session.c */
+/* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
-/* cri_watch.c */
+/* Starts monitoring the container runtime, and reports changes of its state and health to `events`.
+ * Call at most once. */
 void cri_watch(struct rt_driver *base, const struct rt_events *events);
 void cri_watch_close(struct cri_driver *driver);
 /* Records that a client or timer has closed, and frees the driver after the last one. */

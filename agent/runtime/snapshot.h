@@ -51,8 +51,8 @@ struct rt_pod {
     size_t container_count;                /* counts instances, not names */
 };
 
-/* Creates a snapshot with the given capacities. Fill its arrays, allocating strings in its arena,
- * then call rt_snapshot_sort. */
+/* Creates a snapshot of the container runtime with room for the given numbers of sandboxes and
+ * containers. Fill its arrays, allocating strings in its arena, then call rt_snapshot_sort. */
 struct rt_snapshot *rt_snapshot_new(size_t sandbox_count, size_t container_count,
                                     struct tt_err *err);
 void rt_snapshot_sort(struct rt_snapshot *snapshot);

@@ -26,7 +26,9 @@ struct channels {
     bool is_close;                         /* the current message closes a stream */
 };
 extern const struct tt_http_filter channels_filter; /* its context is a struct channels */
-/* Negotiates a subprotocol. Returns false if the request must go to the runtime untranslated. */
+/* Initializes the translation of a WebSocket session to the runtime's SPDY protocol, negotiating a
+ * subprotocol from the request. Returns false if the request must go to the runtime
+ * untranslated. */
 bool channels_init(struct channels *channels, const struct tt_http_request *request,
                    const struct rt_session *session);
 void channels_fini(struct channels *channels); /* accepts a zeroed struct */

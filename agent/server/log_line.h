@@ -15,7 +15,8 @@ struct log_line {
     bool is_full;       /* tag is F */
     struct tt_str text; /* the container's output, without a newline */
 };
-/* Parses one record, given without its newline. Returns false if it is malformed. */
+/* Parses one record of a CRI container log, given without its newline. Returns false if it is
+ * malformed. */
 bool log_line_parse(struct tt_str record, struct log_line *ret_line);
 
 /* The options and state for converting records to the text that a client receives. */
@@ -27,13 +28,14 @@ struct log_filter {
     bool in_line;       /* the last record was partial */
     bool is_dropping;   /* the current line is older than since_ms */
 };
-/* log_filter_run consumes complete records from *input and appends their text to `out`, until it
- * has appended `limit` bytes or reached bytes_max. An unterminated record is split at
- * LOG_RECORD_MAX. */
 enum { LOG_RECORD_MAX = 128 << 10 };
+/* Consumes complete CRI log records from *input and appends their text to `out`, until it has
+ * appended `limit` bytes or reached filter->bytes_max. An unterminated record is split at
+ * LOG_RECORD_MAX. */
 void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limit,
                     struct tt_buf *out);
-bool log_filter_is_full(const struct log_filter *filter); /* bytes_max was reached */
+/* Reports whether the log output has reached its limit, filter->bytes_max. */
+bool log_filter_is_full(const struct log_filter *filter);
 
 /* Returns the file offset of the last `lines` lines, 0 if there are fewer, or -1 with errno set. */
 int64_t log_tail_offset(int fd, uint64_t lines);

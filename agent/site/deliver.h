@@ -24,10 +24,12 @@ struct deliver_config {
     const char *name;             /* site name */
     const char *owner;            /* the site's identity at the hub; marks ownership */
 };
-/* Starts applying Deliveries. *ret_deliver is set even on failure and must be closed. */
+/* Starts applying the hub's Delivery objects for this site to the local cluster. *ret_deliver is
+ * set even on failure and must be closed. */
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
                 struct tt_err *err) TT_MUST_USE;
-/* Closes and frees `deliver`. Close the clients at the same time, to cancel its requests. */
+/* Stops applying the hub's Deliveries, frees `deliver` and calls `closed`. Close the API clients at
+ * the same time, to cancel its requests. */
 void deliver_close(struct deliver *deliver, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -30,7 +30,9 @@ struct deliver_input {
     struct tt_str live;       /* the local object; empty if absent */
     bool is_removal;          /* the object is to be deleted */
 };
-/* Computes the action for `input`. For CREATE and REPLACE, *ret_body is the object to send. */
+/* Decides whether an object that the hub delivers must be created, replaced, deleted or left
+ * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the
+ * object to send. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
 

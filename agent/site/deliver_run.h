@@ -27,7 +27,8 @@ struct deliver_order {
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
     void *ctx;
 };
-/* Starts a run. `done` may be called before this function returns. */
+/* Starts reconciling one Delivery: applies its object to the local cluster and reports the status
+ * to the hub. Calls order->done with the result, possibly before returning. */
 void deliver_run(const struct deliver_order *order);
 
 #endif

@@ -20,7 +20,7 @@ struct report_config {
     const char *name;             /* site name */
 };
 struct report *report_new(const struct report_config *config);
-/* Frees the report. */
+/* Stops sending the site's heartbeats to the hub, frees `report` and calls `closed`. */
 void report_close(struct report *report, void (*closed)(void *ctx), void *ctx);
 
 #endif

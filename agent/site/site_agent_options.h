@@ -34,7 +34,8 @@ struct site_options {
 /* Parses and validates the options. *ret points into itself and must not be moved. */
 int site_options_parse(int argc, char **argv, struct site_options *ret,
                        struct tt_err *err) TT_MUST_USE;
-void site_options_free(struct site_options *options); /* also frees `options` itself */
+/* Frees what the options own, and `options` itself. */
+void site_options_free(struct site_options *options);
 void site_options_help(struct tt_buf *buf);
 
 #endif

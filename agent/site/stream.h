@@ -24,9 +24,12 @@ struct stream_config {
     void (*ended)(void *ctx, struct stream *stream); /* called last; never from within start */
     void *ctx;
 };
-/* Starts a stream, taking ownership of `request`. The hub client must not be closing. */
+/* Starts serving a watch, followed log or session from the local cluster and relaying it to the
+ * hub. Takes ownership of `request`. The hub client must not be closing. */
 struct stream *stream_start(const struct stream_config *config, struct site_request *request);
-uint64_t stream_id(const struct stream *stream); /* the request's ID */
-void stream_stop(struct stream *stream);         /* asynchronous and idempotent */
+/* Returns the ID of the hub's request that the stream responds to. */
+uint64_t stream_id(const struct stream *stream);
+/* Stops the stream asynchronously; its `ended` callback follows. Further calls have no effect. */
+void stream_stop(struct stream *stream);
 
 #endif

@@ -52,10 +52,13 @@ struct claims *claims_new(const struct claims_config *config);
 struct claim_source claims_source(struct claims *claims);
 void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json);
 void claims_volume_deleted(struct claims *claims, struct tt_str name);
-/* Reports newly created directories and retries failed operations. Call about once a second. */
+/* Reports newly created PersistentVolume directories to the servers and retries failed operations.
+ * Call about once a second. */
 void claims_tick(struct claims *claims);
-/* Stops reporting to the servers. Call before closing the client. Accepts NULL. */
+/* Stops reporting the state of local PersistentVolumes to the servers. Call before closing the API
+ * client. Accepts NULL. */
 void claims_stop(struct claims *claims);
-void claims_free(struct claims *claims); /* after the loop exits; accepts NULL */
+/* Frees `claims`. Call after the loop exits. Accepts NULL. */
+void claims_free(struct claims *claims);
 
 #endif

@@ -19,7 +19,8 @@ struct collected {
 yyjson_val *collect_source(yyjson_val *volume);
 /* Reports whether the volume contains a Secret or a service account token. */
 bool collect_is_secret(yyjson_val *volume);
-/* Collects the volume's files. On failure, *ret_files holds those collected so far. */
+/* Collects the paths and contents of the files of a ConfigMap, Secret, projected or downward API
+ * volume. On failure, *ret_files holds those collected so far. */
 int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
                   struct collected *ret_files, struct tt_err *err) TT_MUST_USE;
 

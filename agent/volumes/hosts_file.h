@@ -9,8 +9,8 @@
 
 #include "agent/pod/env.h"
 
-/* Generates the file's text. `node_file`, normally "/etc/hosts", is the base for hostNetwork
- * pods. */
+/* Generates the text of a pod's /etc/hosts. `node_file`, normally "/etc/hosts", is the base for
+ * hostNetwork pods. */
 int hosts_file_text(const struct env_context *context, const char *node_file,
                     struct tt_arena *arena, struct tt_str *ret_text,
                     struct tt_err *err) TT_MUST_USE;

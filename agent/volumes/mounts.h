@@ -26,8 +26,9 @@ struct mount_parts {
     size_t count;             /* at most the number of volumeMounts plus two */
 };
 
-/* Sets config->mounts and config->message_path, and lists in *ret_parts what mounts_apply must
- * create. config->env must already be resolved. */
+/* Computes a container's mounts: sets config->mounts and config->message_path, and lists in
+ * *ret_parts the files and subPath mounts that mounts_apply must create. config->env must already
+ * be resolved. */
 int mounts_plan(const char *root, const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct mount_parts *ret_parts,
                 struct tt_err *err) TT_MUST_USE;

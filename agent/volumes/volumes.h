@@ -19,21 +19,23 @@
 
 enum { VOLUMES_PATH_SIZE = 512 };
 
-/* volumes_pod_path formats a pod's directory and volumes_log_path its log directory. `root` must be
- * absolute and exist. */
+/* Formats the pod's directory, ROOT/pods/UID. `root` must be absolute and exist. */
 int volumes_pod_path(const char *root, const char *uid, char out[VOLUMES_PATH_SIZE],
                      struct tt_err *err) TT_MUST_USE;
+/* Formats the pod's log directory, ROOT/logs/NAMESPACE_POD_UID. `root` must be absolute and
+ * exist. */
 int volumes_log_path(const char *root, const char *ns, const char *pod, const char *uid,
                      char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
 /* Formats the directory of the pod's volume `name`. */
 int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
                  char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
-/* The desired content of a pod's volumes, as built by volumes_plan. volumes_free wipes its
- * secrets. */
+/* The desired content of a pod's volumes, as built by volumes_plan. */
 struct volumes;
+/* Computes the desired content of a pod's volumes, for volumes_apply to write. */
 int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
                  struct tt_err *err) TT_MUST_USE;
-void volumes_free(struct volumes *plan); /* accepts NULL */
+/* Wipes the secrets in `plan` and frees it. Accepts NULL. */
+void volumes_free(struct volumes *plan);
 TT_DEFINE_AUTO(volumes)
 /* Creates missing volumes and updates their content. Idempotent. */
 int volumes_apply(const struct volumes *plan, struct tt_err *err) TT_MUST_USE;

@@ -23,9 +23,11 @@ struct tt_async_review {
     size_t in_flight; /* calls in flight; do not free until 0 */
     bool is_busy;     /* a call hit a concurrency limit; retry later */
 };
-/* Sends the calls in reviews.pending, which must not be empty. On failure (TT_EBUSY, TT_ETIMEOUT),
- * `done` is not called. */
+/* Sends the pending webhook calls in async->reviews.pending, which must not be empty, and calls
+ * async->done once all have completed. On failure (TT_EBUSY, TT_ETIMEOUT), `done` is not called. */
 int tt_async_review_start(struct tt_async_review *async, struct tt_err *err) TT_MUST_USE;
-int tt_async_review_busy(struct tt_err *err); /* Returns TT_EBUSY with a message for the client. */
+/* Sets `err` to a message for the client that too many requests are waiting for webhooks, and
+ * returns TT_EBUSY. */
+int tt_async_review_busy(struct tt_err *err);
 
 #endif

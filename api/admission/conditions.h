@@ -19,7 +19,9 @@ struct tt_conditions {
     yyjson_val *list;      /* source JSON, in the same order */
     size_t count;
 };
-/* Compiles `list`, an array of {"name", "expression"} objects. NULL means no conditions. */
+/* Compiles the CEL match conditions in `list`, an array of {"name", "expression"} objects, into
+ * *ret_conditions. A NULL list means no conditions. `place` determines which CEL variables the
+ * expressions may use. */
 int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_expression_variable place,
                        struct tt_conditions *ret_conditions, struct tt_err *err) TT_MUST_USE;
 
@@ -28,18 +30,20 @@ struct tt_evaluation {
     struct tt_arena *arena;                        /* the admission's arena */
     uint64_t *budget;                              /* remaining cost budget of the whole request */
 };
-/* Initializes an evaluation and sets the variables object, oldObject and request. `as` is the API
- * version in which the object is presented. */
+/* Prepares `evaluation` for running CEL expressions against an admission request, by setting the
+ * variables object, oldObject and request. `as` is the API version in which the object is
+ * presented. */
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err) TT_MUST_USE;
 int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
-/* Evaluates a boolean expression. A result of any other type is an error. */
+/* Evaluates a compiled CEL expression and stores its boolean value in *ret_result. A value of any
+ * other type is an error. */
 int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
                      bool *ret_result, struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_matches to whether all conditions are true. A false condition takes precedence over
- * errors in other conditions. */
+/* Evaluates the CEL match conditions of a webhook or policy and sets *ret_matches to whether all
+ * are true. A false condition takes precedence over errors in other conditions. */
 int tt_conditions_match(const struct tt_conditions *conditions,
                         const struct tt_evaluation *evaluation, bool *ret_matches,
                         struct tt_err *err) TT_MUST_USE;

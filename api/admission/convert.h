@@ -11,9 +11,10 @@
 
 #include "api/admission/review.h"
 
-/* Sets object->versions. `stored` is the item in admission->version that the object replaces, or
- * NULL for a create. If the content is unchanged, reuses the stored conversions without calling the
- * webhook. */
+/* Calls the conversion webhook to convert a custom resource to its other API versions, and stores
+ * the results in object->versions. `stored` is the item in admission->version that the object
+ * replaces, or NULL for a create. If the content is unchanged, reuses the stored conversions
+ * without calling the webhook. */
 int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_item *stored, struct tt_err *err) TT_MUST_USE;
 

@@ -11,11 +11,12 @@
 #include "model/crd/crd.h"
 #include "store/version.h"
 
-/* Reports whether the registry is up to date with the definitions in `version`. */
+/* Reports whether the registry of kinds is up to date with the CustomResourceDefinitions in the
+ * store snapshot `version`. */
 bool tt_definitions_are_loaded(const struct tt_registry *registry,
                                const struct tt_version *version);
-/* Parses and compiles the definitions that changed. A large definition takes milliseconds, so do
- * not call this on an event loop. */
+/* Updates the registry of kinds by parsing and compiling the CustomResourceDefinitions that changed
+ * in `version`. A large definition takes milliseconds, so do not call this on an event loop. */
 void tt_definitions_load(struct tt_registry *registry, struct tt_version *version);
 
 #endif

@@ -20,7 +20,8 @@ enum tt_review_operation {
     TT_REVIEW_DELETE,
     TT_REVIEW_CONNECT
 };
-const char *tt_review_operation_name(enum tt_review_operation operation); /* for example "CREATE" */
+/* Returns the operation's name in an AdmissionReview, for example "CREATE". */
+const char *tt_review_operation_name(enum tt_review_operation operation);
 
 /* The attributes of a request under admission review. */
 struct tt_review {
@@ -44,8 +45,9 @@ struct tt_review_filter {
     const struct tt_label_selector *namespaces; /* never NULL */
     const struct tt_label_selector *objects;    /* never NULL */
 };
-/* Reads a filter from `from`, an object with selectors, matchPolicy and a list of rules under the
- * key `rules`. A NULL `from` places no restriction on requests. */
+/* Parses the criteria by which a webhook or policy selects requests into *ret_filter. `from` is an
+ * object with selectors, matchPolicy and a list of rules under the key `rules`. A NULL `from`
+ * places no restriction on requests. */
 int tt_filter_read(struct tt_arena *arena, yyjson_val *from, const char *rules,
                    struct tt_review_filter *ret_filter, struct tt_err *err) TT_MUST_USE;
 /* Matches a request against the filter. Sets *ret_as to the version of the kind that the matching

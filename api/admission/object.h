@@ -43,11 +43,13 @@ struct tt_admission {
 
 /* Admits a new object. Every create, by a client or by the control plane, goes through this
  * function. It applies defaults and server-set fields, runs the plugins (plugin.h), validates the
- * schema, and checks the Namespace and the grant. Modifies the decoded `object` in place. The
- * caller must add the compare that the key is unused. */
+ * schema, and checks the Namespace and the authorizer's constraints (admission->grant). Modifies
+ * the decoded `object` in place. The caller must make the write conditional on the key being
+ * unused. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err) TT_MUST_USE;
-/* Runs the first stage of an update: tt_object_prepare_update, then the mutating webhooks. */
+/* Runs the first admission stage of an update from `old` to `object`: tt_object_prepare_update,
+ * then the mutating webhooks. Modifies `object` in place. */
 int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_object *old, enum tt_object_part part,
                      struct tt_err *err) TT_MUST_USE;
@@ -60,7 +62,8 @@ int tt_admit_validate(struct tt_admission *admission, const struct tt_object *ob
  * is being deleted, and stops a node agent from changing Events that it does not control. */
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
-/* Runs the plugins for a client's update of the status subresource. */
+/* Runs the admission plugins for a client's update of the status subresource. They may modify
+ * `object` or reject the update with an error. */
 int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
@@ -70,28 +73,30 @@ int tt_admit_quota(struct tt_admission *admission, const struct tt_object *objec
                    const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
 /* ---- individual steps ---- */
-/* Checks that the Namespace of a new object exists and is not terminating, and adds a compare for
- * its row. */
+/* Checks that the Namespace `ns` of a new object exists and is not terminating, and makes the write
+ * conditional on the Namespace staying unchanged. */
 int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *object,
                        struct tt_str ns, struct tt_err *err) TT_MUST_USE;
-/* Checks the body against admission->grant. A node agent may only write objects with its own name
- * and Events about its own objects. */
+/* Checks `object` against the constraints that the authorizer attached to the request
+ * (admission->grant). A node agent may only write objects with its own name and Events about its
+ * own objects. */
 int tt_admit_grant(const struct tt_admission *admission, const struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
-/* Restrict the Events that a node agent writes (event.c). tt_admit_own_event requires an Event
- * about the agent's Node in "default" or about one of its pods in the pod's namespace, without
- * finalizers or owners. tt_admit_own_event_update rejects changes to an existing Event that has
- * either. They are called by tt_admit_grant and tt_admit_update. */
+/* Checks that an Event written by a node agent is about the agent's Node (in "default") or about
+ * one of its pods (in the pod's namespace), and has no finalizers or owners. Called by
+ * tt_admit_grant. */
 int tt_admit_own_event(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err) TT_MUST_USE;
+/* Rejects a node agent's update of the existing Event `old` if that Event has finalizers or owners.
+ * Called by tt_admit_update. */
 int tt_admit_own_event_update(const struct tt_admission *admission, const struct tt_object *old,
                               struct tt_err *err) TT_MUST_USE;
 /* Checks that a node agent's new Event is named after the involved object and does not exceed the
  * per-object limit. */
 int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_object *event,
                               struct tt_err *err) TT_MUST_USE;
-/* Reports whether the subject is authorized for `request`, and adds compares for the rows that
- * grant the permission. */
+/* Reports whether the caller is authorized for `request`, and makes the write being admitted
+ * conditional on the granting roles and bindings staying unchanged. */
 bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_request *request);
 
 /* Returns the Pod Security level above which the object's pods cause a warning (pod_security.c). */
@@ -112,12 +117,14 @@ struct tt_delete_options {
     bool orphan, foreground; /* propagation policy; background if neither */
     bool dry_run;            /* admit without proposing */
 };
-/* Reads a decoded DeleteOptions object. A NULL `root` yields the defaults. */
+/* Converts a decoded Kubernetes DeleteOptions object to *ret_options. A NULL `root` yields the
+ * defaults. */
 int tt_delete_options_read(yyjson_mut_val *root, struct tt_delete_options *ret_options,
                            struct tt_err *err) TT_MUST_USE;
 /* Admits a deletion: checks preconditions and protected Namespaces, then calls
- * tt_object_prepare_delete. `object` is a copy of the stored object, and is modified in place if it
- * is marked for deletion. */
+ * tt_object_prepare_delete, which sets *ret_outcome to how the deletion proceeds. `object` is a
+ * copy of the object stored at `mod_revision`, and is modified in place if it is marked for
+ * deletion. */
 int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, uint64_t mod_revision,
                     const struct tt_delete_options *options, enum tt_deletion *ret_outcome,
                     struct tt_err *err) TT_MUST_USE;
@@ -126,12 +133,13 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
 int tt_admit_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
                      struct tt_err *err) TT_MUST_USE;
 
-/* Makes the write conditional on the row still being at `mod_revision` (0 means absent). Repeated
- * keys are recorded once. Returns TT_ETOOLARGE beyond TT_ADMISSION_COMPARES_MAX. */
+/* Makes the write being admitted conditional on the store key `key` still being at `mod_revision`
+ * (0 means absent). Repeated keys are recorded once. Returns TT_ETOOLARGE beyond
+ * TT_ADMISSION_COMPARES_MAX conditions. */
 int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint64_t mod_revision,
                          struct tt_err *err) TT_MUST_USE;
-/* Adds a write of another row to the transaction, conditional on that row being unchanged. A later
- * change to the same row replaces the earlier one. */
+/* Adds a write of another store key to the transaction being admitted, conditional on that key
+ * being unchanged. A later change to the same key replaces the earlier one. */
 int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
                         struct tt_err *err) TT_MUST_USE;
 

@@ -39,13 +39,15 @@ struct tt_policies {
     struct tt_policy_binding *last;     /* tail of bindings */
     size_t binding_count;
 };
-/* Reports whether the key is a policy's or a binding's. */
+/* Reports whether the store key belongs to a ValidatingAdmissionPolicy or to a binding of one. */
 bool tt_policies_is_key(struct tt_str key);
-/* Adds one policy or binding. Call it in key order, so that policies precede their bindings. */
+/* Adds the ValidatingAdmissionPolicy or binding `root`, stored under `key`, to `policies`. Call it
+ * in key order, so that policies precede their bindings. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
 
-/* Evaluates the ValidatingAdmissionPolicies that match a request. */
+/* Evaluates the ValidatingAdmissionPolicies that match a request. Returns an error if one of them
+ * denies it. */
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 /* Checks that the user who writes a policy or binding may read the parameters that it refers to. */

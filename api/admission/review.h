@@ -33,13 +33,16 @@ struct tt_reviews {
     bool is_dry_run;                    /* nothing will be written */
     uint64_t budget;                    /* CEL steps remaining in this attempt */
 };
-/* Starts an admission attempt. Discards pending calls that were never sent. */
+/* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
+ * never sent. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
-/* Removes one pending call and transfers it to the caller. Returns NULL if there is none. */
+/* Removes one unsent webhook call from `reviews` and returns it; the caller then owns it. Returns
+ * NULL if there is none. */
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
-/* Discards all calls and responses, when the request moves on to other objects. */
+/* Discards all webhook calls and their responses, when the request moves on to other objects. */
 void tt_reviews_clear(struct tt_reviews *reviews);
-/* Takes ownership. */
+/* Records a finished webhook call in `reviews`, so that the next admission attempt can use its
+ * response. Takes ownership of `call`. */
 void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call);
 void tt_reviews_fini(struct tt_reviews *reviews); /* accepts a zeroed struct */
 
@@ -52,8 +55,9 @@ struct tt_webhook_options {
     uint32_t timeout_s;
     bool is_secret; /* the request body contains a Secret */
 };
-/* Records a pending call with the webhook_id, body, uid_end and version of `probe`. Returns
- * TT_EPENDING on success. */
+/* Queues a webhook call for the caller to send later, copying the webhook_id, body, uid_end and
+ * version of `probe`. Returns TT_EPENDING on success, or TT_ETOOLARGE if the calls exceed their
+ * count or size limit. */
 int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call *probe,
                        const struct tt_webhook_options *options, struct tt_err *err) TT_MUST_USE;
 

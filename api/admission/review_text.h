@@ -19,7 +19,8 @@ struct review_request {
 const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 
-/* Appends the value of the CEL variable `request`: the request without its uid and objects. */
+/* Appends, as JSON, the value of the CEL variable `request`: the AdmissionRequest without its uid
+ * and objects. */
 void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
                              const struct tt_admission *admission);
 
@@ -31,7 +32,8 @@ struct review_response {
     struct tt_str patch;           /* JSON Patch; "" if none */
     yyjson_val *warnings;          /* array of strings; NULL if none */
 };
-/* Decodes the response of a call that completed with TT_OK. */
+/* Decodes the AdmissionReview response of a webhook call that completed with TT_OK into
+ * *ret_response. Sets ret_response->problem if the response is invalid. */
 void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
                  struct review_response *ret_response);
 

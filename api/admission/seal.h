@@ -24,9 +24,9 @@ struct tt_sealer {
     void *ctx; /* the key ring or a test double */
 };
 
-/* Initializes a sealer backed by a key ring (lib/tls/seal.h). Retains the ring, which must already
- * be set up. */
 struct tt_seal_ring;
+/* Initializes *ret_sealer to encrypt and decrypt stored values with the keys of `ring`
+ * (lib/tls/seal.h). Retains the ring, which must already be set up. */
 void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring);
 
 /* Returns the JSON text of a stored object: the item's own bytes, or a decrypted copy in the arena,
@@ -34,9 +34,9 @@ void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring
  * TT_EUNAVAILABLE. */
 int tt_item_text(const struct tt_item *item, const struct tt_sealer *sealer, struct tt_arena *arena,
                  struct tt_str *ret_text, struct tt_err *err) TT_MUST_USE;
-/* Encrypts the JSON value of a put in place if its kind is encrypted at rest and the value may
- * contain secrets. The ciphertext is allocated in the arena, which is marked as holding a secret.
- * Leaves other values unchanged. */
+/* Encrypts in place the JSON `value` that is about to be stored under `key`, if its kind is
+ * encrypted at rest and the value may contain secrets. The ciphertext is allocated in the arena,
+ * which is marked as holding a secret. Leaves other values unchanged. */
 int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct tt_str key,
                   struct tt_value *value, struct tt_err *err) TT_MUST_USE;
 struct tt_kind;

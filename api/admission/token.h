@@ -27,8 +27,8 @@ int tt_token_find(const struct tt_token_source *source, const char *resource, st
  * pod's token is informational and is not checked. */
 int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
                    struct tt_err *err) TT_MUST_USE;
-/* Returns the highest revision among the bound objects, or 0 if one is missing. The objects are
- * unchanged for as long as this value is. */
+/* Returns the highest modification revision among the objects that a ServiceAccount token is bound
+ * to, or 0 if one is missing. The objects are unchanged for as long as this value is. */
 uint64_t tt_token_stamp(const struct tt_version *version, const struct tt_account_token *token);
 
 #endif

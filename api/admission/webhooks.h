@@ -33,8 +33,8 @@ struct tt_webhooks {
     struct tt_policies policies; /* ValidatingAdmissionPolicies */
     uint64_t changed_at;         /* tt_version_marked at the time of loading */
 };
-/* Reloads the set if a configuration has changed in `version`. Zero `webhooks` before the first
- * call. */
+/* Reloads the admission webhooks and policies from the store snapshot `version` if one of their
+ * configurations has changed. Zero `webhooks` before the first call. */
 int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
@@ -49,7 +49,8 @@ static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admission,
                      const struct tt_review *review, const struct tt_kind **ret_as,
                      struct tt_err *err) TT_MUST_USE;
-/* Checks that every server will be able to load a configuration that passed schema validation. */
+/* Checks that every server will be able to load `object`, a webhook or policy configuration that
+ * passed schema validation. */
 int admission_webhooks_try(const struct tt_admission *admission, const struct tt_object *object,
                            struct tt_err *err) TT_MUST_USE;
 

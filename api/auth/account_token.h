@@ -36,7 +36,8 @@ struct tt_account_token {
     uint64_t issued_s, expires_s;             /* Unix time */
 };
 
-/* Appends the signed token to `buf`. The issuer is taken from the key. */
+/* Signs the ServiceAccount token with `key` and appends it to `buf` as a JWT. The issuer is taken
+ * from the key. */
 int tt_account_token_sign(const struct tt_token_key *key, const struct tt_account_token *token,
                           struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
 /* Parses a token and verifies its signature, issuer, validity period and form. Returns TT_ENOTFOUND

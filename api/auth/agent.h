@@ -9,8 +9,9 @@
 
 #include "api/auth/auth.h"
 
-/* Reports whether the agent of `node` may make the request. If `version` is NULL, permissions that
- * depend on stored objects are denied. */
+/* Reports whether the agent of `node` may make the request, and sets *ret_grant to the constraints
+ * that admission must enforce on the body. If `version` is NULL, permissions that depend on stored
+ * objects are denied. */
 bool auth_agent_allowed(struct tt_str node, const struct tt_auth_request *request,
                         struct tt_version *version, struct tt_auth_grant *ret_grant);
 

@@ -71,11 +71,13 @@ struct tt_auth_basis {
     struct tt_version *version; /* stored pods, for agents */
     const struct tt_rbac *rbac; /* compiled roles, for users */
 };
-/* Reports whether the subject may make `request`, whose verb or resource may be unknown to this
- * server, as in an access review. Sets *ret_rows to the rows that grant it. tt_authorize is the
- * equivalent for a routed request. */
+/* Reports whether the subject may make the request described by `attributes`, whose verb or
+ * resource may be unknown to this server, as in an access review. Sets *ret_rows to the stored role
+ * and binding that grant it. */
 bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
                     const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
+/* Authorizes a routed API request. On success, sets *ret_grant to the constraints that admission
+ * must enforce on the body. Returns TT_EFORBIDDEN or TT_EUNAUTHORIZED if the request is denied. */
 int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;

@@ -20,8 +20,9 @@
 struct tt_rbac;
 struct tt_rbac *tt_rbac_new(struct tt_version *version);
 struct tt_rbac *tt_rbac_ref(struct tt_rbac *rbac);
-void tt_rbac_unref(struct tt_rbac *rbac);              /* accepts NULL */
-uint64_t tt_rbac_revision(const struct tt_rbac *rbac); /* of the source version */
+void tt_rbac_unref(struct tt_rbac *rbac); /* accepts NULL */
+/* Returns the store revision that the RBAC index was built from. */
+uint64_t tt_rbac_revision(const struct tt_rbac *rbac);
 
 /* The attributes to authorize. A "*" requests all values, and matches only a rule with "*". */
 struct tt_rbac_request {
@@ -47,8 +48,9 @@ bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject
 void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx);
 
-/* Calls `found`, without a binding, for each part of the role with the key `role_key`. Returns
- * false if there is no such role. */
+/* Calls `found` for each role that supplies rules to the role stored under `role_key`: the
+ * ClusterRoles that it aggregates, or else the role itself. The grants have no binding. Stops when
+ * `found` returns false. Returns false if there is no such role. */
 bool tt_rbac_parts(const struct tt_rbac *rbac, struct tt_str role_key,
                    bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx);
 

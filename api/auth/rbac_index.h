@@ -120,14 +120,15 @@ static inline uint32_t rbac_subject_id(uint32_t id, bool is_group)
 {
     return id * 2 + (is_group ? 1 : 0);
 }
-/* 0 if it occurs in no rule. */
+/* Returns the ID under which `text` is interned in `space`, or 0 if it occurs in no RBAC rule. */
 uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space space,
                           struct tt_str text);
-const struct rbac_pair *rbac_pair_find(const struct rbac_pairs *pairs, uint64_t key); /* or NULL */
+/* Returns the hash table entry with this key, or NULL if there is none. */
+const struct rbac_pair *rbac_pair_find(const struct rbac_pairs *pairs, uint64_t key);
 uint64_t rbac_hash(enum rbac_space space, struct tt_str text);
 uint64_t rbac_mix(uint64_t key);
-/* Returns the filter hash of a binding. Both arguments are rbac_hash values; `ns` is 0 for
- * cluster-wide. */
+/* Returns the hash that selects the bit of a (subject, namespace) pair in the filter over role
+ * bindings. Both arguments are rbac_hash values; `ns` is 0 for cluster-wide. */
 static inline uint64_t rbac_mark(uint64_t subject, uint64_t ns)
 {
     return rbac_mix(subject + ns * 3);

@@ -19,7 +19,8 @@ struct tt_default_role {
 };
 
 size_t tt_default_role_count(void);
-/* Returns the role or binding at `index`, which must be less than tt_default_role_count(). */
+/* Returns the built-in ClusterRole or ClusterRoleBinding at `index`, which must be less than
+ * tt_default_role_count(). */
 struct tt_default_role tt_default_role_get(size_t index);
 
 #endif

@@ -30,7 +30,8 @@ struct tt_token_key {
 };
 struct tt_token_keys;
 
-/* Creates a set with one new key. `issuer` is an https URL. */
+/* Creates a set of ServiceAccount token signing keys that contains one new key. `issuer` is an
+ * https URL. */
 int tt_token_keys_new(struct tt_str issuer, uint64_t wall_ms, struct tt_token_keys **ret_keys,
                       struct tt_err *err) TT_MUST_USE;
 /* Creates a copy of `keys` with a new signing key. An empty `issuer` keeps the current one. Drops
@@ -42,7 +43,8 @@ int tt_token_keys_rotate(const struct tt_token_keys *keys, struct tt_str issuer,
 void tt_token_keys_free(struct tt_token_keys *keys); /* accepts NULL */
 TT_DEFINE_AUTO(tt_token_keys)
 
-/* Serializes the set, including the private keys, for encryption. The caller must wipe `buf`. */
+/* Appends the serialized token signing keys, including the private keys, to `buf` so that they can
+ * be encrypted and stored. tt_token_keys_parse reverses it. The caller must wipe `buf`. */
 int tt_token_keys_write(const struct tt_token_keys *keys, struct tt_buf *buf,
                         struct tt_err *err) TT_MUST_USE;
 int tt_token_keys_parse(struct tt_str text, struct tt_token_keys **ret_keys,

@@ -81,7 +81,8 @@ struct tt_api_call {
 
 int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_client **ret_client,
                       struct tt_err *err) TT_MUST_USE;
-/* Cancels every call with TT_ECANCELED. The client is freed after `closed` has run on the loop. */
+/* Closes the client and cancels every call with TT_ECANCELED. The client is freed after `closed`
+ * has run on the loop. */
 void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx), void *ctx);
 /* Creates a client TLS context from the kubeconfig's credentials, for connections outside this
  * client. */
@@ -92,7 +93,8 @@ uint32_t tt_api_client_endpoint(const struct tt_api_client *client);
 int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call,
                       struct tt_err *err) TT_MUST_USE;
 void tt_api_call_cancel(struct tt_api_call *call);
-void tt_api_call_pause(struct tt_api_call *call, bool paused); /* see tt_http_call_pause */
+/* Pauses or resumes receiving the response of a running call (see tt_http_call_pause). */
+void tt_api_call_pause(struct tt_api_call *call, bool paused);
 
 /* Identifies a resource in the API. */
 struct tt_api_resource {

@@ -42,13 +42,15 @@ struct tt_informer_config {
     void (*on_error)(void *ctx, const struct tt_err *err); /* may be NULL */
     void *ctx;
 };
-/* Starts immediately. */
+/* Creates an informer, which immediately starts to list and watch the configured resource and
+ * reports changes through the config's callbacks. */
 int tt_informer_new(const struct tt_informer_config *config, struct tt_informer **ret_informer,
                     struct tt_err *err) TT_MUST_USE;
 /* Stops the informer. No callback other than `closed` runs afterwards, and the informer is then
  * freed. */
 void tt_informer_close(struct tt_informer *informer, void (*closed)(void *ctx), void *ctx);
-bool tt_informer_is_synced(const struct tt_informer *informer); /* the first list has completed */
+/* Reports whether the informer has completed its first list. */
+bool tt_informer_is_synced(const struct tt_informer *informer);
 uint64_t tt_informer_resource_version(const struct tt_informer *informer);
 size_t tt_informer_count(const struct tt_informer *informer);
 /* Looks up a cached object. Returns false if it is absent. The result is borrowed until the next

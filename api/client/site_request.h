@@ -14,19 +14,23 @@
 
 enum { TT_SITE_USER_SIZE_MAX = 512, TT_SITE_HANDSHAKE_MAX = 8 };
 
-/* Checks that the values are safe to use in headers and a request line. `path` includes the query,
- * and `accept` may be empty. */
+/* Checks that the user, path and Accept value of a request that the hub proxies to a site are safe
+ * to use in HTTP headers and a request line. `path` includes the query, and `accept` may be empty.
+ * Returns TT_EBADREQUEST if not. */
 int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
                           struct tt_err *err) TT_MUST_USE;
-/* Checks a request's method, content type and Tutti-Request-Id. `type` and `key` may be empty. */
+/* Validates the method, content type and Tutti-Request-Id (`key`) of a request that the hub proxies
+ * to a site. `type` and `key` may be empty. Returns TT_EBADREQUEST if one is invalid. */
 int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str key,
                          struct tt_err *err) TT_MUST_USE;
-/* Checks the protocol that a session upgrades to. An empty `upgrade` means no session. */
+/* Validates the Upgrade header of a session (such as exec) that the hub proxies to a site. An empty
+ * `upgrade` means no session. Returns TT_EBADREQUEST if it is invalid. */
 int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err) TT_MUST_USE;
 /* Appends one of a session's protocol negotiation headers as a "name: value" line. */
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header);
-/* Parses handshake lines into `headers`, which borrow from `lines`. Rejects headers that belong to
- * HTTP or to tutti, and more than TT_SITE_HANDSHAKE_MAX. */
+/* Parses a session's protocol negotiation headers from "name: value" lines into `headers`, which
+ * borrow from `lines`, and sets *ret_count to their number. Rejects headers that belong to HTTP or
+ * to tutti, and more than TT_SITE_HANDSHAKE_MAX. */
 int tt_site_handshake_read(struct tt_str lines,
                            struct tt_http_header headers[TT_SITE_HANDSHAKE_MAX], size_t *ret_count,
                            struct tt_err *err) TT_MUST_USE;

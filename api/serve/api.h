@@ -60,7 +60,8 @@ struct tt_api_config {
     void *metrics_ctx;
 };
 struct tt_api *tt_api_new(const struct tt_api_config *config);
-void tt_api_free(struct tt_api *api); /* after freeing its workers */
+/* Frees the API server. Free its workers first. */
+void tt_api_free(struct tt_api *api);
 TT_DEFINE_AUTO(tt_api)
 
 struct tt_api_worker_config {
@@ -80,6 +81,8 @@ uint16_t tt_api_worker_port(const struct tt_api_worker *worker);
  * then calls `closed`. Call it on the worker's loop. */
 void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*closed)(void *ctx),
                         void *ctx);
-void tt_api_worker_free(struct tt_api_worker *worker); /* after `closed` and the end of the loop */
+/* Frees a stopped worker. Call it after the `closed` callback of tt_api_worker_stop has run and the
+ * loop has ended. */
+void tt_api_worker_free(struct tt_api_worker *worker);
 
 #endif

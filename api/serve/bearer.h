@@ -37,15 +37,16 @@ struct api_bearers {
 void api_bearers_init(struct api_bearers *bearers);
 void api_bearers_fini(struct api_bearers *bearers);
 
-/* Sets rq->subject from the Authorization header. If `version` is NULL, uses the newest local
- * version; TT_ENOTFOUND then means that it may be stale, and the caller must retry after a
- * barrier. */
+/* Authenticates the request by the bearer token in its Authorization header and sets rq->subject.
+ * If `version` is NULL, uses the newest local store version; TT_ENOTFOUND then means that it may be
+ * stale, and the caller must retry with an up-to-date one (api_barrier). */
 int api_bearer_identify(struct api_request *rq, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 /* Reports whether this cluster signed the request's token, for any audience. Uses the newest local
  * version. */
 bool api_bearer_is_ours(struct api_request *rq);
-/* Call when the request ends; no-op without a token. */
+/* Releases the request's reference to its bearer token. Call it when the request ends. Does nothing
+ * if the request has no token. */
 void api_bearer_release(struct api_request *rq);
 /* Checks that the token of an authenticated request is still valid in this version. */
 int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
@@ -55,8 +56,9 @@ int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
  * there are none (token_keys.c). */
 int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,
                    const struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
-/* Verifies everything about a token except its audience. Returns TT_ENOTFOUND if its key or a bound
- * object is missing from `version`. */
+/* Parses the ServiceAccount token `text` into *ret_token and verifies everything except its
+ * audience. Returns TT_ENOTFOUND if its signing key or an object that it is bound to is missing
+ * from `version`. */
 int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
                    struct tt_str text, struct tt_account_token *ret_token,
                    struct tt_err *err) TT_MUST_USE;
@@ -66,10 +68,12 @@ bool api_token_has_api_audience(const struct tt_account_token *token);
  * if the arena is full. */
 bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *token,
                        struct tt_subject *ret_subject) TT_MUST_USE;
-/* Decrypts and parses the key set in `item` (token_keys.c). */
+/* Decrypts and parses the ServiceAccount token signing keys stored in `item`. The caller owns
+ * *ret_keys. */
 int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
                            struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
-/* Builds the encrypted put of a key set. Its data is allocated in the arena. */
+/* Builds the transaction operation that stores the token signing keys, encrypted. Its data is
+ * allocated in the arena. */
 int api_token_keys_put(const struct tt_sealer *sealer, const struct tt_token_keys *keys,
                        struct tt_arena *arena, struct tt_txn_op *ret_op,
                        struct tt_err *err) TT_MUST_USE;

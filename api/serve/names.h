@@ -24,22 +24,23 @@ struct api_names {
     struct tt_propose_op op;         /* registers a new identity; valid while is_pending */
     bool is_pending;                 /* one at a time; a later request retries */
 };
-/* Registers the name of a server or agent that presented a certificate, unless it is already
- * registered. Does nothing for other roles or a NULL `peer`. */
+/* Records in the store that the name of a server or agent that presented a certificate is in use,
+ * unless that is already recorded. Does nothing for other roles or a NULL `peer`. */
 void api_name_register(struct tt_api_worker *worker, const struct tt_peer_identity *peer);
 
-/* Builds the key t/<table>/<id>. */
+/* Builds the store key t/<table>/<id> of an internal record, in the request's arena. */
 int api_row_key(struct api_request *rq, struct tt_str table, struct tt_str id,
                 struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
-/* Builds the key of an identity's registration row. */
+/* Builds the store key of the record that registers `name` as used by a server or agent
+ * (`role`). */
 int api_name_row(struct api_request *rq, enum tt_role role, const char *name,
                  struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
-/* Builds the keys of the rows that are absent while the name is unused. A write that claims the
- * name must compare them. */
+/* Builds the store keys that are all absent while no server or node uses `name`. A write that
+ * claims the name must be conditional on them. */
 int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_keys[API_NAME_ROWS],
                   struct tt_err *err) TT_MUST_USE;
-/* Returns TT_EEXISTS, with a remedy, if one of the name's rows exists, a member has the name, or it
- * is revoked. */
+/* Checks that a joining server or node may take `name`. Returns TT_EEXISTS, with a remedy, if the
+ * store has a record of the name (api_name_rows), a cluster member has it, or it is revoked. */
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
 

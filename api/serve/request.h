@@ -92,8 +92,9 @@ struct api_request {
     struct api_reviews *reviews;        /* webhook calls (reviews.h); NULL if none */
 };
 
-/* Waits for a linearizable version, then calls `resume`. Like the other wait functions, it may be
- * called once per running phase, and the handler must then return 0. */
+/* Suspends the request until the local store has every write committed so far (a linearizable
+ * read), then calls `resume` with that version. A handler may suspend a request only once per
+ * invocation, and must then return 0. */
 void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
@@ -107,20 +108,24 @@ struct api_outcome {
     int code;                /* 0, TT_ECONFLICT, TT_ETIMEOUT, ... */
     uint64_t revision_first; /* of its first op, if code is 0; 0 without ops */
 };
-/* Takes ownership of `command` and submits it at the end of the loop iteration. Calls `result` once
- * with the outcome, unless the client has disconnected. If the submission is rejected (such as
- * TT_EBUSY), the request fails without calling `result`. */
+/* Proposes the write `command` to the cluster at the end of the loop iteration, taking ownership of
+ * it. Calls `result` once with the outcome, unless the client has disconnected. If the submission
+ * is rejected (such as TT_EBUSY), the request fails without calling `result`. */
 void api_propose(struct api_request *rq, struct tt_bytes *command,
                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
                                struct tt_err *err));
-/* Finishes a handler step: if `code` is an error, responds with `err`. */
+/* Handles the return value `code` of a request handler: if it is an error, sends `err` to the
+ * client. */
 void api_settle(struct api_request *rq, int code, struct tt_err *err);
 
-/* Each of these functions sends a response and ends the request. */
+/* Responds with `err` as a Kubernetes Status and ends the request. */
 void api_fail(struct api_request *rq, const struct tt_err *err);
+/* Responds with a JSON body and ends the request. */
 void api_respond_json(struct api_request *rq, int http_status, struct tt_str body);
+/* Responds with a body of the given content type and ends the request. */
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
                        struct tt_str body);
+/* Responds with the concatenation of `parts` as the body and ends the request. */
 void api_respond_parts(struct api_request *rq, int http_status, const struct tt_http_part *parts,
                        size_t part_count);
 /* One object, to be rendered in the requested format. */
@@ -147,17 +152,22 @@ void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *up
 void api_stream_proxy(struct api_request *rq, int http_status, const struct tt_http_header *headers,
                       size_t header_count,
                       void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
-void api_stream_end(struct api_request *rq);   /* ends the request */
-void api_stream_abort(struct api_request *rq); /* ends the request */
-/* Permission revoked: calls rq->revoked, or aborts. */
+/* Completes a streaming response normally and ends the request. */
+void api_stream_end(struct api_request *rq);
+/* Aborts a streaming response, so that the client sees it as incomplete, and ends the request. */
+void api_stream_abort(struct api_request *rq);
+/* Ends a streaming response whose client has lost its permission: calls rq->revoked if it is set,
+ * and otherwise aborts the stream. */
 void api_stream_revoke(struct api_request *rq);
 
 /* ---- helpers ---- */
-int api_no_memory(struct tt_err *err); /* returns TT_ETOOLARGE: the arena is full */
+/* Sets `err` to report that the request's arena is full, and returns TT_ETOOLARGE. */
+int api_no_memory(struct tt_err *err);
 /* Sets rq->causes to a new empty list of failure causes and returns it, or NULL if the arena is
  * full. */
 struct tt_issues *api_request_causes(struct api_request *rq);
-/* In the arena. */
+/* Builds the store key of the object `name`, with the request's resource and namespace. *ret_key is
+ * allocated in the request's arena. */
 int api_object_key(struct api_request *rq, struct tt_str name, struct tt_str *ret_key,
                    struct tt_err *err) TT_MUST_USE;
 struct tt_object_ref api_ref(const struct api_request *rq, struct tt_str name);
@@ -184,18 +194,19 @@ int api_identify(struct api_request *rq, struct tt_version *version,
                  struct tt_err *err) TT_MUST_USE;
 /* Applies the impersonation headers, replacing rq->subject with the impersonated subject. */
 int api_impersonate(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Checks that the real caller may impersonate the subject. */
+/* Checks that the real caller may impersonate the identity that the request's impersonation headers
+ * (`claims`) name. */
 int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
                          struct tt_err *err) TT_MUST_USE;
-/* Returns the rows that granted the impersonation, and their number. They are borrowed until the
- * loop's next request. */
+/* Sets *ret_rows to the store keys and revisions of the roles and bindings that granted the
+ * impersonation, and returns their number. They are borrowed until the loop's next request. */
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows);
 /* Authorizes the request against `version`, which may be NULL. Every request is authorized through
  * this function. */
 int api_authorize(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
-/* Returns true if this server is still loading custom resource definitions. A handler that lists
- * kinds must then return TT_OK, and is called again later. */
+/* Suspends the request and returns true if this server is still loading CustomResourceDefinitions.
+ * A handler that lists kinds must then return TT_OK, and is called again later. */
 bool api_kinds_defer(struct api_request *rq);
 
 #endif

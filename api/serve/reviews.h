@@ -28,29 +28,34 @@ struct api_reviews {
     int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 };
 
-/* Prepares the reviews for an admission attempt on `version`. Sets *ret_reviews to NULL if there is
- * nothing to consult. */
+/* Sets *ret_reviews to the request's webhook call state, prepared for an admission attempt on
+ * `version`, or to NULL if no webhook, policy or conversion applies. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
-/* Sends the pending calls. When all have completed, calls `resume` with the newest local
- * version. */
+/* Sends the request's pending admission webhook calls. When all have completed, calls `resume` with
+ * the newest local store version. */
 int api_reviews_send(struct api_request *rq,
                      int (*resume)(struct api_request *rq, struct tt_version *version,
                                    struct tt_err *err),
                      struct tt_err *err) TT_MUST_USE;
-/* Discards the request's calls and responses, when it moves on to other objects. */
+/* Discards the request's admission webhook calls and responses, when it moves on to other
+ * objects. */
 void api_reviews_clear(struct api_request *rq);
 /* Makes a webhook's full rejection message, which the error may have truncated, the message of the
  * response. */
 void api_reviews_set_message(struct api_request *rq);
-/* Detaches the reviews from a request that has ended. */
+/* Detaches the admission webhook state from a request that has ended. The state lives until its
+ * last call returns. */
 void api_reviews_detach(struct api_request *rq);
-/* Frees the reviews of a request that has ended, after their last call has returned. */
+/* Frees the admission webhook state of a request that has ended, after its last call has
+ * returned. */
 void api_reviews_free(struct api_reviews *reviews);
-/* Frees all reviews when the worker is freed and no call can return any more. */
+/* Frees the admission webhook state of all the worker's requests. Call it when the worker is freed
+ * and no call can return any more. */
 void api_reviews_fini(struct tt_api_worker *worker);
 
-/* Admits a request that writes nothing (CONNECT). On TT_EPENDING, call api_reviews_send. */
+/* Runs the admission webhooks for a CONNECT request (such as exec), which writes nothing. Returns
+ * TT_EPENDING if webhooks must be called first; the caller then calls api_reviews_send. */
 int api_reviews_connect(struct api_request *rq, struct tt_version *version,
                         struct tt_review *review, struct tt_err *err) TT_MUST_USE;
 

@@ -23,8 +23,8 @@ struct api_revocations {
     uint64_t checked_ms; /* monotonic time of the last load */
 };
 
-/* Reloads the revocations if their number has changed or the refresh interval has passed, and
- * closes the connections of revoked clients. */
+/* Reloads the certificate revocations from `version` if their number has changed or the refresh
+ * interval has passed, and closes the connections of revoked clients. */
 void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *version);
 /* Computes the ID of the store's revision history, which scopes the revisions in certificates and
  * revocations. It changes after a recovery or restore (new cluster ID), and when a cluster is
@@ -35,11 +35,14 @@ bool api_is_revoked(struct tt_version *version, const char *store_id,
                     const struct tt_peer_identity *peer);
 /* Returns the revision at which the identity was revoked, or 0 if it is not revoked. */
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name);
-/* Initializes `from` and `to` with the key range of all revocation rows. */
+/* Initializes `from` and `to` with the range of store keys that holds all certificate
+ * revocations. */
 int api_revocations_range(struct tt_buf *from, struct tt_buf *to) TT_MUST_USE;
-/* Parses a revocation row. `id` is the ID from its key. */
+/* Parses and returns the certificate revocation stored in `item`. `id` is the serial or
+ * "<role>.<name>" from its key. */
 struct tt_revocation api_revocation_of(const struct tt_item *item, struct tt_str id);
-/* Builds the command that revokes `id` on behalf of the request's subject. */
+/* Builds the store command that revokes `id`, a certificate serial or "<role>.<name>", on behalf of
+ * the request's caller. */
 int api_revocation_command(struct api_request *rq, const char *id, struct tt_bytes **ret_command,
                            struct tt_err *err) TT_MUST_USE;
 

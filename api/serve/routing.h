@@ -29,7 +29,8 @@ struct api_routing {
 /* Builds the table from the NULL-terminated `features`. Aborts if two claim the same route or
  * operation. */
 void api_routing_init(struct api_routing *routing, const struct api_feature *const *features);
-/* Finds the route for a method and path. Returns TT_ENOTFOUND, or TT_EMETHOD if the path exists for
+/* Finds the non-resource route for a method and path, and sets *ret_rest to the part of the path
+ * that a trailing "*" matched. Returns TT_ENOTFOUND, or TT_EMETHOD if the path exists only for
  * other methods. */
 int api_routing_find(const struct api_routing *routing, enum tt_http_method method,
                      struct tt_str path, const struct api_route **ret_route,

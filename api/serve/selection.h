@@ -17,7 +17,8 @@ int api_selectors_parse(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Returns the exact value that the field selector requires for `path`, or "" if it requires
  * none. */
 struct tt_str api_selectors_exact(const struct api_request *rq, const char *path);
-bool api_selectors_all(const struct api_request *rq); /* everything is selected */
+/* Reports whether the request's label and field selectors select every object. */
+bool api_selectors_all(const struct api_request *rq);
 bool api_selectors_match(const struct api_request *rq, yyjson_val *object);
 
 struct api_range {

@@ -90,7 +90,7 @@ struct tt_api_worker {
     struct api_kinds *kinds;              /* newest snapshot; NULL before the first request */
     uv_prepare_t turn;                    /* submits batched reads before the loop blocks */
     struct tt_poke published;             /* fired by the store's writer */
-    atomic_bool interested;               /* read by the store's writer; see note_interest */
+    atomic_bool interested;               /* read by the store's writer; see update_interest */
     uint32_t listeners;                   /* subscribers to every version (api_worker_listen) */
     uv_timer_t tick;                      /* timeouts and feature hooks */
     bool is_idle;                         /* ticking every API_TICK_IDLE_MS */
@@ -128,48 +128,60 @@ struct tt_api_worker {
 /* Writes size bytes of system randomness, at most API_RANDOM_SIZE, for uids and names. The
  * randomness is fetched in bulk. */
 void api_worker_random(struct tt_api_worker *worker, void *out, size_t size);
-/* Returns a reference to the newest registry snapshot. Release it with api_kinds_put. */
+/* Returns a reference to the newest snapshot of the registry of resource kinds. Release it with
+ * api_kinds_put. */
 struct api_kinds *api_kinds_get(struct tt_api_worker *worker);
-void api_kinds_put(struct api_kinds *kinds);             /* accepts NULL */
-uint64_t api_now_ms(const struct tt_api_worker *worker); /* monotonic */
+/* Releases a reference obtained from api_kinds_get. Accepts NULL. */
+void api_kinds_put(struct api_kinds *kinds);
+/* Returns the monotonic time in milliseconds. */
+uint64_t api_now_ms(const struct tt_api_worker *worker);
 
-/* dispatch.c: the HTTP handler. */
+/* Handles a complete HTTP request for the worker `ctx`: authenticates it and starts serving it. */
 void api_on_request(void *ctx, struct tt_http_exchange *ex);
+/* Ends the request of an exchange whose client has disconnected. */
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
-/* Serves rq->http on behalf of rq->subject. */
+/* Routes and authorizes the HTTP request rq->http for the authenticated caller rq->subject, and
+ * runs its handler. Returns TT_OK if the request was responded to or is waiting. */
 int api_serve(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
-/* lifecycle.c: creates the request of an exchange in its arena; NULL if the arena is full. */
+/* Creates the API request for an HTTP exchange, in the exchange's arena. Returns NULL if the arena
+ * is full. */
 struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex);
 /* Unlinks a request and records its metrics, after the response is sent or the client
  * disconnects. */
 void api_request_end(struct api_request *rq, int http_status);
 
-/* wait.c: submits one read index for all requests in worker->barrier. */
+/* Requests one Raft read index for all requests that wait for a linearizable read
+ * (worker->barrier). */
 void api_reads_submit(struct tt_api_worker *worker);
-/* Submits the proposals in worker->corked. */
+/* Submits to the cluster the write proposals that were batched during this loop iteration
+ * (worker->corked). */
 void api_writes_submit(struct tt_api_worker *worker);
-/* Resumes the requests whose revision the version has reached. With `tick`, also handles those
- * whose deadline has passed. */
+/* Resumes the requests that wait for a store revision that `version` has reached. If `tick` is set,
+ * also handles those whose deadline has passed. */
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
 /* Frees the pools of read batches and proposals. */
 void api_pools_free(struct tt_api_worker *worker);
 
-/* authorize.c: returns true if an agent's permission for this request depends on stored pods. */
+/* Returns true if a node agent's permission for this request depends on stored pods, and so can be
+ * lost while the request is open. */
 bool api_guard_needed(const struct api_request *rq);
 
-/* guard.c: ends the streams that have lost their permission. */
+/* Ends the streaming responses whose clients are no longer authorized in `version`. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
 /* Ends the streams whose bearer token is no longer valid. */
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
-/* tunnels.c: reserves a connection to an agent until the request ends. Returns TT_EBUSY if the
- * total or the per-client limit is reached. */
+/* Reserves one of the limited connections to node agents until the request ends. Returns TT_EBUSY
+ * if the total or the per-client limit is reached. */
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-void api_tunnel_release(struct api_request *rq); /* no-op without a tunnel */
+/* Releases the agent connection that api_tunnel_acquire reserved for the request, if any. */
+void api_tunnel_release(struct api_request *rq);
 
-/* features.c: run the corresponding hook of every feature. */
+/* Runs the `open` hook of every API feature to create its state for this worker, and returns the
+ * first error. The other api_features_* functions likewise run the hook that they are named
+ * after. */
 int api_features_open(struct tt_api_worker *worker, struct tt_err *err) TT_MUST_USE;
 void api_features_publish(struct tt_api_worker *worker, struct tt_version *version);
 void api_features_tick(struct tt_api_worker *worker, struct tt_version *version);
@@ -177,15 +189,17 @@ void api_features_drain(struct tt_api_worker *worker);
 void api_features_close(struct tt_api_worker *worker);
 void api_features_free(struct tt_api_worker *worker);
 
-/* For features. */
 /* Returns the state that the feature's open hook created for this worker. */
 void *api_state(const struct tt_api_worker *worker, const struct api_feature *feature);
-/* Add or remove a hold. A stopping worker waits until all holds are released. */
+/* Prevents the worker from finishing its shutdown until a matching api_worker_release. */
 void api_worker_hold(struct tt_api_worker *worker);
+/* Undoes one api_worker_hold. A stopping worker finishes once all are undone. */
 void api_worker_release(struct tt_api_worker *worker);
-/* Add or remove a listener. With listeners, publish hooks run on every commit; otherwise only
- * periodically, because waking a thread costs more than a commit. */
+/* Makes the worker run its features' `publish` hooks on every commit, until a matching
+ * api_worker_unlisten. Otherwise they run only periodically, because waking a thread costs more
+ * than a commit. */
 void api_worker_listen(struct tt_api_worker *worker);
+/* Undoes one api_worker_listen, which made the `publish` hooks run on every commit. */
 void api_worker_unlisten(struct tt_api_worker *worker);
 
 #endif

@@ -66,25 +66,32 @@ void states_send(struct states_call *call, const struct states_subrequest *reque
  * linearizable read. */
 #define STATES_LOCAL_READ "?resourceVersion=0"
 
-void states_respond(struct states_call *call, yyjson_mut_val *result); /* NULL: out of memory */
-/* Responds with an error. type is the error name that the SDKs know. */
+/* Responds to the Step Functions call with status 200 and `result` as JSON. A NULL result means
+ * that building it ran out of memory. */
+void states_respond(struct states_call *call, yyjson_mut_val *result);
+/* Responds to the Step Functions call with an error. `type` is the error name that the AWS SDKs
+ * know, and `fmt` formats the message. */
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...) TT_PRINTF(3, 4);
-void states_forward_error(struct states_call *call); /* forwards the last subrequest's error */
-/* Responds to a delete after its DELETE subrequest. A missing object counts as deleted. */
+/* Responds to the Step Functions call with the error of its last internal API request. */
+void states_forward_error(struct states_call *call);
+/* Responds to a Step Functions delete operation with the outcome of its internal DELETE request. A
+ * missing object counts as deleted. */
 void states_respond_deleted(struct states_call *call);
-/* Responds with a page of a collection as the member `name`, after its GET subrequest. add appends
- * the entry for an object, if any, and returns false if out of memory. */
+/* Responds to a Step Functions list operation with the page that its internal GET request returned,
+ * as the array member `name`. `add` appends the entry for an object, if any, and returns false if
+ * out of memory. */
 void states_respond_list(struct states_call *call, const char *name,
                          bool (*add)(const struct states_call *call, yyjson_val *object,
                                      yyjson_mut_val *list));
 
 /* Returns a string member of the client's request, or "" if it is absent. */
 struct tt_str states_text(const struct states_call *call, const char *member);
-/* Reads maxResults. Returns false after responding with an error. */
+/* Sets *ret_size to the request's maxResults, or to the default page size if it is absent or 0.
+ * Returns false after responding with an error if it is out of range. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
-/* states_page converts maxResults and nextToken to a list query. It returns false after responding
- * with an error. */
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
+/* Converts the request's maxResults and nextToken (at most `token_max` characters) to the query of
+ * a Kubernetes list in `query`. Returns false after responding with an error. */
 bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query);
 /* Returns the timestamp at a path such as "metadata.creationTimestamp" as a number of seconds, or
  * NULL if there is none. */
@@ -92,36 +99,42 @@ yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, 
 yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms);
 yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value);
 
-/* names.c: parses the ARN of this kind ("stateMachine") in a request member into call->arn and
- * call->title. Returns false after responding with InvalidArn or the error `missing`
- * ("StateMachineDoesNotExist"). */
+/* Parses the ARN of this kind ("stateMachine") in the request's member `member` into call->arn and
+ * call->title (the name in the ARN). Returns false after responding with InvalidArn or the error
+ * `missing` ("StateMachineDoesNotExist"). */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing);
 /* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
  * Returns false after responding with an error. */
 bool states_parse_target(struct states_call *call, const char *member, const char *missing);
-/* Responds with an error such as "State Machine Does Not Exist: 'arn:...'". */
+/* Responds that the resource call->arn does not exist, with the error name `type` and a message
+ * such as "State Machine Does Not Exist: 'arn:...'". */
 void states_fail_missing(struct states_call *call, const char *type);
-/* Validates a name given by the client. Returns false after responding with an error. */
+/* Checks that `title` is a valid Step Functions resource name. Returns false after responding with
+ * InvalidName. */
 bool states_check_name(struct states_call *call, struct tt_str title);
-/* Returns the object name for a title: the title itself if it is a valid name and salt is "". */
+/* Returns the Kubernetes object name for the Step Functions name `title`: the title itself if it is
+ * a valid object name and `salt` is "", otherwise a name derived from both. */
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
                                  struct tt_str salt);
 
-/* execution.c: finds the execution whose ARN is in a request member, then calls found with
+/* Finds the execution whose ARN is in the request's member `member`, then calls `found` with
  * call->object and call->name set. */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
 /* Waits up to 5 minutes for the execution call->name to end, then calls found with call->object
  * set. */
 void states_await_end(struct states_call *call, void (*found)(struct states_call *call));
-/* version.c: publishes a version of call->machine with this description, if it is still at
- * call->generation. Then calls found with the state machine in call->object and the version in
+/* Publishes a version of the state machine call->machine with this description, if it is still at
+ * call->generation. Then calls `found` with the state machine in call->object and the version in
  * call->published. */
 void states_publish(struct states_call *call, struct tt_str description,
                     void (*found)(struct states_call *call));
-struct tt_str states_published_arn(const struct states_call *call); /* "": nothing was published */
-/* Checks the limit of 256 characters. Returns false after responding with an error. */
+/* Returns the ARN of the state machine version that this call published, or "" if it published
+ * none. */
+struct tt_str states_published_arn(const struct states_call *call);
+/* Checks that `description` has at most 256 characters. Otherwise responds with a
+ * ValidationException that names the request's member `member`, and returns false. */
 bool states_check_description(struct states_call *call, struct tt_str description,
                               const char *member);
 /* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
@@ -131,20 +144,21 @@ bool states_is_owned(const struct states_call *call, yyjson_val *version);
  * removal, calls retry and returns true. Returns false if it belongs to call->object or the wait
  * has timed out. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
-/* Gets the version or alias of call->machine that the ARN named. */
+/* Sends an internal GET request for the version or alias of call->machine that the ARN named, with
+ * the URL suffix `suffix` (may be NULL). `next` handles the response. */
 void states_get_target(struct states_call *call, const char *suffix,
                        void (*next)(struct states_call *call));
-/* state_machine.c: returns the revision ID of a state machine, or the one that a version was
- * published from. The initial revision is "". */
+/* Returns the Step Functions revision ID of a state machine or, for a version, of the revision that
+ * it was published from. The initial revision is "". */
 const char *states_revision(const struct states_call *call, yyjson_val *machine);
-/* definition.c: validates a definition. The type "EXPRESS" adds restrictions; pass "" if it is
- * unknown. Returns false after responding with an error. */
+/* Validates a state machine definition (Amazon States Language). The type "EXPRESS" adds
+ * restrictions; pass "" if it is unknown. Returns false after responding with an error. */
 bool states_check_definition(struct states_call *call, struct tt_str definition,
                              struct tt_str type);
+/* Implements ValidateStateMachineDefinition: responds with the definition's diagnostics. */
 void states_validate(struct states_call *call);
 #define STATES_ACTIVITY TT_ARN_PREFIX "activity:"
-/* logging.c: validates the request's loggingConfiguration. Returns false after responding with an
- * error. */
+/* Validates the request's loggingConfiguration. Returns false after responding with an error. */
 bool states_check_logging(struct states_call *call);
 /* Adds the request's loggingConfiguration, if any, to a StateMachine spec. Returns the spec, or
  * NULL if out of memory. */
@@ -152,16 +166,19 @@ yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_va
 /* Makes spec, a merge patch, remove the log destinations that the request omits. Returns false if
  * out of memory. */
 bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec);
-/* Equals the request's. */
+/* Reports whether the logging configuration of the StateMachine `machine` equals the request's
+ * loggingConfiguration, which includes both being absent. */
 bool states_has_logging(const struct states_call *call, yyjson_val *machine);
 /* Returns the loggingConfiguration of a StateMachine, for a response. */
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine);
-/* tags.c: returns the request's tags as an object, or NULL if out of memory. */
+/* Returns the request's tags as a JSON object, or NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
-/* activity.c: sends a subrequest for the Activity named by the request's activityArn. */
+/* Sends an internal API request for the Activity named by the request's activityArn. `next` handles
+ * the response. */
 void states_send_activity(struct states_call *call, enum tt_http_method method,
                           void (*next)(struct states_call *call));
-/* history.c: implements GetExecutionHistory. */
+/* Implements the Step Functions operation GetExecutionHistory: responds with an execution's
+ * events. */
 void states_get_history(struct states_call *call);
 
 #endif

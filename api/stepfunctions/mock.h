@@ -21,7 +21,8 @@ struct states_mock {
     bool is_strict;  /* enforce required fields */
     char error[200]; /* the validation error */
 };
-/* Validates value against shape. Returns false and sets mock->error if it does not match. */
+/* Validates a mocked task result against `shape`, the response schema of an AWS operation
+ * (states_mock_shape). Returns false and sets mock->error if it does not match. */
 bool states_mock_validate(struct states_mock *mock, const char *shape, yyjson_mut_val *value);
 
 #endif

@@ -29,19 +29,24 @@ struct test_state {
     void (*done)(struct test_state *test_state); /* called when the task completes */
 };
 
-/* Finds the state and validates the request. Returns false after responding with an error. */
+/* Finds the state that a TestState request is to run and validates the request. Returns false after
+ * responding with an error. */
 bool test_state_validate(struct test_state *test);
 
 bool test_state_is_map(const struct test_state *test);
-bool test_state_is_fanout(const struct test_state *test);         /* Map or Parallel */
-yyjson_mut_val *test_state_result(const struct test_state *test); /* NULL: no valid JSON result */
-/* Executes the task for up to 5 minutes, then calls done with its result or error set. */
+/* Reports whether the state under test is a Map or Parallel state. */
+bool test_state_is_fanout(const struct test_state *test);
+/* Parses and returns the result of the tested state's task, or NULL if there is none or it is not
+ * valid JSON. */
+yyjson_mut_val *test_state_result(const struct test_state *test);
+/* Executes the task of the state under test for up to 5 minutes, then calls `done` with
+ * test->result or test->error set. */
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test_state));
 /* Adds the request and response of an executed HTTP task to data at inspection level TRACE, without
  * anything that credentials add. Returns false if out of memory. */
 bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
                          yyjson_mut_val *parameters);
-/* "": out of memory. */
+/* Serializes `value` as JSON text in the call's arena. Returns "" if out of memory. */
 struct tt_str test_state_json(const struct states_call *call, yyjson_mut_val *value);
 /* Parses a request member that holds a JSON object as a string. Returns NULL if it is absent or not
  * an object. */

@@ -13,12 +13,13 @@
 struct states_work;
 struct states_work *states_work_new(void);
 void states_work_free(struct states_work *work); /* accepts NULL */
-/* Advances the index towards version by one bounded step. Returns false if it has not caught up;
- * call again soon. Resets scratch. */
+/* Updates the index of unclaimed Tasks towards the store snapshot `version` by one bounded step.
+ * Returns false if it has not caught up; call again soon. Resets `scratch`. */
 bool states_work_sync(struct states_work *work, struct tt_version *version,
                       struct tt_arena *scratch);
-/* Returns the name of the choices-th unclaimed Task for a resource, or of the last one if there are
- * fewer, or "". The name is valid until the next states_work_sync. */
+/* Returns the name of an unclaimed Task for `resource` in `ns`: the one at position `choices`
+ * (counted from 1), the last one if there are fewer, or "" if there is none. The name is valid
+ * until the next states_work_sync. */
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
                                size_t choices);
 

@@ -62,20 +62,24 @@ struct tt_watch_config {
     struct tt_watch_sink sink; /* copied; its ctx must outlive the watch */
 };
 
-/* Creates a broadcaster. The pointer arguments must outlive it, and sealer may be NULL. A
+/* Creates a broadcaster, which sends store changes to the watches of one API thread. The pointer
+ * arguments must outlive it, and `sealer` (decrypts stored objects) may be NULL. A
  * watches_per_client_max of 0 means 1,000. */
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
                                           const struct tt_clock *clock,
                                           uint32_t watches_per_client_max);
-void tt_broadcaster_free(struct tt_broadcaster *broadcaster); /* call after close */
+/* Frees the broadcaster. Call tt_broadcaster_close first. */
+void tt_broadcaster_free(struct tt_broadcaster *broadcaster);
 /* Creates a watch. Events flow after tt_watch_run, which the caller invokes once the stream has
  * begun. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
  * compacted, and TT_EBADREQUEST for an invalid selector. */
 int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
-void tt_watch_drained(struct tt_watch *watch); /* the sink accepts events again */
-void tt_watch_cancel(struct tt_watch *watch);  /* frees the watch without calling `ended` */
+/* Resumes a watch that was blocked by a slow client, once its sink accepts events again. */
+void tt_watch_drained(struct tt_watch *watch);
+/* Stops and frees the watch without calling its sink's `ended` callback. */
+void tt_watch_cancel(struct tt_watch *watch);
 
 /* Advances the watches that are listing or catching up by one bounded step each. Returns true if
  * work remains; call again soon, from the loop's idle phase. */

@@ -45,28 +45,35 @@ void watch_context_init(struct watch_context *context, const struct tt_sealer *s
                         const struct tt_clock *clock);
 void watch_context_fini(struct watch_context *context);
 void watch_context_set(struct watch_context *context, const struct tt_change *change);
-/* Frees everything cached for the current change. */
+/* Frees the decrypted text, parsed objects and encoded watch events that are cached for the current
+ * store change. */
 void watch_context_clear(struct watch_context *context);
 enum watch_event watch_context_event(struct watch_context *context,
                                      const struct watch_filter *filter);
-/* Return the node that a pod is bound to after or before the change, or "", without parsing the
+/* Returns the node that the changed pod is bound to after the change, or "", without parsing the
  * pod. The result is valid until the next change. */
 struct tt_str watch_context_node(struct watch_context *context);
+/* Returns the node that the changed pod was bound to before the change, or "", without parsing the
+ * pod. The result is valid until the next change. */
 struct tt_str watch_context_node_before(struct watch_context *context);
-/* The output format of a watch. watch_context_line returns a reference to the event's line in this
- * format, or NULL if it cannot be encoded. */
+/* The output format of a watch. */
 struct watch_form {
     const struct tt_kind *kind;    /* borrowed from the watch's own snapshot */
     enum tt_watch_form form;       /* representation of the object */
     enum tt_table_include include; /* for tables: includeObject */
     bool columns;                  /* for tables: column definitions; first event only */
 };
+/* Returns a reference to the current change encoded as one line of a watch response, with the type
+ * `event` and the format `form`, or NULL if it cannot be encoded. */
 struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_event event,
                                     const struct watch_form *form);
 
-/* Build the lines that do not come from a change: BOOKMARK and ERROR 410. */
+/* Returns the JSON line of a BOOKMARK watch event at `revision`. `initial_end` marks it as the end
+ * of the initial events. */
 struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_form form,
                                      uint64_t revision, bool initial_end);
+/* Returns the JSON line of an ERROR watch event (410 Expired), for a watch at `revision` whose
+ * history was compacted up to `compacted`. */
 struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted);
 
 #endif

@@ -23,8 +23,10 @@ struct tt_webhooks_config {
 };
 int tt_webhook_caller_new(const struct tt_webhooks_config *config,
                           struct tt_webhook_caller **ret_caller, struct tt_err *err) TT_MUST_USE;
-/* Ends all calls and rejects new ones. No responses are posted after it returns. */
-void tt_webhook_caller_stop(struct tt_webhook_caller *caller); /* accepts NULL */
-void tt_webhook_caller_free(struct tt_webhook_caller *caller); /* accepts NULL; stops first */
+/* Ends all webhook calls and rejects new ones. No responses are posted after it returns. Accepts
+ * NULL. */
+void tt_webhook_caller_stop(struct tt_webhook_caller *caller);
+/* Stops the webhook caller and frees it. Accepts NULL. */
+void tt_webhook_caller_free(struct tt_webhook_caller *caller);
 
 #endif

@@ -22,7 +22,8 @@ struct webhook_exchange_config {
     void *ctx;
 };
 struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_config *config);
-/* Makes the exchange fail soon. Further calls have no effect. */
+/* Cancels an HTTPS request to a webhook, which then fails asynchronously through its `ended`
+ * callback. Further calls have no effect. */
 void webhook_exchange_cancel(struct webhook_exchange *exchange);
 
 #endif

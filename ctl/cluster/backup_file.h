@@ -24,7 +24,8 @@ void ctl_stream_check_free(struct ctl_stream_check *check);
 TT_DEFINE_AUTO(ctl_stream_check)
 int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes,
                           struct tt_err *err) TT_MUST_USE;
-/* Returns TT_OK if the bytes fed so far form a complete stream. Call it when the stream ends. */
+/* Returns TT_OK if the bytes fed to the checker form a complete snapshot stream, and TT_ECORRUPT
+ * otherwise. Call it when the stream ends. */
 int ctl_stream_check_end(const struct ctl_stream_check *check, struct tt_err *err) TT_MUST_USE;
 struct ctl_stream_info {
     uint64_t revision;  /* from the head record; 0 until it is read */
@@ -33,8 +34,9 @@ struct ctl_stream_info {
 };
 void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stream_info *ret);
 
-/* Verifies the backup file at `path`. Appends its JSON header line to `header` unless that is
- * NULL. */
+/* Verifies the checksums and structure of the backup file at `path`, and stores its revision, row
+ * count and size in `ret`. Appends its JSON header line to `header` unless that is NULL. Returns
+ * TT_ECORRUPT for a damaged file. */
 int ctl_backup_verify(const char *path, struct ctl_stream_info *ret, struct tt_buf *header,
                       struct tt_err *err) TT_MUST_USE;
 

@@ -17,7 +17,8 @@ struct ctl_doctor_input {
     yyjson_val *nodes;            /* items of /api/v1/nodes; NULL if unavailable */
     uint64_t now_s;               /* Unix time */
 };
-/* Appends the findings to `text`, most severe first, and returns their number. */
+/* Diagnoses the cluster from the collected status, metrics and nodes. Appends the problems found to
+ * `text`, most severe first, and returns their number. */
 uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text);
 
 #endif

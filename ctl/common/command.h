@@ -87,10 +87,11 @@ struct ctl_command {
     int (*run)(const struct ctl_args *args, struct tt_err *err);
 };
 
-/* Runs the command, or prints its help, for the arguments that follow its name. */
+/* Parses the arguments that follow the command's name, opens a session if needed, and runs the
+ * command or prints its help. Returns the exit code, or a negative error code. */
 int ctl_command_run(const struct ctl_command *command, int argc, char **argv,
                     struct tt_err *err) TT_MUST_USE;
-/* Writes to standard output. */
+/* Writes printf-style formatted text to standard output. */
 void ctl_print(const char *fmt, ...) TT_PRINTF(1, 2);
 
 #endif

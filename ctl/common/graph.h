@@ -19,10 +19,12 @@ struct ctl_graph_headers {
     const char *node, *kind, *needs;
     const char *mark; /* optional fourth column; NULL omits it */
 };
-/* ctl_graph_write appends the graph to `text` in the given format. ctl_graph_print writes it to
- * standard output. */
+/* Appends the dependency graph `nodes` to `text` in `format`: "text" (a table with the given
+ * headers), "dot" or "svg". Returns TT_EBADREQUEST for any other format. */
 int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
+/* Prints the dependency graph `nodes` to standard output in `format`: "text" (a table with the
+ * given headers), "dot" or "svg". Returns TT_EBADREQUEST for any other format. */
 int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_err *err) TT_MUST_USE;
 

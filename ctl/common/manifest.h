@@ -42,10 +42,12 @@ void ctl_manifest_fini(struct ctl_manifest *manifest);
  * subdirectories. */
 int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_values *sources,
                       bool recursive, struct tt_err *err) TT_MUST_USE;
-/* Parses `text` and adds its objects. `source` must outlive the manifest. */
+/* Parses `text` as YAML or JSON and adds its objects to the manifest. `source` is the file name for
+ * messages and must outlive the manifest. */
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
-/* Returns the line of `field` ("spec.containers[0].image"), or of its nearest existing ancestor. */
+/* Returns the line number in the manifest file of the object's `field`
+ * ("spec.containers[0].image"), or of the field's nearest existing ancestor. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
 
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);

@@ -25,11 +25,14 @@ struct ctl_printer;
 struct ctl_printer *ctl_printer_new(const struct ctl_printer_config *config);
 void ctl_printer_free(struct ctl_printer *printer);
 TT_DEFINE_AUTO(ctl_printer)
-/* Sets the site shown for subsequent rows. `site` must stay valid until they are added. */
+/* Sets the value of the SITE column for the rows added next. `site` must stay valid until they are
+ * added. */
 void ctl_printer_set_site(struct ctl_printer *printer, const char *site);
-/* Adds the rows of a Table. The first Table with column definitions determines the header. */
+/* Adds the rows of a Kubernetes Table response to the printer's pending output. The first Table
+ * with column definitions determines the header. */
 void ctl_printer_add(struct ctl_printer *printer, yyjson_val *table);
-size_t ctl_printer_row_count(const struct ctl_printer *printer); /* including flushed rows */
+/* Returns the number of rows added to the printer, including those already flushed. */
+size_t ctl_printer_row_count(const struct ctl_printer *printer);
 /* Writes the pending rows to standard output. Later rows keep the column widths. */
 void ctl_printer_flush(struct ctl_printer *printer);
 

@@ -28,15 +28,16 @@ void ctl_resources_free(struct ctl_resources *resources); /* accepts NULL */
 TT_DEFINE_AUTO(ctl_resources)
 size_t ctl_resources_count(const struct ctl_resources *resources);
 const struct ctl_resource *ctl_resources_at(const struct ctl_resources *resources, size_t index);
-/* Finds a resource by a name such as "pods", "pod", "po", "Pod", "deployments.apps" or
- * "deployments.v1.apps". */
+/* Finds an API resource type by a name such as "pods", "pod", "po", "Pod", "deployments.apps" or
+ * "deployments.v1.apps". Returns TT_ENOTFOUND if there is none. */
 int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name,
                        const struct ctl_resource **ret, struct tt_err *err) TT_MUST_USE;
 /* Finds a resource by an object's apiVersion and kind, such as "apps/v1" and "Deployment". */
 int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_version,
                        struct tt_str kind, const struct ctl_resource **ret,
                        struct tt_err *err) TT_MUST_USE;
-/* Appends "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME"; ns and name may be empty. */
+/* Appends the API path "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME" of an object or collection
+ * to `buf`. `ns` and `name` may be empty. */
 void ctl_resource_path(const struct ctl_resource *resource, struct tt_str ns, struct tt_str name,
                        struct tt_buf *buf);
 /* Appends the name under which kubectl shows an object, such as "deployment.apps/NAME". */

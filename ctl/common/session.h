@@ -46,13 +46,16 @@ static inline void ctl_response_auto_(struct ctl_response *response)
     ctl_response_fini(response);
 }
 #define CTL_AUTO_RESPONSE __attribute__((cleanup(ctl_response_auto_)))
-/* Sends the request and stores the unparsed response body in `ret`. */
+/* Sends the request to the API server and stores the status and unparsed body in `ret`. A non-2xx
+ * status is returned as an error. */
 int ctl_send(struct ctl_session *session, const struct ctl_request *request,
              struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
-/* ctl_send_json sends the request and parses the 2xx response body; ret->doc is never NULL on
- * success. ctl_get does this for a GET of `path`. */
+/* Sends the request to the API server and parses the 2xx response body as JSON into ret->doc, which
+ * is never NULL on success. Any other status is returned as an error. */
 int ctl_send_json(struct ctl_session *session, const struct ctl_request *request,
                   struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
+/* Sends a GET request for `path` to the API server and parses the 2xx response body as JSON into
+ * ret->doc, which is never NULL on success. Any other status is returned as an error. */
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
             struct tt_err *err) TT_MUST_USE;
 #endif

@@ -16,12 +16,15 @@ struct ctl_table;
 struct ctl_table *ctl_table_new(size_t column_count);
 void ctl_table_free(struct ctl_table *table);
 TT_DEFINE_AUTO(ctl_table)
-/* ctl_table_cell, ctl_table_c and ctl_table_u64 append one cell. Cells are added row by row, header
- * first; a row ends after column_count cells. */
+/* Appends a cell with a copy of `text`. Cells are added row by row, header first; a row ends after
+ * the column count given to ctl_table_new. */
 void ctl_table_cell(struct ctl_table *table, struct tt_str text);
+/* Appends a cell with a copy of the NUL-terminated `text` to the table's current row. */
 void ctl_table_c(struct ctl_table *table, const char *text);
+/* Appends a cell with `value` in decimal to the table's current row. */
 void ctl_table_u64(struct ctl_table *table, uint64_t value);
-size_t ctl_table_row_count(const struct ctl_table *table); /* complete rows, including the header */
+/* Returns the number of complete rows in the table, including the header. */
+size_t ctl_table_row_count(const struct ctl_table *table);
 /* Appends all rows to `buf`, reports any omitted rows on standard error, and clears the table.
  * Column widths are kept, so that later rows line up. */
 void ctl_table_write(struct ctl_table *table, struct tt_buf *buf);

@@ -26,8 +26,8 @@ struct ctl_targets {
 };
 int ctl_targets_parse(const struct ctl_resources *resources, const char *const *words,
                       size_t word_count, struct ctl_targets *ret, struct tt_err *err) TT_MUST_USE;
-/* Returns the namespace for a request: "" with --all-namespaces or for a cluster-scoped
- * resource. */
+/* Returns the namespace in which to request `resource`: the session's namespace, or "" with
+ * --all-namespaces or for a cluster-scoped resource. */
 struct tt_str ctl_target_namespace(const struct ctl_session *session,
                                    const struct ctl_selection *selection,
                                    const struct ctl_resource *resource);

@@ -24,8 +24,8 @@ struct ctl_events {
 void ctl_events_init(struct ctl_events *events,
                      bool (*each)(void *ctx, const struct ctl_event *event), void *ctx);
 void ctl_events_fini(struct ctl_events *events);
-/* Decodes `bytes` and calls `each` for every complete event. Returns false if `each` asked to stop
- * or if events->err was set. */
+/* Decodes the next chunk of a watch response and calls events->each for every complete event.
+ * Returns false if the callback requested a stop or if an error was stored in events->err. */
 bool ctl_events_feed(struct ctl_events *events, struct tt_str bytes);
 
 /* A watch request. It runs until `each` returns false or the server ends the watch. */

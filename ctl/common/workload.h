@@ -16,10 +16,12 @@ struct ctl_workload {
 };
 struct ctl_workload *ctl_workload_new(void);
 void ctl_workload_free(struct ctl_workload *workload);
-/* Resolves the positional arguments to objects. */
+/* Loads the cluster's API resource types and parses the command's positional arguments, such as
+ * "deployment/web", into workload->targets. */
 int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args,
                       struct tt_err *err) TT_MUST_USE;
-/* Calls `act` for each named object, and stops at the first error. */
+/* Calls `act` with `ctx` for each object in workload->targets. Stops at the first error and returns
+ * it. */
 int ctl_workload_each(struct ctl_workload *workload, void *ctx,
                       int (*act)(void *ctx, const struct ctl_target *target, struct tt_err *err),
                       struct tt_err *err) TT_MUST_USE;

@@ -19,8 +19,8 @@ struct ctl_description {
     yyjson_val *related;   /* borrowed; see ctl_describe_related; NULL: unknown */
     uint64_t now_ms;       /* wall clock, for ages */
 };
-/* Appends the list path of the object's related objects: the ReplicaSets of a Deployment, or the
- * Pods of a Node or another workload. Appends nothing for other kinds. */
+/* Appends to `path` the API path that lists the objects related to `object`: the ReplicaSets of a
+ * Deployment, or the Pods of a Node or another workload. Appends nothing for other kinds. */
 void ctl_describe_related(yyjson_val *object, struct tt_buf *path);
 void ctl_describe(const struct ctl_description *d);
 

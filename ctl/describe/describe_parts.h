@@ -21,10 +21,16 @@ struct describe_field {
 void describe_fields(const struct ctl_description *d, yyjson_val *root,
                      const struct describe_field *fields, size_t count);
 
-/* Formatters for describe_field.show. Each adds `val` to the page under `label`. */
+/* ---- formatters for describe_field.show: each adds `val` to the page under `label` ---- */
+
+/* Adds the line "label: value" to the page, with `val` as plain text, or "<none>" if it is
+ * missing. */
 void describe_text(const struct ctl_description *d, const char *label, yyjson_val *val);
+/* Adds the line "label: value" to the page unless `val` is missing, null or "". */
 void describe_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
+/* Adds the timestamp `val` and its age to the page under `label`, unless it is missing. */
 void describe_time(const struct ctl_description *d, const char *label, yyjson_val *val);
+/* Adds the map `val` to the page under `label`, as key=value pairs. */
 void describe_pairs(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_annotations(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_annotations_if_any(const struct ctl_description *d, const char *label,
@@ -37,26 +43,32 @@ void describe_conditions(const struct ctl_description *d, const char *label, yyj
 void describe_containers(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_volumes(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_tolerations(const struct ctl_description *d, const char *label, yyjson_val *val);
-/* Shows a Pod template: its labels, annotations and Pod spec. */
+/* Adds the Pod template `val` to the page under `label`: its labels, annotations and Pod spec. */
 void describe_template(const struct ctl_description *d, const char *label, yyjson_val *val);
 
-/* Shows how many of the related Pods the object `val` owns, by phase. */
+/* Adds a field to the page that counts, by phase, the Pods in d->related that the object `val`
+ * owns. Shows "<unknown>" if d->related is NULL. */
 void describe_phases(const struct ctl_description *d, const char *label, yyjson_val *val);
 
-/* Appends a string without quotes, or any other value as JSON. Appends nothing for null. */
+/* Appends `val` to `buf`: a string without quotes, any other value as JSON, and nothing for
+ * null. */
 void describe_scalar(struct tt_buf *buf, yyjson_val *val);
-/* Adds a field with formatted text, truncated to 64 KiB. */
+/* Adds the line "label: text" to the page, with printf-style text. Text over 64 KiB is dropped. */
 void describe_printf(const struct ctl_description *d, const char *label, const char *fmt, ...)
     TT_PRINTF(3, 4);
-/* Adds a section that contains the table's rows, header first, and frees the table. */
+/* Adds a section named `label` to the page with the table's rows, header first, and frees the
+ * table. */
 void describe_rows(const struct ctl_description *d, struct tt_str label, struct ctl_table *table);
 /* Reports whether the controller reference of `owned` has the UID of `owner`. */
 bool describe_is_owned(yyjson_val *owned, yyjson_val *owner);
 
-/* Layouts of the kinds that have their own. */
+/* Adds the `tuttictl describe` output for the Deployment d->object to d->page. */
 void describe_deployment(const struct ctl_description *d);
+/* Adds the `tuttictl describe` output for the ReplicaSet d->object to d->page. */
 void describe_replicaset(const struct ctl_description *d);
+/* Adds the `tuttictl describe` output for the Pod d->object to d->page. */
 void describe_pod(const struct ctl_description *d);
+/* Adds the `tuttictl describe` output for the Node d->object to d->page. */
 void describe_node(const struct ctl_description *d);
 
 #endif

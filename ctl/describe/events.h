@@ -19,9 +19,11 @@ struct ctl_event_query {
 int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *query,
                      struct tt_buf *buf, struct tt_buf *ret_version,
                      struct tt_err *err) TT_MUST_USE;
-/* Appends the list path of the query, "/api/v1/.../events?fieldSelector=...&". */
+/* Appends to `path` the API path that lists the Events matching the query:
+ * "/api/v1/.../events?fieldSelector=...&". */
 void ctl_events_path(const struct ctl_event_query *query, struct tt_buf *path);
-yyjson_val *ctl_events_last(yyjson_val *events); /* the newest Event, or NULL */
+/* Returns the most recent Event in the JSON array `events`, or NULL if it is empty. */
+yyjson_val *ctl_events_last(yyjson_val *events);
 /* Appends a summary of the Event, such as "FailedMount, 12s ago: no such volume". */
 void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf);
 /* Appends one Event as a table row without a header. */

@@ -17,9 +17,10 @@ struct ctl_page;
 struct ctl_page *ctl_page_new(void);
 void ctl_page_free(struct ctl_page *page); /* accepts NULL */
 TT_DEFINE_AUTO(ctl_page)
-/* ctl_page_field and ctl_page_entry add "Label: value". Continuation lines are aligned with the
- * first line, and an empty value is shown as "<none>". */
+/* Adds the line "Label: value" to the page. Continuation lines are aligned with the first line, and
+ * an empty value is shown as "<none>". */
 void ctl_page_field(struct ctl_page *page, const char *label, struct tt_str value);
+/* Adds the line "Label: value" to the page, like ctl_page_field but with a tt_str label. */
 void ctl_page_entry(struct ctl_page *page, struct tt_str label, struct tt_str value);
 /* Opens a section with the line "Label:", followed by `value` unless it is empty. Later lines are
  * indented until ctl_page_close. */

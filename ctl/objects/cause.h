@@ -24,11 +24,12 @@ struct ctl_cause {
 };
 void ctl_cause_init(struct ctl_cause *cause);
 void ctl_cause_fini(struct ctl_cause *cause);
-/* Fills `cause` for the object. `related` holds the items listed at the path from
- * ctl_describe_related, or is NULL if they are unknown. */
+/* Determines why `object` is not ready, and stores the problem and the blocking object in `cause`.
+ * `related` holds the items listed at the path from ctl_describe_related (its ReplicaSets or Pods),
+ * or is NULL if they are unknown. */
 void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
-/* Fills `cause` from the Stack's status entry for the object `id`, which need not exist. Returns
- * false if the Stack does not list the object. */
+/* Stores in `cause` why the object `id` is not ready, according to the status of the Stack that
+ * manages it. The object need not exist. Returns false if the Stack does not list it. */
 bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
                           struct ctl_cause *cause);
 

@@ -16,11 +16,12 @@
 #include "ctl/common/resources.h"
 
 struct ctl_prune;
-/* Creates a pruner. `labels` is a non-empty selector and must outlive it. */
+/* Creates the state for `apply --prune`, which deletes objects that match the label selector
+ * `labels` and are in no manifest. `labels` must be non-empty and must outlive *ret. */
 int ctl_prune_new(const char *labels, struct ctl_prune **ret, struct tt_err *err) TT_MUST_USE;
 void ctl_prune_free(struct ctl_prune *prune); /* accepts NULL */
-/* Verifies that every object of the manifest matches the selector. A later prune could not find an
- * object that does not. */
+/* Returns TT_EBADREQUEST unless every object of the manifest matches the prune label selector. A
+ * later prune could not find an object that does not match. */
 int ctl_prune_check(const struct ctl_prune *prune, const struct ctl_manifest *manifest,
                     struct tt_err *err) TT_MUST_USE;
 /* Marks an object as present in a manifest, so that it is kept and its namespace is searched. */
@@ -36,7 +37,8 @@ struct ctl_prune_run {
     void (*pruned)(void *ctx, struct tt_str label);
     void *ctx;
 };
-/* Deletes the matching objects that were not marked as kept. Stops at the first failure. */
+/* Deletes the previously applied objects that match the prune label selector and were not passed to
+ * ctl_prune_keep. Stops at the first failure and returns its error. */
 int ctl_prune_run(struct ctl_prune *prune, const struct ctl_prune_run *run,
                   struct tt_err *err) TT_MUST_USE;
 

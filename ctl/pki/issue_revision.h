@@ -19,14 +19,16 @@ struct ctl_issue_revision {
     uint64_t revision;               /* 0 if unknown */
     uint64_t wall_ms;                /* Unix time of the cluster, else of this host */
 };
-/* Reads the revision from the cluster of `kubeconfig`. If that is NULL, uses the default kubeconfig
- * provided that it exists and trusts `ca`; otherwise succeeds with an unknown revision. */
+/* Reads the current store revision, to record in a new certificate, from the cluster of
+ * `kubeconfig`. If that is NULL, uses the default kubeconfig provided that it exists and trusts
+ * `ca`; otherwise succeeds with an unknown revision. */
 int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca,
                              struct ctl_issue_revision *ret, struct tt_err *err) TT_MUST_USE;
-/* ctl_issue_revision_get reads the revision through an open session. ctl_issue_revision_parse
- * parses "STORE-ID/REVISION". */
+/* Reads the cluster's store ID and current revision, to record in a new certificate, through an
+ * open session. */
 int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret,
                            struct tt_err *err) TT_MUST_USE;
+/* Parses "STORE-ID/REVISION" into `ret`. Returns TT_EBADREQUEST for malformed text. */
 int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret,
                              struct tt_err *err) TT_MUST_USE;
 

@@ -17,11 +17,12 @@ struct ctl_companion {
     int fd;    /* the piped descriptor: stdin or stdout */
     int saved; /* duplicate of the original descriptor */
 };
-/* Starts the child and pipes it to `fd`, which is STDIN_FILENO or STDOUT_FILENO. `words` is its
- * NULL-terminated argv; words[0] is searched for in PATH. */
+/* Starts a child process and connects this process's `fd` (STDIN_FILENO or STDOUT_FILENO) to it
+ * with a pipe. `words` is the child's NULL-terminated argv; words[0] is searched for in PATH. */
 int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int fd,
                         struct tt_err *err) TT_MUST_USE;
-/* Restores the original descriptor, which closes the pipe, and waits for the child to exit. */
+/* Restores the standard input or output that was piped to the child process, which closes the pipe,
+ * and waits for the child to exit. Returns TT_EIO if the child failed. */
 int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -14,7 +14,8 @@ struct ctl_remote {
     struct tt_str path;                     /* .../exec?command=... */
     bool has_input, has_terminal;           /* must match the query string */
 };
-/* Runs the session until it ends. Returns the remote exit code, or a negative error code. */
+/* Connects standard input, output and error to a process in a container (exec or attach) until the
+ * session ends. Returns the remote exit code, or a negative error code. */
 int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -23,9 +23,9 @@ struct ctl_drift {
     struct tt_buf namespaces;
 };
 void ctl_drift_fini(struct ctl_drift *drift);
-/* Finds drift in the session's namespace and among cluster-scoped objects. If `stack` is not "",
- * finds only the objects that belong to that Stack, including indirectly and in other
- * namespaces. */
+/* Collects into `drift` the objects whose status.drift reports external changes, in the session's
+ * namespace and among cluster-scoped objects. If `stack` is not "", collects only the objects that
+ * belong to that Stack, including indirectly and in other namespaces. */
 int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_drift *drift,
                    struct tt_err *err) TT_MUST_USE;
 void ctl_drift_show(yyjson_mut_val *list, struct tt_buf *text);

@@ -18,15 +18,17 @@ struct ctl_plan_request {
     size_t stack_count;
     bool is_whole; /* include unchanged resources and dependencies */
 };
-/* Requests a plan from the server. The plan is the root of ret->doc. */
+/* Requests a plan (the changes that applying the request's objects and Stacks would make) from the
+ * API server. The plan is the root of ret->doc. */
 int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
                    struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the plan contains any change, including an impossible one. */
 bool ctl_plan_has_changes(yyjson_val *plan);
-/* Returns the plan's exit code: 0, CTL_CHANGES or CTL_IMPOSSIBLE. */
+/* Returns the exit code for a plan: CTL_IMPOSSIBLE if any change is rejected, otherwise CTL_CHANGES
+ * if there are changes, otherwise 0. */
 int ctl_plan_exit_code(yyjson_val *plan);
-/* Appends the summary, then each change field by field, then the objects that would be
- * destroyed. */
+/* Appends the plan to `text` in human-readable form: the summary, then each change field by field,
+ * then the objects that would be destroyed. */
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
 
 struct ctl_plan_sources {
@@ -43,8 +45,9 @@ struct ctl_saved_plan {
 };
 int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *err) TT_MUST_USE;
 void ctl_saved_plan_fini(struct ctl_saved_plan *saved); /* accepts a zeroed struct */
-/* Verifies that the manifests are unchanged and that the cluster would still make the same changes.
- * *ret_revision receives the revision at which this was true. */
+/* Verifies that a saved plan is still valid: the manifests are unchanged and the cluster would make
+ * the same changes. *ret_revision receives the store revision at which this was true. Returns
+ * TT_ECONFLICT if the plan is stale. */
 int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
                    struct ctl_session *session, uint64_t *ret_revision,
                    struct tt_err *err) TT_MUST_USE;

@@ -35,14 +35,16 @@ struct ctl_tf_state {
 int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *ret_state,
                 struct tt_err *err) TT_MUST_USE;
 
-/* Returns the attributes that the OpenAPI `schema` defines, except sensitive ones, with "${"
- * escaped for a Stack. Returns NULL if the arena is full. */
+/* Converts the attributes of a Terraform state resource to a JSON object in `doc`. Keeps the
+ * non-sensitive attributes that the OpenAPI `schema` defines, with "${" escaped so that a Stack
+ * does not interpolate it. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resource *resource,
                                  yyjson_val *schema) TT_MUST_USE;
-/* Returns a copy of `value` in which every "${" is escaped for a Stack. */
+/* Returns a deep copy of `value` in `doc` with every "${" in its strings escaped, so that a Stack
+ * does not interpolate it. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_literal(yyjson_mut_doc *doc, yyjson_val *value) TT_MUST_USE;
-/* Returns the attribute name if `path` refers to a top-level attribute, and "" for nested paths and
- * list items. */
+/* Returns the name of the top-level attribute that `path`, a sensitive attribute path from a
+ * Terraform state, refers to. Returns "" for nested paths and list items. */
 struct tt_str ctl_tf_sensitive_name(yyjson_val *path);
 
 #endif

@@ -14,15 +14,19 @@ struct ctl_call {
     struct ctl_session *session; /* borrowed */
     const char *name;            /* name of the object */
 };
-/* Returns a call for the object that the first positional argument names. */
+/* Returns the command's session paired with the object name in its first positional argument, for
+ * use with the ctl_call_* request helpers. */
 struct ctl_call ctl_call_of(const struct ctl_args *args);
-/* Initialises `path` with the path of the collection `plural` in the session's namespace. */
+/* Initialises `path` with the API path of the workflow collection `plural`, such as "executions",
+ * in the session's namespace. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
-/* Sends a merge patch to the call's object. `subresource` is "/status" or "". */
+/* Sends `body` as a merge patch to the object named call->name in the workflow collection `plural`.
+ * `subresource` is "/status" or "". */
 int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource,
                    struct tt_str body, struct tt_err *err) TT_MUST_USE;
 
-/* Passes the history of the call's execution to `each`, page by page, starting at event `from`. */
+/* Fetches the history of the Execution named call->name, starting at event ID `from` (at least 1),
+ * and passes each page's array of events to `each`. */
 int ctl_call_history(struct ctl_call *call, uint64_t from,
                      void (*each)(void *ctx, yyjson_val *events), void *ctx,
                      struct tt_err *err) TT_MUST_USE;

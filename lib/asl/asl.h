@@ -55,7 +55,8 @@ enum tt_asl_status {
     TT_ASL_TIMED_OUT,
     TT_ASL_ABORTED,
 };
-const char *tt_asl_status_name(enum tt_asl_status status); /* "SUCCEEDED" */
+/* Returns the Step Functions name of a status, such as "SUCCEEDED". */
+const char *tt_asl_status_name(enum tt_asl_status status);
 
 struct tt_asl_limits {
     /* Maximum bytes of JSON in an input, output or result; more fails with
@@ -171,8 +172,8 @@ int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
                 const struct tt_asl_signal *signal, struct tt_asl_outcome *ret,
                 struct tt_err *err) TT_MUST_USE;
 
-/* Returns the first entry of a state's Retry or Catch list that matches `error`. Returns NULL and
- * leaves *ret_index unchanged if none matches. */
+/* Returns the first entry of a state's Retry or Catch list that matches `error`, and stores its
+ * position in *ret_index. Returns NULL and leaves *ret_index unchanged if none matches. */
 yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t *ret_index);
 
 #endif

@@ -22,7 +22,7 @@ struct asl_states {
     yyjson_mut_val **names;         /* sorted keys; a key's `next` is its state */
     size_t count;
 };
-/* NULL if absent. */
+/* Returns the slot of states->names that holds `name`, or NULL if there is no such state. */
 yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str name);
 
 struct asl_check {
@@ -35,35 +35,41 @@ struct asl_check {
 
 void asl_report(struct asl_check *c, const struct asl_location *loc, const char *fmt, ...)
     TT_PRINTF(3, 4);
-/* Reports a problem that earlier versions accepted and that executions tolerate. Does nothing for a
- * stored definition. */
+/* Adds a validation error at `loc` for a problem that executions tolerate. Does nothing when
+ * loading a stored definition, which an earlier version may have accepted. */
 void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message);
 
 /* Reports a valid language feature that tutti does not support. */
 void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
                             const char *message);
-/* Reports each duplicate object member. Returns false if there are none. */
+/* Adds a diagnostic for each duplicate JSON object member in the definition. Returns true if it
+ * found any. */
 bool asl_report_duplicates(struct asl_check *c);
 /* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
 size_t asl_syntax_error_line(struct tt_str text);
 
-/* check.c: validates a state machine, a branch or an item processor. */
+/* Validates a state machine, a branch or an item processor (check.c). */
 void asl_check_machine(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *machine,
                        bool is_processor);
-/* check_state.c */
+/* ---- check_state.c ---- */
+
 void asl_check_language(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val);
 void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state);
 
-/* check_parts.c: the functions that return bool report a diagnostic and return false if the value
- * is unusable. */
+/* ---- check_parts.c: a false result means that a diagnostic was added ---- */
+
+/* Validates that the transition target `name` is a state in the same States object. Adds a
+ * diagnostic and returns false if it is not. */
 bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *name);
 bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val,
                        int64_t min, int64_t max);
-/* Validates that `path` is a JSONPath ("$..."), not an intrinsic function. */
+/* Validates that `path` is a JSONPath ("$..."), not an intrinsic function. Adds a diagnostic and
+ * returns false otherwise. */
 bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
 bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,
                            yyjson_mut_val *path);
-/* Validates that `path` is a JSONPath or an intrinsic function that returns a string. */
+/* Validates that `path` is a JSONPath or an intrinsic function that returns a string. Adds a
+ * diagnostic and returns false otherwise. */
 bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
 void asl_check_template(struct asl_check *c, const struct asl_location *loc,
                         yyjson_mut_val *template);

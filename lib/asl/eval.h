@@ -40,14 +40,16 @@ struct asl_eval {
     struct tt_str cause;           /* human-readable */
 };
 
-/* Records an error unless one is already recorded. Always returns NULL. */
+/* Fails the evaluation with the error name `error` and a formatted cause, unless it has already
+ * failed. Always returns NULL. */
 yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt, ...)
     TT_PRINTF(3, 4);
 static inline bool asl_has_failed(const struct asl_eval *e)
 {
     return e->error.ptr != NULL;
 }
-/* Charges `amount` to the budget. Records an error and returns false if the budget is exceeded. */
+/* Charges `amount` to the evaluation's work budget. Records an error and returns false if the
+ * budget is exceeded. */
 bool asl_spend(struct asl_eval *e, size_t amount);
 /* Returns `val`, first recording an out-of-memory error if it is NULL. */
 yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);

@@ -122,17 +122,24 @@ struct asl_execution {
 /* Appends a zeroed item to `list` and returns it. Sets is_full and returns NULL if the arena is
  * exhausted. */
 void *asl_append(struct asl_execution *x, struct asl_list *list, size_t item_size);
-void *asl_alloc(struct asl_execution *x, size_t size);     /* zeroed; NULL sets is_full */
-bool asl_is(const struct asl_thread *t, const char *type); /* tests the current state's Type */
+/* Allocates zeroed memory. Sets is_full and returns NULL if the arena is exhausted. */
+void *asl_alloc(struct asl_execution *x, size_t size);
+/* Reports whether the current state of `t`, a branch of a workflow execution, has the Type
+ * `type`. */
+bool asl_is(const struct asl_thread *t, const char *type);
 
 struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *parent, size_t index);
-/* Prepends to a list of children. */
+/* Prepends `t` to the list of children that starts at *first. */
 void asl_thread_add(struct asl_thread **first, struct asl_thread *t);
-void asl_thread_remove(struct asl_thread *t); /* unlinks from the parent */
+/* Unlinks the thread from its parent's children. */
+void asl_thread_remove(struct asl_thread *t);
+/* Schedules `t`, a branch of the execution, to run: sets its phase, clears its timer and adds it to
+ * the ready queue unless it is queued. */
 void asl_ready(struct asl_execution *x, struct asl_thread *t, enum asl_phase phase);
-struct asl_thread *asl_take_ready(struct asl_execution *x); /* NULL if the queue is empty */
+/* Removes and returns the first thread of the ready queue, or NULL if the queue is empty. */
+struct asl_thread *asl_take_ready(struct asl_execution *x);
 
-/* Creates an empty object for an event's details. */
+/* Creates an empty JSON object for the details of an execution history event. */
 yyjson_mut_val *asl_details(struct asl_execution *x);
 void asl_put(struct asl_execution *x, yyjson_mut_val *details, const char *key,
              yyjson_mut_val *val);
@@ -154,8 +161,10 @@ void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eva
 /* Sets the Map item in the context object ("$$"), for evaluating ItemSelector. */
 void asl_eval_item(struct asl_execution *x, struct asl_eval *e, size_t index, yyjson_mut_val *item);
 
-/* save.c */
-int asl_read_input(struct asl_execution *x, struct tt_err *err) TT_MUST_USE; /* parses x->input */
+/* ---- save.c ---- */
+
+/* Parses the execution's input into x->input. */
+int asl_read_input(struct asl_execution *x, struct tt_err *err) TT_MUST_USE;
 int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err) TT_MUST_USE;
 int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err) TT_MUST_USE;
 

@@ -16,14 +16,16 @@ struct asl_expression;
 int asl_expression_parse(struct tt_arena *arena, struct tt_str text,
                          const struct asl_expression **ret, struct tt_err *err) TT_MUST_USE;
 enum asl_origin asl_expression_origin(const struct asl_expression *expression);
-/* Returns the path that follows the expression's root, or NULL for a function call. */
+/* Returns the JSONPath that follows the expression's root (such as "$" or "$$"), or NULL if the
+ * expression is an intrinsic function call. */
 const struct tt_json_path *asl_expression_path(const struct asl_expression *expression);
 
-/* Evaluates an expression. An indefinite path yields a list, which may be empty. A definite path
- * that matches nothing is an error. */
+/* Evaluates a JSONPath or intrinsic function call and returns its value, or NULL with the error in
+ * `e`. A path that can match several values yields a list, which may be empty. Any other path is an
+ * error if it matches nothing. */
 yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
-/* Evaluates an expression, but returns NULL without recording an error if a definite path matches
- * nothing. */
+/* Evaluates a JSONPath or intrinsic function call like asl_evaluate, but returns NULL without
+ * recording an error if a single-value path matches nothing. */
 yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text);
 /* Returns a payload template with its expressions replaced by their values. */
 yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template);

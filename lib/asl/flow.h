@@ -8,10 +8,11 @@
 
 #include "lib/asl/execution.h"
 
-/* Applies InputPath to the state's input. Returns NULL on error. */
+/* Returns the part of the current state's input that its InputPath selects, or NULL on error. */
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t);
-/* Reads a non-negative integer from `field` or through "<field>Path"; a numeric string is accepted.
- * Returns false on error or if neither field is present, which *ret_is_present distinguishes. */
+/* Reads a non-negative integer into *ret from the current state's `field` or through "<field>Path";
+ * a numeric string is accepted. Returns false on error or if neither field is present, which
+ * *ret_is_present distinguishes. */
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
                 bool *ret_is_present);
 /* Reports whether `val` is within the size and depth limits of a payload. Records
@@ -40,7 +41,8 @@ void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
 /* Handles a state's failure: retries the state if possible, and otherwise calls asl_catch. */
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
-/* Raises the error recorded in `e`. */
+/* Fails the current state with the evaluation error recorded in `e`, applying its Retry and Catch
+ * rules. */
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e);
 
 /* Ends the whole execution with `status` and emits the corresponding event. */

@@ -11,7 +11,7 @@
 enum { ASL_ARGUMENTS_MAX = 64 };
 
 struct asl_function;
-/* Name is "States.Format"; NULL if unknown. */
+/* Returns the function called `name`, such as "States.Format", or NULL if it is unknown. */
 const struct asl_function *asl_function_find(struct tt_str name);
 bool asl_function_is_format(const struct asl_function *function);
 /* Reports whether `val` has a valid type for argument `index`. NULL stands for a value that is not

@@ -17,28 +17,33 @@ void asl_run_choice(struct asl_execution *x, struct asl_thread *t);
 void asl_run_wait(struct asl_execution *x, struct asl_thread *t);
 void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 
-/* task.c */
+/* ---- task.c ---- */
+
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
-/* Handles a task or heartbeat timeout. */
+/* Cancels the task of `t` because it or its heartbeat timed out, and fails the Task state with
+ * States.Timeout (or States.HeartbeatTimeout, if Retry or Catch names that error). */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t);
-/* Applies a task signal to the thread. Returns TT_EBADREQUEST, with no effect, if the output is not
- * valid JSON. */
+/* Applies a worker's report on a task (such as success, failure or a heartbeat) to the branch `t`
+ * that waits for it. Returns TT_EBADREQUEST, with no effect, if the output is not valid JSON. */
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
                     const struct tt_asl_signal *signal, struct tt_err *err) TT_MUST_USE;
 /* Cancels the thread's outstanding task. */
 void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 
-/* parallel.c: Parallel and Map */
+/* ---- parallel.c: Parallel and Map ---- */
+
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t);
 void asl_run_map(struct asl_execution *x, struct asl_thread *t);
-/* Collects finished children, starts more. */
+/* Advances a Parallel or Map state: collects the finished branches, starts more Map items and
+ * completes the state once all are done. */
 void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */
 void asl_rewind(struct asl_thread *t);
 /* Recomputes the saved size of Map items after loading, and queues the Maps that can start more. */
 void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t);
-/* Resumes the fan-outs of a rewound execution for a redrive. */
+/* Resumes the Parallel and Map states of an unsuccessful execution that asl_rewind has prepared for
+ * a redrive. */
 void asl_resume_fanout(struct asl_execution *x, struct asl_thread *t);
 
 #endif

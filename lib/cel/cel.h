@@ -68,7 +68,8 @@ bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *run,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 
-struct tt_cel_value tt_cel_json(yyjson_mut_val *json); /* NULL gives a CEL null */
+/* Converts a JSON value to a CEL value. NULL yields a CEL null. */
+struct tt_cel_value tt_cel_json(yyjson_mut_val *json);
 struct tt_cel_value tt_cel_text(struct tt_str text);
 
 #endif

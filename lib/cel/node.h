@@ -74,8 +74,12 @@ struct cel_run {
     struct tt_err err;          /* the most recent error */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
-int cel_no_overload(struct cel_run *run);   /* reports an operand type mismatch */
-int cel_out_of_memory(struct cel_run *run); /* reports arena exhaustion */
+/* Fails the CEL evaluation because an operator or function does not accept its operand types.
+ * Returns the error code. */
+int cel_no_overload(struct cel_run *run);
+/* Records that the arena is exhausted and returns the error code. */
+int cel_out_of_memory(struct cel_run *run);
+/* Charges `steps` to the run's budget. Returns TT_ETOOLARGE if that exhausts the budget. */
 int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
 
 /* ---- values (value.c) ---- */
@@ -89,18 +93,20 @@ struct cel_cursor {
 };
 void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of);
 bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item);
-size_t cel_count(const struct tt_cel_value *value); /* items of a list, entries of a map */
-/* Looks up a map key or list index and sets *ret_found. Returns TT_EINVALID if `of` cannot be
- * indexed by `key`. */
+/* Returns the number of items in a list or of entries in a map. */
+size_t cel_count(const struct tt_cel_value *value);
+/* Looks up the map key or list index `key` in `of`. Sets *ret_found and, if it exists, *ret_value.
+ * Returns TT_EINVALID if `of` cannot be indexed by `key`. */
 int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
              struct tt_cel_value *ret_value, bool *ret_found) TT_MUST_USE;
 int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
               bool *ret_equal) TT_MUST_USE;
-/* Sets *ret_order to a negative, zero or positive value. Returns false if the values are unordered,
- * as NaN always is. */
+/* Compares two CEL values and sets *ret_order to a negative, zero or positive value. Returns false
+ * if they are unordered, as NaN always is. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
 bool cel_is_number(const struct tt_cel_value *value);
-const char *cel_type_name(enum tt_cel_type type); /* the name that type(x) returns */
+/* Returns the name that type(x) yields for `type`. */
+const char *cel_type_name(enum tt_cel_type type);
 
 static inline struct tt_cel_value cel_bool(bool truth)
 {
@@ -124,12 +130,14 @@ struct cel_function {
     int (*call)(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                 struct tt_cel_value *ret_value);
 };
-/* Returns the matching overload, or NULL. Sets *ret_known if any function has this name. */
+/* Returns the built-in CEL function or method called `name` that takes `count` arguments, or NULL.
+ * Sets *ret_known if any function has this name. */
 const struct cel_function *cel_function(struct tt_str name, bool is_method, size_t count,
                                         bool *ret_known);
 /* Reports whether `name` is a Kubernetes CEL function or namespace that is not supported. */
 bool cel_is_unsupported(struct tt_str name);
-/* Implements indexOf and lastIndexOf for lists; `args` are the list and the item. */
+/* Searches the list args[0] for the item args[1] and stores its first index, or with `is_last` its
+ * last, in *ret (-1 if it is absent). Implements CEL's indexOf and lastIndexOf. */
 int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
                   struct tt_cel_value *ret) TT_MUST_USE;
 extern const struct cel_function cel_text_functions[];

@@ -3,7 +3,7 @@
  *   start   tt_web_start(client, &request, &call, err) → request.done, once, in a later turn
  *   cancel  tt_web_cancel(call)                        → request.done, once, in a later turn
  *   close   tt_web_client_close(client)
- * Results follow the conventions for effects (engine/effector.h):
+ * Results follow the conventions for effects (effector.h):
  *   TT_OK        a response arrived, with any status
  *   TT_ETIMEOUT  the request may have been executed, but no complete response arrived;
  *                check before retrying. Never for GET and HEAD, which change nothing
@@ -81,13 +81,16 @@ struct tt_web_limits {
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
-size_t tt_web_responses_size(const struct tt_web_client *client); /* bytes currently reserved */
+/* Returns the memory, in bytes, that the client currently reserves for HTTP responses. */
+size_t tt_web_responses_size(const struct tt_web_client *client);
 /* Closes the client, which is freed once the loop has closed its handles. No call may be active,
  * and it must not be called from `done`. Accepts NULL. */
 void tt_web_client_close(struct tt_web_client *client);
 
 int tt_web_start(struct tt_web_client *client, const struct tt_web_request *request,
                  struct tt_web_call **ret_call, struct tt_err *err) TT_MUST_USE;
-void tt_web_cancel(struct tt_web_call *call); /* only before done is called */
+/* Cancels an HTTP request; its `done` callback runs in a later loop iteration. Call it only before
+ * `done` has been called. */
+void tt_web_cancel(struct tt_web_call *call);
 
 #endif

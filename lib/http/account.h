@@ -37,7 +37,8 @@ struct http_account {
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
 struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
 void http_account_unref(struct tt_http_server *server, struct http_account *account);
-/* Transfers the connection and its current usage to the account of the identity `uri`. */
+/* Charges the connection and its current resource usage to the limits of the client identity `uri`
+ * from now on. */
 void http_account_move(struct http_conn *conn, struct tt_str uri);
 
 static inline void http_account_body(struct http_account *account, size_t added, size_t removed)

@@ -46,8 +46,8 @@ struct tt_byte_stream_config {
     struct tt_byte_stream_events events; /* copied; all four are required */
     void *ctx;                           /* retained; passed to the events */
 };
-/* Starts connecting. The strings in `config` are copied or consumed before this function
- * returns. */
+/* Starts opening an outgoing connection as `config` specifies, and stores the stream in
+ * *ret_stream. The strings in `config` are copied or consumed before this function returns. */
 int tt_byte_stream_connect(const struct tt_byte_stream_config *config,
                            struct tt_byte_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
 

@@ -82,7 +82,8 @@ int tt_http_client_new(const struct tt_http_client_config *config,
 /* Cancels all calls with TT_ECANCELED and closes the client. `closed` runs on the loop once
  * everything is closed, and the client is freed after it returns. */
 void tt_http_client_close(struct tt_http_client *client, void (*closed)(void *ctx), void *ctx);
-/* Starts a call. On failure, `done` is not called. */
+/* Starts the asynchronous HTTP request that `call` describes; its `done` callback runs when it
+ * ends. If this function returns an error, `done` is not called. */
 int tt_http_call_start(struct tt_http_client *client, struct tt_http_call *call,
                        struct tt_err *err) TT_MUST_USE;
 /* Cancels a call. `done` runs later with TT_ECANCELED, unless the call has already ended.
@@ -91,7 +92,9 @@ void tt_http_call_cancel(struct tt_http_call *call);
 /* Pauses or resumes the response body. While paused, `data` still receives up to 1 MiB that is in
  * flight. Other calls are unaffected. */
 void tt_http_call_pause(struct tt_http_call *call, bool paused);
-void tt_http_call_fini(struct tt_http_call *call);                 /* frees the collected body */
-size_t tt_http_client_active(const struct tt_http_client *client); /* calls not yet done */
+/* Frees the collected response body. */
+void tt_http_call_fini(struct tt_http_call *call);
+/* Returns the number of calls whose `done` has not run yet. */
+size_t tt_http_client_active(const struct tt_http_client *client);
 
 #endif

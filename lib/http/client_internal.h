@@ -61,23 +61,33 @@ struct tt_http_client {
     void *closed_ctx;
 };
 
-/* client.c */
-/* Ends a call; `done` runs at the end of the turn. A NULL `error` means that a response arrived. */
+/* ---- client.c ---- */
+
+/* Finishes an HTTP request; its `done` callback runs at the end of the loop iteration. A NULL
+ * `error` means that a response arrived. */
 void http_client_end_call(struct tt_http_call *call, const struct tt_err *error);
-void http_client_pump(struct tt_http_client *client); /* assigns waiting calls to free streams */
-void http_client_wake(struct tt_http_client *client); /* schedules the end-of-turn work */
+/* Starts queued requests on the HTTP/2 streams that are available. */
+void http_client_pump(struct tt_http_client *client);
+/* Schedules the client's deferred work, such as completion callbacks, for the end of the loop
+ * iteration. */
+void http_client_wake(struct tt_http_client *client);
 void http_client_conn_closed(struct http_client_conn *conn, const struct tt_err *err);
-/* Fires no later than at_ms. */
+/* Schedules the client's timer to fire no later than `at_ms`. */
 void http_client_timer(struct tt_http_client *client, uint64_t at_ms);
 
-/* client_conn.c */
+/* ---- client_conn.c ---- */
+
 nghttp2_session_callbacks *http_client_callbacks(void);
 int http_client_conn_open(struct tt_http_client *client, struct tt_err *err) TT_MUST_USE;
-/* Returns the number of free streams, or 0 if the connection accepts no calls. */
+/* Returns how many more concurrent HTTP/2 streams the connection can open, or 0 if it accepts no
+ * requests. */
 uint32_t http_client_conn_free_streams(const struct http_client_conn *conn);
 void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call *call);
-void http_client_conn_detach(struct tt_http_call *call); /* resets its stream */
-void http_client_conn_resume(struct tt_http_call *call); /* credits the withheld window */
+/* Resets the call's stream and unlinks the call from its connection. */
+void http_client_conn_detach(struct tt_http_call *call);
+/* Lets the server continue a paused response, by granting the HTTP/2 flow-control window that was
+ * withheld during the pause. */
+void http_client_conn_resume(struct tt_http_call *call);
 void http_client_conn_dirty(struct http_client_conn *conn);
 void http_client_conn_abort(struct http_client_conn *conn, int code, const char *reason);
 void http_client_conn_flush(struct http_client_conn *conn);

@@ -56,7 +56,8 @@ struct tt_grpc_call {
     char timeout_text[24]; /* grpc-timeout value: digits and "m" */
     int decode_error;      /* decoding error code; 0: none */
 };
-/* Starts a call with a copy of `message`. On failure, `done` is not called. */
+/* Starts an asynchronous gRPC call with a copy of the encoded request `message`. The call's `done`
+ * callback runs when it ends, unless this function returns an error. */
 int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, struct tt_str message,
                   struct tt_err *err) TT_MUST_USE;
 void tt_grpc_cancel(struct tt_grpc_call *call);

@@ -20,17 +20,19 @@ struct tt_http_response_events {
     void (*head)(void *ctx); /* status and headers are available; may be NULL */
     void (*body)(void *ctx, struct tt_str bytes); /* receives a borrowed chunk */
 };
-/* Creates a parser. Set `is_head` for the response to a HEAD request, which has no body regardless
- * of its headers. */
+/* Creates an incremental parser for an HTTP/1.1 response, which reports to `events`. Set `is_head`
+ * for the response to a HEAD request, which has no body regardless of its headers. */
 struct tt_http_response *tt_http_response_new(const struct tt_http_response_events *events,
                                               void *ctx, bool is_head);
 void tt_http_response_free(struct tt_http_response *response); /* accepts NULL */
-/* Parses bytes from *input, advances it, and returns the parser's state. */
+/* Parses the next bytes of an HTTP/1.1 response and advances *input past them. Returns whether the
+ * response needs more input, is complete, has switched protocols or is malformed. */
 enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
                                                   struct tt_str *input);
 /* Signals the end of the connection, which may delimit the body, and returns the final state. */
 enum tt_http_response_state tt_http_response_end(struct tt_http_response *response);
-int tt_http_response_status(const struct tt_http_response *response); /* 0 until it is known */
+/* Returns the HTTP status, or 0 if it is not known yet. */
+int tt_http_response_status(const struct tt_http_response *response);
 const struct tt_http_header *tt_http_response_headers(const struct tt_http_response *response,
                                                       size_t *ret_count);
 

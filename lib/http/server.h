@@ -149,21 +149,24 @@ struct tt_http_upgrade {
 void tt_http_upgrade(struct tt_http_exchange *ex, const struct tt_http_upgrade *upgrade);
 /* Reports whether the lower-case header `name` belongs to the handshake of an upgraded protocol. */
 bool tt_http_is_handshake(struct tt_str name);
-/* Returns the value of the first handshake header called `name`, or "" if there is none. */
+/* Returns the value of the request's first protocol upgrade header (such as a WebSocket handshake
+ * header) called `name`, or "" if there is none. */
 struct tt_str tt_http_handshake(const struct tt_http_request *request, const char *name);
 /* Pauses or resumes input on an upgraded connection, for backpressure. */
 void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
-/* NULL: no client certificate was presented. */
+/* Returns the identity in the client's certificate, or NULL if the client presented none. */
 const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
 /* Records that the request was authenticated without a certificate, for example by a token. The
  * connection is accounted to `identity` from then on. Cheap if it is already authenticated. */
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity);
-/* Raises the body limit to that of authenticated clients, for a request that can only be
- * authenticated once it is complete. The body is still charged to the unauthenticated share. */
+/* Raises the request's body size limit to that of authenticated clients, for a request that can
+ * only be authenticated once it is complete. The body still counts against the memory limit of
+ * unauthenticated clients. */
 void tt_http_allow(struct tt_http_exchange *ex);
-struct tt_arena *tt_http_arena(struct tt_http_exchange *ex); /* lives as long as ex */
+/* Returns an arena that lives as long as the exchange. */
+struct tt_arena *tt_http_arena(struct tt_http_exchange *ex);
 void tt_http_set_user(struct tt_http_exchange *ex, void *user);
 void *tt_http_user(const struct tt_http_exchange *ex);
 struct tt_http_server *tt_http_exchange_server(const struct tt_http_exchange *ex);
@@ -187,18 +190,18 @@ void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *c
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
-/* Streamed responses, for watches, chunked lists and logs. tt_http_stream_write takes ownership of
- * the parts. If the backlog is full, it returns TT_EBUSY and takes nothing; wait for on_drain
- * before retrying. */
+/* Starts a streamed response, for watches, chunked lists and logs. */
 void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           const struct tt_http_header *headers, size_t header_count,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
+/* Queues `parts` as the next bytes of a streamed response and takes ownership of them. If too much
+ * is unsent, returns TT_EBUSY and takes nothing; wait for on_drain before retrying. */
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
-/* Bytes not yet written to the kernel. */
+/* Returns the number of response bytes not yet written to the kernel. */
 size_t tt_http_stream_backlog(const struct tt_http_exchange *ex);
 void tt_http_stream_end(struct tt_http_exchange *ex);
-/* Sends RST_STREAM or closes the connection. */
+/* Aborts the response by sending RST_STREAM (HTTP/2) or closing the connection (HTTP/1.1). */
 void tt_http_stream_abort(struct tt_http_exchange *ex);
 
 #endif

@@ -176,39 +176,51 @@ struct tt_http_server {
     void *closed_ctx;
 };
 
-/* conn.c */
+/* ---- conn.c ---- */
+
 void http_conn_accept(struct tt_http_server *server, int fd, const char *remote);
 void http_conn_dirty(struct http_conn *conn);
 void http_conn_flush(struct http_conn *conn);
 void http_conn_abort(struct http_conn *conn);
 void http_conn_write(struct http_conn *conn, struct tt_str bytes);
+/* Reports whether more output may be queued: the TLS write queue is below HTTP_FILL_MAX and the
+ * connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-bool http_conn_may_begin(const struct http_conn *conn); /* whether another exchange is allowed */
-/* Increments a per-second counter. Returns false if it exceeds `max`. */
+/* Reports whether the client is below its limit of concurrent requests and may start another. */
+bool http_conn_may_begin(const struct http_conn *conn);
+/* Rate-limits a connection: increments `counter`, one of its counters that reset every second.
+ * Returns false if the count exceeds `max`. */
 bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);
+/* Keeps the event loop from blocking until the connections with pending output are flushed. */
 void http_server_has_dirty(struct tt_http_server *server);
+/* Closes the handles of a stopping server once it has no listener and no connections. */
 void http_server_maybe_closed(struct tt_http_server *server);
 
-/* exchange.c */
+/* ---- exchange.c ---- */
+
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn);
-/* Calls `cancelled` if the handler still has it. */
+/* Releases the exchange, first calling `cancelled` if the handler has not ended the response. */
 void http_exchange_close(struct tt_http_exchange *ex);
 void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
-/* http_exchange_front returns the first queued part; http_exchange_consume removes `size` bytes
- * from the queue. */
+/* Returns the first part of the response's queued output, without removing it. */
 struct tt_str http_exchange_front(const struct tt_http_exchange *ex);
+/* Removes `size` bytes from the front of the response's queued output. */
 void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
-void http_exchange_drained(struct tt_http_exchange *ex); /* calls on_drain when due */
+/* Calls on_drain if a write was rejected and the backlog has since drained. */
+void http_exchange_drained(struct tt_http_exchange *ex);
 void http_exchange_drop_output(struct tt_http_exchange *ex);
 
-/* request.c */
+/* ---- request.c ---- */
+
 void http_request_target(struct tt_http_exchange *ex, struct tt_str target);
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value);
 enum tt_http_method http_request_method(struct tt_str text);
 void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes);
-void http_request_headers_done(struct tt_http_exchange *ex); /* applies early rejections */
-void http_request_complete(struct tt_http_exchange *ex);     /* calls the handler */
+/* Rejects the request early if its headers already make it unacceptable. */
+void http_request_headers_done(struct tt_http_exchange *ex);
+/* Passes the fully received request to the handler. */
+void http_request_complete(struct tt_http_exchange *ex);
 void http_request_reject(struct tt_http_exchange *ex, int status, const char *message);
 
 static inline uint64_t http_now(const struct tt_http_server *server)

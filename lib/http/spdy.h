@@ -35,14 +35,15 @@ struct tt_spdy {
 };
 void tt_spdy_init(struct tt_spdy *spdy);
 void tt_spdy_fini(struct tt_spdy *spdy);
-/* Appends a frame that opens stream `id`. IDs must be odd and increasing. Accepts up to
- * TT_SPDY_HEADERS_MAX headers that total a few hundred bytes. */
+/* Appends to `out` a SPDY frame that opens stream `id`. IDs must be odd and increasing. Accepts up
+ * to TT_SPDY_HEADERS_MAX headers that total a few hundred bytes. */
 void tt_spdy_open(struct tt_spdy *spdy, uint32_t id, const struct tt_http_header *headers,
                   size_t header_count, struct tt_buf *out);
 void tt_spdy_data(uint32_t id, struct tt_str bytes, bool is_end, struct tt_buf *out);
 void tt_spdy_pong(uint32_t id, struct tt_buf *out);
-/* Consumes *input up to the next event and returns true. Returns false if the input is exhausted or
- * malformed; *ret_code distinguishes the two. */
+/* Parses SPDY frames from *input, advancing it, and returns true with the next event in *ret_event.
+ * Returns false if more input is needed (*ret_code is TT_OK) or the input is malformed (*ret_code
+ * is an error). */
 bool tt_spdy_next(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_event *ret_event,
                   int *ret_code);
 

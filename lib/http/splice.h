@@ -39,14 +39,16 @@ struct tt_http_splice_events {
     void (*accepted)(void *ctx, const struct tt_http_header *headers, size_t header_count);
     void (*ended)(void *ctx, const struct tt_err *err); /* last callback; err NULL: clean close */
 };
-/* Opens a tunnel to the destination in `tunnel` and splices `ex` to it. Sets the tunnel's events
- * and, without a filter, takes its method, upgrade and handshake from the request. */
+/* Starts proxying the upgraded request `ex` in both directions to the backend that `tunnel`
+ * describes, and stores the proxy in *ret_splice. Sets the tunnel's events and, without a protocol
+ * filter, takes its method, upgrade and handshake from the request. */
 int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunnel_config *tunnel,
                          const struct tt_http_splice_events *events, void *ctx,
                          struct tt_http_splice **ret_splice, struct tt_err *err) TT_MUST_USE;
 void tt_http_splice_data(struct tt_http_splice *splice, struct tt_str bytes);
 void tt_http_splice_drained(struct tt_http_splice *splice);
-/* Detaches the splice from an exchange that is going away. No further events are delivered. */
+/* Stops proxying an upgraded request whose client is going away: closes the backend tunnel and
+ * frees `splice`. No further events are delivered. */
 void tt_http_splice_drop(struct tt_http_splice *splice);
 
 #endif

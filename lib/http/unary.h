@@ -22,14 +22,15 @@ struct tt_unary {
     void (*done)(struct tt_unary *call, const struct tt_err *err);
     void *ctx;
 };
-/* Starts a call. `path` must stay valid until done, and a `timeout_ms` of 0 means no timeout. On
- * failure, `done` is not called. */
+/* Starts a unary gRPC call that sends `request` to the method at `path`, which must stay valid
+ * until the call's `done` callback. A `timeout_ms` of 0 means no timeout. If this function returns
+ * an error, `done` is not called. */
 int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const char *path,
                    const ProtobufCMessage *request, uint64_t timeout_ms,
                    struct tt_err *err) TT_MUST_USE;
 void tt_unary_fini(struct tt_unary *call);
-/* Decodes untrusted bytes into `arena`. Returns NULL if they are not a valid message of `type` or
- * are too large. */
+/* Decodes untrusted protobuf bytes into a message of `type`, allocated in `arena`. Returns NULL if
+ * they are invalid or too large. */
 ProtobufCMessage *tt_unary_decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                                   struct tt_arena *arena) TT_MUST_USE;
 

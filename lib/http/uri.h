@@ -46,7 +46,8 @@ const struct tt_str *tt_query_get(const struct tt_query *query, const char *name
  * false. Anything else is TT_EBADREQUEST. */
 int tt_query_bool(const struct tt_query *query, const char *name, bool *ret_value,
                   struct tt_err *err) TT_MUST_USE;
-/* Reads an unsigned parameter. Leaves *ret_value unchanged if it is absent or empty. */
+/* Parses the URL query parameter `name` as an unsigned integer. Leaves *ret_value unchanged if it
+ * is absent or empty, and returns TT_EBADREQUEST if it is not a number. */
 int tt_query_u64(const struct tt_query *query, const char *name, uint64_t *ret_value,
                  struct tt_err *err) TT_MUST_USE;
 

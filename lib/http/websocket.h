@@ -34,11 +34,13 @@ struct tt_websocket {
 };
 /* Computes the sec-websocket-accept value for a sec-websocket-key. */
 void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE]);
-/* Consumes *input up to the next chunk and returns true. Returns false if the input is exhausted or
- * invalid; *ret_code distinguishes the two. Start with a zeroed `socket`. */
+/* Parses WebSocket frames from *input, advancing it, and returns true with the next piece of
+ * payload in *ret_chunk. Returns false if more input is needed (*ret_code is TT_OK) or the input is
+ * invalid (*ret_code is an error). Start with a zeroed `socket`. */
 bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
                        struct tt_websocket_chunk *ret_chunk, int *ret_code);
-/* Appends a complete message whose payload is `first` (may be empty) followed by `second`. */
+/* Appends to `out` a complete WebSocket message of `kind`, whose payload is `first` (may be empty)
+ * followed by `second`. */
 void tt_websocket_put(struct tt_buf *out, enum tt_websocket_kind kind, struct tt_str first,
                       struct tt_str second);
 

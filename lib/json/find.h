@@ -14,11 +14,12 @@
  * names[i]. `count` must be 1 to 32. */
 unsigned tt_json_find_members(struct tt_str text, size_t at, const struct tt_str names[],
                               size_t count);
-/* Returns the string at {part: {name: ...}} without unescaping it, or "" if it is absent. */
+/* Returns the string member `name` of the top-level object member `part` in the JSON `text`,
+ * without unescaping it, or "" if it is absent. */
 struct tt_str tt_json_find_str(struct tt_str text, struct tt_str part, struct tt_str name);
 /* Returns the JSON text of the top-level member `name`, or "" if it is absent. */
 struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);
-/* Reports whether two objects are identical except for the member `name`. */
+/* Reports whether the JSON object texts `a` and `b` are identical except for the member `name`. */
 bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name);
 
 #endif

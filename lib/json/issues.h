@@ -32,7 +32,8 @@ enum tt_issue_kind {
     TT_ISSUE_TOO_NEW,           /* ResourceVersionTooLarge, in a 504 */
     TT_ISSUE_MANAGER,           /* FieldManagerConflict, in a 409 */
 };
-const char *tt_issue_reason(enum tt_issue_kind kind); /* such as "FieldValueRequired" */
+/* Returns the Status cause reason for `kind`, such as "FieldValueRequired". */
+const char *tt_issue_reason(enum tt_issue_kind kind);
 
 struct tt_issue {
     enum tt_issue_kind kind; /* determines the cause's reason */
@@ -51,7 +52,8 @@ struct tt_issues {
     struct tt_str rejection;
 };
 void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
-/* Adds an issue. Copies `field` and formats the message into the arena. */
+/* Adds a validation error of `kind` for the field path `field`, which is copied. Formats the
+ * message into the list's arena. */
 void tt_issues_add(struct tt_issues *issues, enum tt_issue_kind kind, struct tt_str field,
                    const char *fmt, ...) TT_PRINTF(4, 5);
 /* Copies all issues of `from`, and its rejection message, into the arena of `to`. */

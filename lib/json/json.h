@@ -29,7 +29,7 @@ enum {
     TT_JSON_SIZE_MAX = 3 << 20, /* bytes of text */
 };
 
-/* Initializes a yyjson allocator that borrows `arena`. */
+/* Initializes *ret_alc as a yyjson allocator that allocates from `arena`, which it borrows. */
 void tt_json_alc(struct tt_arena *arena, yyjson_alc *ret_alc);
 
 enum tt_json_duplicates {
@@ -52,8 +52,8 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
 /* Parses external input into an immutable document and rejects duplicate members. */
 int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
                         struct tt_err *err) TT_MUST_USE;
-/* Creates a mutable document from the immutable `val`, for updating stored objects. The recursion
- * is bounded by its depth. */
+/* Copies the immutable `val` into a new mutable document in the arena, for updating stored objects.
+ * The recursion is bounded by its depth. */
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
 /* Creates an empty document without a root. Returns NULL if the arena is exhausted. */
@@ -69,40 +69,53 @@ yyjson_mut_val *tt_json_copy_values(yyjson_mut_doc *doc, yyjson_mut_val *val) TT
 int tt_json_check(yyjson_mut_val *val, size_t count_max, struct tt_err *err) TT_MUST_USE;
 
 /* Accessors. All accept NULL and then return NULL, false or TT_STR_NONE. */
-struct tt_str tt_json_mut_str_of(yyjson_mut_val *val); /* borrowed; TT_STR_NONE when not a string */
+/* Returns the borrowed text of a string, or TT_STR_NONE if `val` is not a string. */
+struct tt_str tt_json_mut_str_of(yyjson_mut_val *val);
 struct tt_str tt_json_str_of(yyjson_val *val);
-bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret); /* only integers in range */
+/* Reads an integer into *ret. Returns false if `val` is not an integer in range. */
+bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret);
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
-bool tt_json_is_number(yyjson_mut_val *val);                             /* parsed or created */
-yyjson_mut_val *tt_json_member(yyjson_mut_val *obj, struct tt_str name); /* borrowed or NULL */
-/* Look up a dotted path such as "metadata.name" (no escapes, at most 16 parts). If a part is
- * missing, they return NULL, TT_STR_NONE or `fallback`. */
+/* Reports whether `val` is a number, whether parsed or created. */
+bool tt_json_is_number(yyjson_mut_val *val);
+/* Returns the borrowed member `name` of `obj`, or NULL if it is absent. */
+yyjson_mut_val *tt_json_member(yyjson_mut_val *obj, struct tt_str name);
+/* Returns the value at a dotted path such as "metadata.name" (no escapes, at most 16 parts), or
+ * NULL if a part is missing. tt_json_get and the typed variants work alike, and return NULL,
+ * TT_STR_NONE or `fallback`. */
 yyjson_mut_val *tt_json_mut_get(yyjson_mut_val *root, const char *dotted);
 yyjson_val *tt_json_get(yyjson_val *root, const char *dotted);
 struct tt_str tt_json_mut_get_str(yyjson_mut_val *root, const char *dotted);
 struct tt_str tt_json_get_str(yyjson_val *root, const char *dotted);
-/* Returns the string at `dotted`, or an empty string (never a NULL pointer) if there is none. */
+/* Returns the string at the path `dotted` (such as "metadata.name"), or an empty string (never a
+ * NULL pointer) if there is none. */
 struct tt_str tt_json_mut_get_text(yyjson_mut_val *root, const char *dotted);
-/* Returns the integer at `dotted`, or `fallback` if there is none. */
+/* Returns the integer at the path `dotted` (such as "spec.replicas"), or `fallback` if there is
+ * none. */
 int64_t tt_json_mut_get_i64(yyjson_mut_val *root, const char *dotted, int64_t fallback);
 int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 
 /* Mutators. Names and strings are copied into the document. They return false if the arena is
  * exhausted or an intermediate value exists but is not an object. */
-/* Replaces in place or appends. */
+/* Sets the member `name` of `obj` to `val`, replacing it in place or appending it. Returns false if
+ * `obj` is not an object, `val` is NULL or the arena is exhausted. */
 bool tt_json_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                  yyjson_mut_val *val) TT_MUST_USE;
 bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      int64_t value) TT_MUST_USE;
-/* Set the value at a dotted path, creating missing intermediate objects. */
+/* Sets the value at a dotted path such as "metadata.name", creating missing intermediate objects.
+ * Returns false if an intermediate value is not an object, `val` is NULL or the arena is
+ * exhausted. */
 bool tt_json_set(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                  yyjson_mut_val *val) TT_MUST_USE;
+/* Sets the string at a dotted path, creating missing intermediate objects. Returns false on
+ * failure. */
 bool tt_json_set_str(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                      struct tt_str value) TT_MUST_USE;
-bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name); /* true if the member existed */
+/* Removes the member `name` and returns whether it existed. */
+bool tt_json_remove(yyjson_mut_val *obj, struct tt_str name);
 bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted);
 /* Removes the item that the iterator returned last. Iteration continues with the following item. */
 void tt_json_remove_item(yyjson_mut_arr_iter *items);
@@ -118,9 +131,10 @@ bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
  * objects with very different member order. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
-/* Append compact, deterministic JSON with members in document order. The buffer's `failed` flag is
- * set if it does not fit. */
+/* Appends `val` as compact, deterministic JSON with members in document order. Sets the buffer's
+ * `failed` flag if it does not fit. */
 void tt_json_mut_write(struct tt_buf *buf, yyjson_mut_val *val);
+/* Appends the immutable `val` as compact JSON, in the same way as tt_json_mut_write. */
 void tt_json_write(struct tt_buf *buf, yyjson_val *val);
 
 #endif

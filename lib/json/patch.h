@@ -17,10 +17,12 @@ enum {
     TT_JSON_PATCH_VALUES_MAX = 200000, /* values in the result; bounds copy amplification */
 };
 
-/* Apply `patch` to `target`. *ret_root is usually `target` itself; a merge patch that is not an
- * object replaces it. */
+/* Applies a JSON Merge Patch (RFC 7386) to `target` in place. *ret_root receives the result:
+ * `target` itself, unless the patch replaces it, as one that is not an object does. */
 int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                         yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
+/* Applies a JSON Patch (RFC 6902) to `target`. *ret_root receives the result, which is usually
+ * `target` itself. */
 int tt_json_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                   yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
 

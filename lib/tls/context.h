@@ -41,7 +41,8 @@ int tt_tls_context_new(const struct tt_tls_config *config, struct tt_tls_context
                        struct tt_err *err) TT_MUST_USE;
 struct tt_tls_context *tt_tls_context_ref(struct tt_tls_context *context);
 void tt_tls_context_unref(struct tt_tls_context *context);
-/* Reloads the files if their mtime, size or inode changed, and sets *ret_changed accordingly. */
+/* Reloads the TLS certificate, key and CA files if their mtime, size or inode changed, and sets
+ * *ret_changed accordingly. */
 int tt_tls_context_reload(struct tt_tls_context *context, bool *ret_changed,
                           struct tt_err *err) TT_MUST_USE;
 /* Replaces the set of revocations. Later handshakes fail if a revocation covers the peer's
@@ -55,9 +56,9 @@ bool tt_tls_context_is_revoked(struct tt_tls_context *context,
  * if the context has no certificate. */
 void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
                            uint64_t *ret_ca_expiry_s);
-/* Creates an SSL from the newest files, or returns NULL on failure. The caller frees it with
- * SSL_free and must hold a reference on the context until then, because verification reads the
- * context's revocations. */
+/* Creates an OpenSSL connection object with the most recently loaded certificates, or returns NULL
+ * on failure. The caller frees it with SSL_free and must hold a reference on the context until
+ * then, because verification reads the context's revocations. */
 SSL *tt_tls_context_ssl(struct tt_tls_context *context, struct tt_err *err);
 
 #endif

@@ -50,12 +50,14 @@ struct tt_peer_identity {
 };
 int tt_identity_from_cert(X509 *cert, struct tt_peer_identity *ret_identity,
                           struct tt_err *err) TT_MUST_USE;
-/* Writes the trust domain of a CA to `out`. Leaves `out` unchanged on failure. */
+/* Writes the SPIFFE trust domain (the cluster name) of a CA certificate to `out`. Leaves `out`
+ * unchanged on failure. */
 int tt_identity_domain_of_ca(X509 *ca, char out[TT_CLUSTER_NAME_SIZE],
                              struct tt_err *err) TT_MUST_USE;
 int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str name, char *out,
                        size_t out_size, struct tt_err *err) TT_MUST_USE;
-const char *tt_role_name(enum tt_role role); /* "server", "agent", ... */
+/* Returns the name of a role, such as "server" or "agent". */
+const char *tt_role_name(enum tt_role role);
 /* tt_identity_issued_format writes the dnQualifier text. `store_id` is NULL if `revision` is 0, and
  * `intended_s` is 0 if the lifetime was not shortened. */
 enum { TT_IDENTITY_ISSUED_SIZE = 128 };

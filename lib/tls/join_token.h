@@ -49,8 +49,9 @@ int tt_join_token_parse(struct tt_str text, struct tt_join_token *ret_token,
                         struct tt_err *err) TT_MUST_USE;
 void tt_join_token_wipe(struct tt_join_token *token);
 
-/* Derives the stored form of a token. `name` ([A-Za-z0-9._-]) restricts the token to one name; ""
- * or NULL allows any. */
+/* Fills *ret_stored with the record that servers keep of a join token: its ID, role, expiry and a
+ * hash of its secret. `name` ([A-Za-z0-9._-]) restricts which name may join with it; "" or NULL
+ * allows any. */
 int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, const char *name,
                         struct tt_join_token_stored *ret_stored, struct tt_err *err) TT_MUST_USE;
 void tt_join_stored_format(const struct tt_join_token_stored *stored,

@@ -8,8 +8,8 @@
 
 #include "base/err.h"
 
-/* Records the error "<fmt>: <OpenSSL's reason>" and returns `code`. Omits the reason if the queue
- * is empty. */
+/* Records the error "<fmt>: <OpenSSL's reason>" in `err` and returns `code`. Omits the reason if
+ * OpenSSL's error queue is empty. */
 int tt_err_ssl(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
 #define TT_FAIL_SSL(err, code, ...) tt_err_ssl((err), __FILE__, __LINE__, (code), __VA_ARGS__)

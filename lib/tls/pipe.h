@@ -20,7 +20,8 @@ struct tt_tls_pipe_config {
 int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe **ret_pipe,
                     struct tt_err *err) TT_MUST_USE;
 void tt_tls_pipe_free(struct tt_tls_pipe *pipe); /* accepts NULL */
-/* Processes `received` (empty in the first call), appends outgoing bytes to `send` and appends
+/* Advances a TLS client that works on buffers instead of a socket. Processes the bytes `received`
+ * from the server (empty in the first call), appends bytes for the server to `send` and appends
  * decrypted data to `response`. Drops the excess if either buffer is full. */
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
                      struct tt_buf *response, struct tt_err *err) TT_MUST_USE;

@@ -78,7 +78,8 @@ int tt_pki_reissue(const struct tt_pki_ca *ca, struct tt_str cert_pem,
                    const struct tt_pki_subject *subject, uint64_t wall_ms,
                    struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
 
-/* Generates a key and a CSR, so that the key never leaves its machine. */
+/* Generates a private key and a certificate signing request for it, both in PEM, so that the key
+ * never has to leave its machine. */
 int tt_pki_csr_new(struct tt_buf *ret_csr_pem, struct tt_buf *ret_key_pem,
                    struct tt_err *err) TT_MUST_USE;
 /* Issues a certificate for `subject` on the key of a CSR. Checks the CSR's signature and key type
@@ -96,8 +97,8 @@ struct tt_pki_info {
 };
 int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns the Unix time at which to renew: after two thirds of the lifetime, or after one third for
- * a site, which may be disconnected when renewal is due. */
+/* Returns the Unix time at which to renew the certificate of `identity`: after two thirds of its
+ * lifetime, or after one third for a site, which may be disconnected when renewal is due. */
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity);
 /* Returns how often to check whether renewal is due: once a minute, or more often for a short
  * lifetime. */
@@ -110,7 +111,7 @@ uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity);
 /* Merges two PEM texts, each with one or more CAs, into a trust bundle without duplicates. */
 int tt_pki_bundle(struct tt_str ca_pem_a, struct tt_str ca_pem_b, struct tt_buf *ret_pem,
                   struct tt_err *err) TT_MUST_USE;
-/* Computes the fingerprint of the first certificate in a PEM text. */
+/* Writes the SHA-256 fingerprint of the first certificate in a PEM text, in lower-case hex. */
 int tt_pki_fingerprint(struct tt_str cert_pem, char out[TT_PKI_FINGERPRINT_SIZE],
                        struct tt_err *err) TT_MUST_USE;
 /* Overwrites and frees a buffer that held a key. Accepts a failed or zeroed buffer. */

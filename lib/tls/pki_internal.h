@@ -17,9 +17,10 @@ struct tt_pki_ca {
     char cluster[64]; /* trust domain */
 };
 
-/* tt_pki_build_ca and tt_pki_build_leaf create and sign a certificate, which the caller frees. */
+/* Creates a self-signed CA certificate for `cluster` with `key`. The caller frees *ret_cert. */
 int tt_pki_build_ca(const char *cluster, EVP_PKEY *key, uint64_t wall_ms, uint64_t validity_s,
                     X509 **ret_cert, struct tt_err *err) TT_MUST_USE;
+/* Creates a certificate for `subject` and `key`, signed by `ca`. The caller frees *ret_cert. */
 int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err) TT_MUST_USE;
@@ -28,7 +29,8 @@ bool tt_pki_key_is_p256(EVP_PKEY *key);
 
 /* Returns the maximum lifetime, in seconds, of an automatically renewed certificate. */
 uint64_t pki_validity_s_max(enum tt_role role);
-/* Convert certificates, keys and CSRs to and from PEM. Output buffers are initialised here. */
+/* Encodes a certificate as PEM. Like the other tt_pki_*_to_pem functions, it initialises
+ * `ret_pem`. */
 int tt_pki_cert_to_pem(X509 *cert, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;
 int tt_pki_key_to_pem(EVP_PKEY *key, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;
 int tt_pki_csr_to_pem(X509_REQ *csr, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;

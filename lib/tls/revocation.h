@@ -44,10 +44,12 @@ bool tt_revocation_is_identity(struct tt_str id);
 bool tt_revocation_covers(const struct tt_revocation *revocation, const char *store_id,
                           const struct tt_peer_identity *identity);
 
-/* Formats a row's value, "<wall_ms> <actor> <store id>". The time and actor are informational. */
+/* Formats the stored value of a certificate revocation, "<wall_ms> <actor> <store id>". The time
+ * and actor are informational. */
 void tt_revocation_format(uint64_t wall_ms, struct tt_str actor, const char *store_id,
                           char out[TT_REVOCATION_TEXT_SIZE]);
-/* Returns the revocation stored in a row. The result borrows from `id` and `text`. */
+/* Decodes a stored certificate revocation from its ID, the store revision that wrote it and its
+ * value `text`. The result borrows from `id` and `text`. */
 struct tt_revocation tt_revocation_read(struct tt_str id, uint64_t revision, struct tt_str text);
 
 #endif

@@ -31,7 +31,8 @@ enum {
 /* A secret in memory. It is kept out of core dumps and swap where the system allows, is wiped when
  * freed, and cannot be passed to a format function. */
 struct tt_secret;
-struct tt_secret *tt_secret_new(struct tt_str bytes); /* copies */
+/* Creates a secret from a copy of `bytes`. */
+struct tt_secret *tt_secret_new(struct tt_str bytes);
 /* Copies `bytes` into a new secret and wipes the source. For text read from a file or a
  * terminal. */
 struct tt_secret *tt_secret_take(char *bytes, size_t size);
@@ -40,7 +41,8 @@ TT_DEFINE_AUTO(tt_secret)
 /* Returns the secret's bytes, borrowed; this is the only accessor. Never log the bytes or copy them
  * into an error. */
 struct tt_str tt_secret_reveal(const struct tt_secret *secret);
-bool tt_secret_equal(const struct tt_secret *a, const struct tt_secret *b); /* constant time */
+/* Reports whether two secrets are equal, comparing in constant time. */
+bool tt_secret_equal(const struct tt_secret *a, const struct tt_secret *b);
 
 struct tt_seal_ring;
 struct tt_seal_ring *tt_seal_ring_new(void);
@@ -55,11 +57,13 @@ int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path,
  * key. */
 int tt_seal_ring_add_passphrase(struct tt_seal_ring *ring, const struct tt_secret *passphrase,
                                 const char *salt_path, struct tt_err *err) TT_MUST_USE;
-/* tt_seal_root_create and tt_seal_salt_create create a random root key file and a random salt file.
- * Both return TT_EEXISTS if the file exists. */
+/* Creates a file with a random root key for encryption at rest. Returns TT_EEXISTS if it exists. */
 int tt_seal_root_create(const char *path, struct tt_err *err) TT_MUST_USE;
+/* Creates a file with a random salt for deriving a root key from a passphrase. Returns TT_EEXISTS
+ * if it exists. */
 int tt_seal_salt_create(const char *path, struct tt_err *err) TT_MUST_USE;
-uint64_t tt_seal_ring_active_id(const struct tt_seal_ring *ring); /* 0 = no key yet */
+/* Returns the ID of the active root key, or 0 if the ring has no key yet. */
+uint64_t tt_seal_ring_active_id(const struct tt_seal_ring *ring);
 bool tt_seal_ring_has(const struct tt_seal_ring *ring, uint64_t key_id);
 
 /* Encrypts `plain` under the active root key and binds it to `name`. Initialises `ret_sealed`,
@@ -68,11 +72,13 @@ int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str p
             struct tt_buf *ret_sealed, struct tt_err *err) TT_MUST_USE;
 int tt_unseal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str sealed,
               struct tt_secret **ret_plain, struct tt_err *err) TT_MUST_USE;
-/* Rewraps the data key of a sealed value with the active root key. The ciphertext is unchanged. */
+/* Supports key rotation: copies the encrypted value `sealed` to `ret_sealed`, with its data key
+ * re-encrypted under the active root key. The ciphertext is unchanged. `name` is the name that the
+ * value is bound to. */
 int tt_seal_rewrap(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str sealed,
                    struct tt_buf *ret_sealed, struct tt_err *err) TT_MUST_USE;
-/* Reads the ID of the root key that a sealed value needs. Returns false if `sealed` is not a sealed
- * value. */
+/* Reads the ID of the root key that is needed to decrypt `sealed`. Returns false if `sealed` is not
+ * a value that tt_seal produced. */
 bool tt_seal_key_id(struct tt_str sealed, uint64_t *ret_key_id);
 
 /* Makes the process non-dumpable, disables core files, sets up OpenSSL's secure memory and routes

@@ -27,7 +27,8 @@ int tt_signing_key_load(struct tt_str pem, struct tt_signing_key **ret_key,
 void tt_signing_key_free(struct tt_signing_key *key); /* accepts NULL */
 TT_DEFINE_AUTO(tt_signing_key)
 
-const char *tt_signing_key_id(const struct tt_signing_key *key); /* borrowed */
+/* Returns the key ID, borrowed from `key`. */
+const char *tt_signing_key_id(const struct tt_signing_key *key);
 /* Encodes the private key as PEM. Initialises `ret_pem`; release it with tt_pki_buf_wipe. */
 int tt_signing_key_pem(const struct tt_signing_key *key, struct tt_buf *ret_pem,
                        struct tt_err *err) TT_MUST_USE;

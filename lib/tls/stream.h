@@ -40,10 +40,10 @@ struct tt_tls_stream_config {
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };
-/* Always takes ownership of fd. */
+/* Starts the server handshake on an accepted socket. Takes ownership of `fd`, even on failure. */
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
-/* Numeric host or name. */
+/* Starts connecting to `host`, which is a numeric address or a DNS name. */
 int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char *host,
                           uint16_t port, struct tt_tls_stream **ret_stream,
                           struct tt_err *err) TT_MUST_USE;
@@ -52,19 +52,22 @@ void tt_tls_stream_set_ctx(struct tt_tls_stream *stream, void *ctx);
 int tt_tls_stream_write(struct tt_tls_stream *stream, struct tt_str bytes) TT_MUST_USE;
 size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
-/* Stops reading, for back-pressure. */
+/* Pauses or resumes reading, for backpressure. */
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);
-/* Idempotent; flushes what it can, sends close_notify, then calls `closed`. */
+/* Closes the stream gracefully: flushes what it can, sends close_notify and then calls the `closed`
+ * callback. Idempotent. */
 void tt_tls_stream_close(struct tt_tls_stream *stream);
-void tt_tls_stream_abort(struct tt_tls_stream *stream); /* sends RST immediately */
-/* NULL without a certificate. */
+/* Closes the stream immediately with a TCP RST. */
+void tt_tls_stream_abort(struct tt_tls_stream *stream);
+/* Returns the peer's identity, or NULL if the peer presented no certificate. */
 const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream);
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream);
 /* Reports whether every address refused the connection, which means that no process listens there.
  * Unreachable hosts and timeouts yield false. Call it in the `closed` callback of a client
  * stream. */
 bool tt_tls_stream_refused(const struct tt_tls_stream *stream);
-const char *tt_tls_stream_remote(const struct tt_tls_stream *stream); /* "127.0.0.1:4711" */
+/* Returns the peer's address and port, such as "127.0.0.1:4711". */
+const char *tt_tls_stream_remote(const struct tt_tls_stream *stream);
 
 /* A listener that passes accepted sockets to a callback. */
 struct tt_tls_listener;
@@ -79,11 +82,12 @@ struct tt_tls_listener_config {
 };
 int tt_tls_listener_new(const struct tt_tls_listener_config *config,
                         struct tt_tls_listener **ret_listener, struct tt_err *err) TT_MUST_USE;
-/* Fails if the port is already in use. Needed because SO_REUSEPORT would let a second process bind
- * the port and receive some of the first one's connections. */
+/* Checks that `port` is free on `host`, and returns an error if it is in use. Needed because
+ * SO_REUSEPORT would let a second process bind the port and receive some of the first one's
+ * connections. */
 int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener);
-/* The listener frees itself after `closed`. */
+/* Stops listening. The listener frees itself after it calls `closed`. */
 void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -26,19 +26,23 @@ struct tt_unauth_conn {
 };
 
 struct tt_unauth_set *tt_unauth_set_new(uint32_t count_max);
-void tt_unauth_set_free(struct tt_unauth_set *set); /* the set must be empty */
+/* Frees the set, which must be empty. */
+void tt_unauth_set_free(struct tt_unauth_set *set);
 uint32_t tt_unauth_set_count(const struct tt_unauth_set *set);
-/* Adds a connection; `remote` is its address and port as text. Returns the connection that was
- * evicted from the set, which the caller must close, or NULL. */
+/* Adds a connection to the size-limited set of unauthenticated connections; `remote` is its address
+ * and port as text. Returns the connection that was evicted to make space, which the caller must
+ * close, or NULL. */
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                          const char *remote);
-/* Records that the connection made progress (it opened or received a response). Does nothing if the
- * connection is not in a set. */
+/* Records that an unauthenticated connection made progress (it opened or received a response),
+ * which makes its eviction less likely. Does nothing if the connection is not in a set. */
 void tt_unauth_conn_progress(struct tt_unauth_conn *conn);
-/* Removes an authenticated or closed connection from its set, if it is in one. */
+/* Removes a connection that has authenticated or closed from the set of unauthenticated
+ * connections, if it is in one. */
 void tt_unauth_conn_remove(struct tt_unauth_conn *conn);
-/* Records that handshake data has arrived, and reports whether a handshake step may run in this
- * millisecond. Always returns true for a connection that is not in a set. */
+/* Rate-limits TLS handshakes: records that handshake data has arrived, and reports whether it may
+ * be processed in this millisecond. Always returns true for a connection that is not in a set of
+ * unauthenticated connections. */
 bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms);
 
 #endif

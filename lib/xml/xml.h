@@ -25,7 +25,7 @@ int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node *
 /* Returns the first element at the path `dotted` ("a.b") below `node`, or NULL if there is none or
  * `node` is NULL. */
 const struct xml_node *xml_get(const struct xml_node *node, const char *dotted);
-/* "" if the element is missing. */
+/* Returns the text of the element at the path `dotted`, or "" if the element is missing. */
 struct tt_str xml_text(const struct xml_node *node, const char *dotted);
 /* Returns the first child of the element at the path `dotted`, or NULL. Use it to iterate a
  * list. */

@@ -20,8 +20,8 @@ enum yaml_scalar {
 };
 enum { YAML_SCALAR_NUMBER_SIZE = 64 };
 
-/* Classifies a plain scalar. For YAML_SCALAR_NUMBER, also writes its NUL-terminated JSON form to
- * `ret_number`. */
+/* Returns the type of the unquoted YAML scalar `text`. For YAML_SCALAR_NUMBER, also writes its
+ * NUL-terminated JSON form to `ret_number`. */
 enum yaml_scalar yaml_scalar_read(struct tt_str text, char ret_number[YAML_SCALAR_NUMBER_SIZE]);
 /* Reports whether `text` is a word (yes, off, ...) that only some parsers read as a boolean. */
 bool yaml_scalar_is_bool_word(struct tt_str text);

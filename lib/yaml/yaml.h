@@ -26,7 +26,7 @@ struct tt_yaml_document {
     size_t mark_count;
 };
 struct tt_yaml;
-/* Creates a stream over `text`, which is borrowed until tt_yaml_free. */
+/* Creates a reader for the YAML documents in `text`, which is borrowed until tt_yaml_free. */
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text);
 void tt_yaml_free(struct tt_yaml *yaml);
 TT_DEFINE_AUTO(tt_yaml)

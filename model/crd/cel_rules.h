@@ -40,21 +40,24 @@ static inline const struct schema_rules *schema_rules_of(const struct tt_kind *k
     return &TT_CONTAINER_OF(kind, struct schema_kind, kind)->rules;
 }
 
-/* Compiles all rules in a schema. Returns false if the arena is full. */
+/* Compiles all CEL rules (x-kubernetes-validations) in a CRD schema into `ret_rules`. Returns false
+ * if the arena is full. */
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                           struct schema_rules *ret_rules);
-/* Evaluates the rules against val, which must already match the schema, and adds a cause for each
- * failure. old is the previous value, or NULL on create. Deducts the steps used from *work. */
+/* Evaluates a CRD's CEL rules against val, which must already match the schema, and adds a cause
+ * for each failure. old is the previous value, or NULL on create. Deducts the steps used from the
+ * cost budget *work. */
 void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *rules,
                            yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
                            uint64_t *work);
 
-/* Validates the rules of one schema node, not those of its children. is_correlatable is whether a
- * value at this node can be matched with its old value, which oldSelf requires. */
+/* Validates the CEL rules of one CRD schema node, not those of its children, and adds errors to
+ * ctx->causes. is_correlatable is whether a value at this node can be matched with its old value,
+ * which oldSelf requires. */
 void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_correlatable,
                         const struct tt_field_path *path);
-/* Returns the first rule in a CRD's versions that is stored but not enforced, or "" if there is
- * none. */
+/* Returns the text of the first CEL rule in a CRD's versions that is not enforced because it uses
+ * an unsupported function, or "" if there is none. */
 struct tt_str schema_rules_unenforced(yyjson_mut_val *versions);
 
 #endif

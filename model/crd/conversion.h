@@ -15,17 +15,19 @@
 
 #define TT_VERSIONS_MEMBER "tutti.dev/versions"
 
-/* Reports whether stored JSON may contain TT_VERSIONS_MEMBER. False positives are possible. */
+/* Reports whether a stored custom resource may contain TT_VERSIONS_MEMBER, the saved webhook
+ * conversions to its other API versions. False positives are possible. */
 bool tt_versions_present(struct tt_str stored);
 /* Parses stored JSON into the arena, converted to the version of kind, for use by selectors.
  * Returns the root, or NULL if the JSON cannot be parsed. */
 yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored);
-/* Moves TT_VERSIONS_MEMBER of a freshly parsed stored object into object->versions, and converts
- * the object to the version of object->kind. */
+/* Converts a freshly parsed stored custom resource to the API version of object->kind, and moves
+ * its saved conversions to other versions (TT_VERSIONS_MEMBER) into object->versions. Returns false
+ * if the arena is full. */
 bool tt_versions_take(struct tt_object *object) TT_MUST_USE;
-/* Adds other, the webhook's conversion of object to another version, to object->versions. Moves the
- * content out of other. */
+/* Saves `other`, the conversion webhook's result for another API version of `object`, in
+ * object->versions. Moves the content out of `other`. Returns false if the arena is full. */
 bool tt_versions_put(struct tt_object *object, const struct tt_object *other) TT_MUST_USE;
 /* Reports whether two objects are equal, ignoring kind, apiVersion and all metadata except labels
  * and annotations. */

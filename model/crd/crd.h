@@ -17,8 +17,9 @@
 /* Keeps a deleted CRD until all of its objects are deleted. */
 #define TT_DEFINITION_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
 
-/* Builds a unit with the kinds of a CRD. metadata is the ObjectMeta type and must outlive the
- * unit. */
+/* Builds the kinds of a CRD, one per served version, into a new unit (a set of types and kinds in
+ * one arena). metadata is the ObjectMeta type and must outlive the unit. Returns TT_EINVALID for an
+ * invalid CRD. */
 int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
                       struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
 

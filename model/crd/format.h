@@ -9,8 +9,8 @@
 #include "base/str.h"
 
 bool schema_format_check(struct tt_str format, struct tt_str text);
-/* Reports whether the format is known. schema_format_check accepts every string for an unknown
- * format. */
+/* Reports whether `format` is an OpenAPI string format, such as "date-time", that
+ * schema_format_check validates. That function accepts every string for an unknown format. */
 bool schema_format_is_known(struct tt_str format);
 
 #endif

@@ -10,7 +10,8 @@
 
 #include "lib/json/json.h"
 
-/* Validates a root schema and adds a cause for each error. path locates the schema in messages. */
+/* Checks that the root schema of a CRD is a valid structural schema, and adds a cause for each
+ * error. path locates the schema in messages. */
 void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path);
 

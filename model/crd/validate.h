@@ -12,8 +12,8 @@
 
 enum { SCHEMA_WORK_MAX = 2 << 20 };
 
-/* Reports whether val matches schema, and adds causes if it does not. path locates val and is NULL
- * for a whole object. Deducts the steps used from *work. */
+/* Reports whether val matches the OpenAPI schema, and adds causes if it does not. path locates val
+ * and is NULL for a whole object. Deducts the steps used from the cost budget *work. */
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
                         const struct tt_field_path *path, uint64_t *work);
 

@@ -15,8 +15,8 @@
 /* Maximum bytes of spec.definition and spec.variables in an Execution with an inline definition. */
 enum { TT_JOURNAL_INLINE_SIZE_MAX = 128 << 10 };
 
-/* Returns the limits for executions of a StateMachine, wherever they run. They ensure that
- * everything one step writes fits in a transaction. */
+/* Returns the interpreter limits for executions of the StateMachine `machine`, wherever they run.
+ * They ensure that everything one step writes fits in a transaction. */
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine);
 
 struct tt_journal {
@@ -28,22 +28,27 @@ struct tt_journal {
 void tt_journal_open(struct tt_journal *journal, struct tt_object *object, uint64_t now_ms);
 void tt_journal_close(struct tt_journal *journal);
 
-/* Sets a status timestamp with millisecond precision, as Step Functions clients expect. Timestamps
- * written by older servers have whole seconds. */
+/* Sets the dotted `field` of an Execution to the Unix time `wall_ms` with millisecond precision, as
+ * Step Functions clients expect (older servers wrote whole seconds). Returns false if the arena is
+ * full. */
 bool tt_journal_set_time(const struct tt_object *execution, const char *field,
                          uint64_t wall_ms) TT_MUST_USE;
-/* Sets status.startTime, unless the creator was already given one, and status.machineRevision,
- * unless machine_revision is 0. Call before the first step. */
+/* Records the start of the journal's Execution: sets status.startTime unless it is already set, and
+ * status.machineRevision unless machine_revision is 0. Call it before the first step. Returns false
+ * if the arena is full. */
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
-/* Appends the events of a step to the history, and updates status.state and status.eventCount. */
+/* Appends the events of one interpreter step to the Execution's history, and updates status.state
+ * and status.eventCount. Returns false if the arena is full. */
 bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome) TT_MUST_USE;
-/* Sets status.phase and, if the execution has finished, its result. A recorded result is never
- * changed. */
+/* Sets the Execution's status.phase from `outcome` and, if it has finished, its result. A recorded
+ * result is never changed. Returns false if the arena is full. */
 bool tt_journal_phase(const struct tt_journal *journal,
                       const struct tt_asl_outcome *outcome) TT_MUST_USE;
-/* tt_journal_row terminates and returns the history row; no step may follow. tt_journal_row_id
- * returns the row's id in TT_HISTORY_TABLE, in the object's arena, or "" if the arena is full. */
+/* Closes the JSON of the history events recorded so far and returns it, for storing as one history
+ * row. No step may be recorded afterwards. */
 const struct tt_buf *tt_journal_row(struct tt_journal *journal);
+/* Returns the ID under which to store the journal's events in TT_HISTORY_TABLE. The ID is in the
+ * object's arena, or "" if that is full. */
 struct tt_str tt_journal_row_id(const struct tt_journal *journal);
 /* A request for one page of a history, and its progress. Pass it to tt_journal_expand for each row
  * in order, or in reverse order if is_reverse is set. */
@@ -55,9 +60,9 @@ struct tt_journal_page {
     size_t count;     /* events so far */
     uint64_t next;    /* first id of the next page; 0: none */
 };
-/* Appends the events of a history row to out, comma-separated, and restores the data that the row
- * omits. execution is the row's Execution. If page is NULL, appends all events. The caller resets
- * scratch. Returns TT_ECORRUPT for a malformed row. */
+/* Appends the events in `row`, a stored chunk of the history of `execution`, to `out` as
+ * comma-separated JSON, and restores the data that the row omits. `page` limits the events; NULL
+ * appends all. The caller resets scratch. Returns TT_ECORRUPT for a malformed row. */
 int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
                       struct tt_journal_page *page, struct tt_arena *scratch,
                       struct tt_err *err) TT_MUST_USE;
@@ -85,13 +90,18 @@ bool tt_journal_is_cold(struct tt_str key, struct tt_str json);
  * full. */
 #define TT_EXECUTION_TABLE "executions"
 #define TT_MACHINE_TABLE   "machines"
-uint64_t tt_journal_revision(const struct tt_object *execution); /* 0: none */
+/* Returns the Execution's status.machineRevision, the store revision of the definition that it
+ * runs, or 0 if it has none. */
+uint64_t tt_journal_revision(const struct tt_object *execution);
 /* Returns a reference to the StateMachine or version that the execution runs. Strings are allocated
  * in the object's arena. */
 struct tt_object_ref tt_journal_machine(const struct tt_object *execution);
+/* Returns the ID of the Execution's row `part` ("state", "tasks") in TT_EXECUTION_TABLE. */
 struct tt_str tt_journal_part_id(const struct tt_object *execution, const char *part);
+/* Returns the ID in TT_MACHINE_TABLE of the StateMachine snapshot that the Execution runs. */
 struct tt_str tt_journal_machine_id(const struct tt_object *execution);
-/* Returns the id of the snapshot row of a StateMachine at a revision. */
+/* Returns the ID in TT_MACHINE_TABLE of the snapshot of a StateMachine at a store revision. The ID
+ * is in the arena, or "" if that is full. */
 struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_object_ref *machine,
                                      uint64_t revision);
 /* Records whether the execution is idle, meaning that only a timer or a spec change can advance it.
@@ -99,14 +109,15 @@ struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_obj
  * then. Otherwise removes both. */
 bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
                          bool is_idle) TT_MUST_USE;
-/* Adds or removes the finalizer that prevents the execution's rows from outliving it. */
+/* Adds (is_present) or removes the finalizer that keeps an Execution until its internal store rows
+ * are deleted. Returns false if the arena is full. */
 bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) TT_MUST_USE;
 
 /* Returns the name prefix of the execution's Tasks, which is followed by "-" and a number. It
  * includes part of the UID, so a recreated execution with the same name creates different Tasks. */
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
-/* Returns the execution's data for the context object. Strings are allocated in the object's
- * arena. */
+/* Returns the Execution's data for the Step Functions context object ($$). `machine` is its
+ * StateMachine. Strings are allocated in the object's arena. */
 struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution,
                                                 yyjson_val *machine);
 

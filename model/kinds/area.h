@@ -60,10 +60,14 @@ extern const struct tt_area kinds_area_site;
 /* All areas. Ends with NULL. */
 extern const struct tt_area *const kinds_areas[];
 
-/* Return the hooks of a kind, or empty hooks if it has no row; never NULL. tt_kind_hooks takes
- * constant time. The other two search the tables and are for callers without a struct tt_kind. */
+/* Returns the hooks (kind-specific behaviour) of `kind` in constant time, or empty hooks if it has
+ * none; never NULL. */
 const struct tt_kind_hooks *tt_kind_hooks(const struct tt_kind *kind);
+/* Searches for the hooks (kind-specific behaviour) of a built-in kind by API group and kind name.
+ * Returns empty hooks if there are none; never NULL. */
 const struct tt_kind_hooks *tt_hooks_by_kind(struct tt_str group, struct tt_str kind);
+/* Searches for the hooks (kind-specific behaviour) of a built-in kind by API group and plural
+ * resource name. Returns empty hooks if there are none; never NULL. */
 const struct tt_kind_hooks *tt_hooks_by_resource(struct tt_str group, struct tt_str resource);
 
 #endif

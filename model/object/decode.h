@@ -15,7 +15,8 @@ struct decode {
     struct tt_issues *issues; /* receives unknown fields; NULL: drop silently */
     struct tt_err *err;       /* borrowed */
 };
-/* Type-checks val, removes unknown and null members, and normalizes quantities and times. */
+/* Checks the JSON value against the schema type and, in place, removes unknown and null members and
+ * normalizes quantities and times. Returns TT_EBADREQUEST for a value of the wrong type. */
 int kinds_decode(struct decode *ctx, const struct tt_type *type, yyjson_mut_val *val) TT_MUST_USE;
 
 /* Reports whether a top-level member is anything other than kind, apiVersion, metadata or status.
@@ -27,12 +28,13 @@ bool kinds_is_spec(struct tt_str member);
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status) TT_MUST_USE;
 
-/* kinds_validate checks required fields, enums, limits and formats, runs the validation functions,
- * and adds causes. old is the stored object or NULL; it lets newer checks exempt existing values.
- * With is_status, spec members are skipped. kinds_validate_update runs only the root type's update
- * checks. */
+/* Validates `root` against its schema type (required fields, enums, limits, formats and validation
+ * functions) and adds a cause for each error. old is the stored object or NULL; it lets newer
+ * checks exempt existing values. With is_status, spec members are skipped. */
 void kinds_validate(struct tt_issues *causes, const struct tt_type *type, yyjson_mut_val *root,
                     yyjson_mut_val *old, bool is_status);
+/* Runs only the update checks of the root type, which compare `root` with the stored object `old`,
+ * and adds a cause for each error. */
 void kinds_validate_update(struct tt_issues *causes, const struct tt_type *type,
                            yyjson_mut_val *root, yyjson_mut_val *old);
 

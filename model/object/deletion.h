@@ -33,18 +33,20 @@ enum tt_deletion {
     TT_DELETION_MARK,      /* the object was modified; write it back */
     TT_DELETION_UNCHANGED, /* already marked; nothing to write */
 };
-/* Decides how to delete object, a copy of the stored one. For TT_DELETION_MARK, modifies it in
- * place. */
+/* Decides whether a delete request removes `object`, a copy of the stored one, immediately or only
+ * marks it as being deleted, and stores the decision in *ret_deletion. For TT_DELETION_MARK,
+ * modifies the object in place. Returns TT_ECONFLICT if the object is still needed. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
 /* Reports whether an object has a deletionTimestamp and nothing left to wait for. An update that
  * removes the last finalizer then becomes a removal. */
 bool tt_object_deletion_complete(const struct tt_object *object);
-bool tt_object_is_deleting(const struct tt_object *object); /* has a deletionTimestamp */
+/* Reports whether the object has a deletionTimestamp. */
+bool tt_object_is_deleting(const struct tt_object *object);
 bool tt_object_has_finalizer(const struct tt_object *object, struct tt_str finalizer);
 /* Adds a finalizer unless it is already present. Returns false if the arena is full. */
 bool tt_object_add_finalizer(struct tt_object *object, struct tt_str finalizer) TT_MUST_USE;
-/* Removes a finalizer if it is present, and sets *ret_removed accordingly. */
+/* Removes a finalizer from the object, and sets *ret_removed to whether it was present. */
 void tt_object_remove_finalizer(struct tt_object *object, struct tt_str finalizer,
                                 bool *ret_removed);
 

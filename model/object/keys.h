@@ -24,17 +24,20 @@ struct tt_object_ref {
     struct tt_str name;     /* "" in a prefix */
 };
 
-/* Appends the key of one object; name must not be empty. */
+/* Appends the store key of one object, o/<group>/<resource>/<namespace>/<name>, to `buf`. ref->name
+ * must not be empty. Returns TT_EBADREQUEST for an invalid part or an oversized key. */
 int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref,
                   struct tt_err *err) TT_MUST_USE;
 /* Appends the key prefix of a list: of the namespace ref->ns, or of the whole resource if that is
  * empty. tt_key_prefix_end (store/version.h) gives the end of the range. */
 int tt_key_list_prefix(struct tt_buf *buf, const struct tt_object_ref *ref,
                        struct tt_err *err) TT_MUST_USE;
-/* Appends t/<table>/<id>; an empty id gives the table's prefix. */
+/* Appends the store key of an internal (non-API) record, t/<table>/<id>, to `buf`. An empty id
+ * gives the table's key prefix. */
 int tt_key_row(struct tt_buf *buf, struct tt_str table, struct tt_str id,
                struct tt_err *err) TT_MUST_USE;
-/* Splits an object key into its parts. Returns false for any other key. */
+/* Splits an object's store key into its group, resource, namespace and name, which borrow from the
+ * key. Returns false if it is not an object key. */
 bool tt_key_parse(struct tt_str key, struct tt_object_ref *ret_ref);
 
 #endif

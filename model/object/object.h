@@ -41,10 +41,11 @@ bool tt_field_validation_parse(struct tt_str text, enum tt_field_validation *ret
 int tt_object_decode(const struct tt_kind *kind, struct tt_str json,
                      enum tt_field_validation validation, struct tt_issues *ret_issues,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
-/* Returns the full strict decoding message, which an error frame may have truncated. */
+/* Formats the unknown and duplicate fields in `issues` as a "strict decoding error: ..." message in
+ * the arena. Unlike the message in a tt_err, it is not truncated to the size of an error frame. */
 struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt_arena *arena);
-/* Checks and normalizes an already parsed tree, such as the result of a patch, as tt_object_decode
- * does. */
+/* Type-checks and normalizes an already parsed object in place, such as the result of a patch, as
+ * tt_object_decode does. Unknown fields are dropped, and reported according to `validation`. */
 int tt_object_adopt(struct tt_object *object, enum tt_field_validation validation,
                     struct tt_issues *ret_issues, struct tt_err *err) TT_MUST_USE;
 /* Parses stored JSON into an object without validating it. If revision > 0, sets
@@ -93,17 +94,21 @@ enum tt_object_part {
  * TT_EBADREQUEST if the name or namespace differs, and TT_ECONFLICT if the uid does. */
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
-/* Applies defaults only, for internal writers that skip validation. */
+/* Fills in the default values of the object's unset fields, for internal writers that skip
+ * validation. */
 int tt_object_default(struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 
-/* Validate a new object or an update. Both return TT_EINVALID if there are causes, with Kubernetes'
- * message: `Deployment.apps "x" is invalid: spec.selector: Required value`. */
+/* Validates a new object and adds each error to ret_causes. Returns TT_EINVALID if there are any,
+ * with Kubernetes' message: `Deployment.apps "x" is invalid: spec.selector: Required value`. */
 int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_causes,
                        struct tt_err *err) TT_MUST_USE;
+/* Validates `object` as an update of `part` of the stored object `old`, and adds each error to
+ * ret_causes. Returns TT_EINVALID, with Kubernetes' message, if there are any. */
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err) TT_MUST_USE;
-/* Adds only the causes that are specific to an update: changes to immutable fields. */
+/* Adds a cause to ret_causes for each forbidden change from the stored `old` to `object`, such as a
+ * change to an immutable field. Runs only the checks that are specific to updates. */
 void tt_object_check_immutable(const struct tt_object *object, const struct tt_object *old,
                                struct tt_issues *ret_causes);
 /* Formats the message of a 422 response from its causes, in the arena. */
@@ -114,43 +119,48 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
  * that a write would be a no-op. */
 bool tt_object_equal(const struct tt_object *a, const struct tt_object *b);
 
-/* Return metadata fields, borrowed from the document. */
+/* Returns metadata.name, borrowed from the object's document. */
 struct tt_str tt_object_name(const struct tt_object *object);
+/* Returns metadata.namespace, borrowed from the object's document. */
 struct tt_str tt_object_namespace(const struct tt_object *object);
+/* Returns metadata.uid, borrowed from the object's document. */
 struct tt_str tt_object_uid(const struct tt_object *object);
 /* Reads metadata.resourceVersion, or 0 if it is absent. Returns TT_EBADREQUEST if it is not a
  * number. */
 int tt_object_resource_version(const struct tt_object *object, uint64_t *ret_revision,
                                struct tt_err *err) TT_MUST_USE;
 
-/* Appends the stored form to buf: compact JSON with kind, apiVersion and metadata first, the other
- * members in document order, and no metadata.resourceVersion. *ret_splice is the offset just after
- * `"metadata":{`. Returns TT_ETOOLARGE above TT_OBJECT_GROWN_MAX. */
+/* Appends the object's stored form to buf: compact JSON with kind, apiVersion and metadata first,
+ * the other members in document order, and no metadata.resourceVersion. *ret_splice receives the
+ * offset at which resourceVersion is inserted on reads, just after `"metadata":{`. Returns
+ * TT_ETOOLARGE above TT_OBJECT_GROWN_MAX. */
 int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
                      struct tt_err *err) TT_MUST_USE;
-/* Appends a non-empty stored object with its status replaced, without building a mutable copy. The
- * splice offset is unchanged. */
+/* Appends the non-empty object `stored` to buf as JSON with its status replaced by `status`,
+ * without building a mutable copy. The offset at which resourceVersion is inserted is unchanged. */
 void tt_object_write_status(struct tt_buf *buf, yyjson_val *stored, yyjson_mut_val *status);
-/* tt_object_splice writes the text to insert at the splice offset, `"resourceVersion":"123",`, and
- * returns its length. The metadata of a stored object is never empty. */
 enum { TT_SPLICE_SIZE = 48 };
+/* Writes `"resourceVersion":"123",` for `revision` to `out` and returns its length. The text is for
+ * insertion at the start of a stored object's metadata, which is never empty. */
 size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
-/* Returns stored JSON, written at revision, as an object of this kind. That is stored itself,
- * unless it needs conversion to another version or predates the current CRD. In that case, returns
- * a copy in the arena and updates *splice. Returns "" if the arena is full. */
+/* Returns the JSON to serve as `kind` for an object that was stored at `revision`. That is `stored`
+ * itself, unless it needs conversion or predates the current CRD; then it is a copy in the arena,
+ * and *splice (the offset at which resourceVersion is inserted) is updated. Returns "" if the arena
+ * is full. */
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice);
-/* Appends the whole object with its resourceVersion. */
+/* Appends the stored JSON of an object to buf, inserting `revision` as its resourceVersion at the
+ * byte offset `splice`. */
 void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t splice,
                              uint64_t revision);
 
-/* tt_patch_type_parse maps a content type to a patch type. It returns TT_EMEDIATYPE for an unknown
- * type, and for a strategic patch of a kind without has_strategic. tt_object_patch modifies
- * original in place and decodes it again. For TT_PATCH_APPLY, use model/patch/server_side_apply.h
- * instead. */
 enum tt_patch_type { TT_PATCH_JSON, TT_PATCH_MERGE_JSON, TT_PATCH_STRATEGIC, TT_PATCH_APPLY };
+/* Maps the Content-Type of a PATCH request to a patch type. Returns TT_EMEDIATYPE for an unknown
+ * type, and for a strategic merge patch of a kind without has_strategic. */
 int tt_patch_type_parse(const struct tt_kind *kind, struct tt_str content_type,
                         enum tt_patch_type *ret_type, struct tt_err *err) TT_MUST_USE;
+/* Applies a JSON, merge or strategic merge patch to `original` in place, and type-checks the
+ * result. For TT_PATCH_APPLY, use model/patch/server_side_apply.h instead. */
 int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct tt_str patch,
                     enum tt_field_validation validation, struct tt_issues *ret_issues,
                     struct tt_err *err) TT_MUST_USE;

@@ -41,9 +41,11 @@ struct tt_readiness {
 
 /* Returns whether the status of a condition is True. Accepts NULL. */
 bool ready_is_true(yyjson_val *condition);
-/* Returns whether the controller has observed the latest generation, and sets missing. */
+/* Reports whether status.observedGeneration has reached metadata.generation. Writes the reason to
+ * `missing` if not, and "" otherwise. */
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE]);
-/* Returns whether failure is NULL and the Complete condition is True, and sets missing. */
+/* Reports whether the object's Complete condition is True and `failure`, its failure condition, is
+ * NULL. Writes the reason to `missing` if not, and "" otherwise. */
 bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MISSING_SIZE]);
 
 #endif

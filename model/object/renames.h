@@ -22,36 +22,45 @@
 
 enum tt_spelling { TT_SPELLING_CURRENT, TT_SPELLING_STORED };
 
-/* Converts a whole object; NULL is allowed. If a mutable object has a field under both names, the
- * former one wins unless it is null: only the client can have set it. */
+/* Converts the renamed fields and values of an object, in place, to their current or stored
+ * (former) spelling. `object` may be NULL. If a field is present under both names, the former one
+ * wins unless it is null: only the client can have set it. */
 void tt_renames_convert(yyjson_mut_val *object, enum tt_spelling to);
+/* Converts the renamed fields and values of a yyjson_val object, in place, to their current or
+ * stored (former) spelling. `object` may be NULL. */
 void tt_renames_convert_parsed(yyjson_val *object, enum tt_spelling to);
-/* Converts a value that has the layout of the spec of the given kind; NULL is allowed. */
+/* Converts the renamed fields and values in `spec`, which has the layout of the spec of the given
+ * kind, to their current or stored (former) spelling in place. `spec` may be NULL. */
 void tt_renames_convert_spec(const char *api_version, const char *kind, yyjson_mut_val *spec,
                              enum tt_spelling to);
-/* Converts an object of `kind`, which may lack apiVersion and kind, to the current spelling. */
+/* Replaces former field names and values with the current ones in an object of `kind`, which may
+ * lack apiVersion and kind. */
 void tt_renames_convert_as(const struct tt_kind *kind, yyjson_mut_val *object);
-/* Converts a merge patch for an object of `kind` to the current spelling. */
+/* Replaces former field names and values with the current ones in a merge patch for an object of
+ * `kind`. */
 void tt_renames_convert_patch(const struct tt_kind *kind, struct tt_arena *arena,
                               yyjson_mut_val *patch);
 
-/* Parses a stored object like tt_json_read and converts it to the current spelling. */
+/* Parses a stored object like tt_json_read, and replaces former field names and values with the
+ * current ones. */
 int tt_renames_read(struct tt_arena *arena, struct tt_str stored, yyjson_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
-/* Converts the encoded object that fills `buf` from offset `start` to the stored spelling. Marks
- * the buffer as failed if the object cannot be converted. */
+/* Rewrites the JSON object that fills `buf` from offset `start` to use the former names of renamed
+ * fields and values, which the store keeps. Marks the buffer as failed if it cannot. */
 void tt_renames_store(struct tt_buf *buf, size_t start);
-/* Returns a stored object as the API serves it: `stored` itself, or a copy in the arena with the
- * same splice offset. Returns an empty string if the arena is full. */
+/* Returns a stored object's JSON with the current names of renamed fields and values, as the API
+ * serves it: `stored` itself, or a copy in the arena in which resourceVersion is inserted at the
+ * same offset. Returns "" if the arena is full. */
 struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored);
 
-/* Reports whether objects of the kind can contain a renamed name. */
+/* Reports whether objects of the kind can contain a field or value that has been renamed. */
 bool tt_renames_affect(const struct tt_kind *kind);
-/* Returns the current name of the field `name` below `parent`, a dotted path of current names with
- * "*" for each list index. */
+/* Returns the current name of the field `name` below `parent`, or `name` itself if it was not
+ * renamed. `parent` is a dotted path of current names with "*" for each list index. */
 struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
                                struct tt_str name);
-/* Adds a deprecation warning for each former spelling in the JSON body of a request. */
+/* Adds a deprecation warning for each former name of a renamed field or value in the JSON body of a
+ * request. */
 void tt_renames_warn(const struct tt_kind *kind, struct tt_str body, struct tt_issues *warnings);
 
 #endif

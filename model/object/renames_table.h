@@ -28,7 +28,7 @@ struct rename_set {
     bool is_served_as_stored; /* the API serves the former spelling as well */
 };
 
-/* Returns NULL if nothing in the kind was renamed. */
+/* Returns the list of renamed fields and values of a kind, or NULL if it has none. */
 const struct rename_set *rename_set_find(struct tt_str api_version, struct tt_str kind);
 
 #endif

@@ -20,18 +20,21 @@ struct tt_field_selector;
 int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
                             const struct tt_label_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
-/* Build a selector from a mutable or immutable LabelSelector ({matchLabels, matchExpressions}).
- * NULL or null matches nothing. */
+/* Builds a selector in the arena from a LabelSelector object ({matchLabels, matchExpressions}). A
+ * NULL or null value gives a selector that matches nothing. */
 int tt_label_selector_from(struct tt_arena *arena, yyjson_mut_val *value,
                            const struct tt_label_selector **ret_selector,
                            struct tt_err *err) TT_MUST_USE;
+/* Builds a selector in the arena from an immutable LabelSelector object ({matchLabels,
+ * matchExpressions}). A NULL or null value gives a selector that matches nothing. */
 int tt_label_selector_ifrom(struct tt_arena *arena, yyjson_val *value,
                             const struct tt_label_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
-bool tt_label_selector_empty(const struct tt_label_selector *selector); /* matches everything */
-/* Report whether mutable or immutable labels match. labels is metadata.labels, or NULL if there are
- * none. */
+/* Reports whether the selector is empty and therefore matches everything. */
+bool tt_label_selector_empty(const struct tt_label_selector *selector);
+/* Reports whether `labels` (an object's metadata.labels, or NULL for none) match the selector. */
 bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mut_val *labels);
+/* Reports whether the immutable `labels` (metadata.labels, or NULL for none) match the selector. */
 bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_val *labels);
 
 int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
@@ -45,13 +48,15 @@ int tt_field_selector_check(const struct tt_field_selector *selector, const stru
 int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_selector *selector,
                               const char *path, struct tt_str value,
                               const struct tt_field_selector **ret_selector) TT_MUST_USE;
-/* Converts a selector on a storage alias to the paths of the stored kind. */
+/* Creates a copy of `selector` whose field paths are translated from an alias API version, such as
+ * events.k8s.io/v1, to the kind as which those objects are stored. */
 int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selector *selector,
                              const struct tt_storage_alias *alias,
                              const struct tt_field_selector **ret_selector,
                              struct tt_err *err) TT_MUST_USE;
 bool tt_field_selector_empty(const struct tt_field_selector *selector);
-/* Reports whether an object matches. A missing field is treated as "". */
+/* Reports whether the object `root` matches the field selector. A missing field is treated as
+ * "". */
 bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_val *root);
 /* Reports whether the selector's only term for path is path=value, and sets *ret_value, which
  * borrows from the arena. This turns lists and watches by metadata.name into a lookup. */

@@ -18,7 +18,8 @@ struct tt_status {
     uint32_t retry_after_s;                   /* 0: omitted */
 };
 void tt_status_write(struct tt_buf *buf, const struct tt_status *status);
-/* Builds a Status with the reason and HTTP code of err's code and the message of its frames. */
+/* Fills *ret_status, a Kubernetes Status, with the reason, HTTP code and message of `err`. The
+ * message is allocated in the arena. */
 void tt_status_from_err(struct tt_status *ret_status, const struct tt_err *err,
                         struct tt_arena *arena);
 

@@ -27,8 +27,8 @@ bool tt_storage_alias_to_stored(const struct tt_storage_alias *alias, yyjson_mut
                                 yyjson_mut_val *root) TT_MUST_USE;
 bool tt_storage_alias_from_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
                                   yyjson_mut_val *root) TT_MUST_USE;
-/* Converts a dotted path of the alias to the path in stored objects, in the arena. Returns NULL if
- * the arena is full. */
+/* Translates a dotted field path from an alias API version, such as events.k8s.io/v1, to the path
+ * in stored objects. Returns the path in the arena, or NULL if the arena is full. */
 const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena,
                                   struct tt_str path);
 

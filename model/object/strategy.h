@@ -60,8 +60,11 @@ struct tt_strategy {
     bool (*normalize)(yyjson_mut_doc *doc, yyjson_mut_val *root);
 };
 
-/* Return the strategy of a resource or kind, or the zero strategy if it has no row; never NULL. */
+/* Returns the strategy (rules for authorization, deletion and encryption) of an API group's plural
+ * resource, or a zeroed strategy if it has none; never NULL. */
 const struct tt_strategy *tt_strategy_of(struct tt_str group, struct tt_str resource);
+/* Returns the strategy (rules for authorization, deletion and encryption) of a kind, or a zeroed
+ * strategy if it has none; never NULL. */
 const struct tt_strategy *tt_kind_strategy(const struct tt_kind *kind);
 
 #endif

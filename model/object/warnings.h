@@ -26,8 +26,9 @@ struct tt_field_warning {
 #define TT_WARN_NO_QUOTA  "the node must have this much free space initially; usage is not limited"
 #define TT_WARN_NO_RWOP   "not supported yet: treated as ReadWriteOnce"
 
-/* Adds the warnings for an object of a built-in kind, including its pod spec or pod template.
- * warn_level is the Pod Security level that its namespace warns about. */
+/* Adds to ret_issues a warning for each unsupported field in an object of a built-in kind,
+ * including its pod spec or pod template, and for violations of warn_level, the Pod Security level
+ * that its namespace warns about. */
 void tt_object_warnings(const struct tt_object *object, enum tt_pod_security warn_level,
                         struct tt_issues *ret_issues);
 

@@ -29,25 +29,29 @@ struct kinds_place {
 };
 enum kinds_difference { KINDS_CHANGED = 1, KINDS_ADDED = 2 }; /* flags */
 
-/* Returns the set of all fields in a value, or NULL for an empty non-atomic list. */
+/* Returns the set of all fields in `val`, in managedFields (FieldsV1) notation, or NULL for an
+ * empty non-atomic list. `at` is the value's position in the schema. */
 yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
                                 yyjson_mut_val *val) TT_MUST_USE;
-/* Returns the fields of was_now[1] that have a different value in was_now[0] (KINDS_CHANGED) or are
- * missing from it (KINDS_ADDED), or NULL if there are none. */
+/* Compares the old value was_now[0] with the new value was_now[1]. Returns the FieldsV1 set of the
+ * fields that changed (KINDS_CHANGED) or were added (KINDS_ADDED), as selected by `differences`, or
+ * NULL if there are none. */
 yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
                                     yyjson_mut_val *const was_now[2],
                                     unsigned differences) TT_MUST_USE;
-/* Merges desired into live, which must be an object in ctx->doc. */
+/* Merges the fields of `desired` into `live` by the rules of server-side apply. `live` must be an
+ * object in ctx->doc, and `at` is its position in the schema. */
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *desired);
-/* Removes from live the fields that are in dropped_kept[0] but not in dropped_kept[1], which may be
- * NULL. */
+/* Removes from the object `live` the fields that are in the FieldsV1 set dropped_kept[0] but not in
+ * the set dropped_kept[1], which may be NULL. */
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2]);
 
-/* Adds the fields of more to set. */
+/* Adds the fields of `more` to `set`. Both are field sets in managedFields (FieldsV1) notation. */
 void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more);
-/* Removes the fields of less, and their children, from set. less may be NULL. */
+/* Removes the fields of `less`, and their children, from `set`. Both are field sets in
+ * managedFields (FieldsV1) notation; `less` may be NULL. */
 void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less);
 
 #endif

@@ -37,12 +37,14 @@ int tt_managed_set(struct tt_object *object, yyjson_mut_val *managed,
                    struct tt_err *err) TT_MUST_USE;
 bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b);
 
-/* Merges config, a decoded object, into object, the stored one, and updates its managedFields.
- * Removes status from config if it is a subresource. */
+/* Performs a server-side apply: merges the decoded `config` into the stored `object` and updates
+ * its managedFields. Removes status from config if it is a subresource. Returns TT_ECONFLICT and
+ * fills ret_conflicts if other managers own changed fields and manager->force is not set. */
 int tt_managed_apply(struct tt_object *object, struct tt_object *config,
                      const struct tt_manager *manager, struct tt_issues *ret_conflicts,
                      struct tt_err *err) TT_MUST_USE;
-/* Handles an apply that creates the object: sets the managedFields of config. */
+/* Records `manager` as the owner of the fields of `config` in its managedFields, for a server-side
+ * apply that creates the object. */
 int tt_managed_create(struct tt_object *config, const struct tt_manager *manager,
                       struct tt_err *err) TT_MUST_USE;
 /* Updates the managedFields of a prepared object for a write other than apply. claimed is the

@@ -13,7 +13,8 @@
 #include "lib/json/json.h"
 #include "model/schema/schema.h"
 
-/* Applies patch to target in place. Values may be moved out of patch, so it cannot be reused. */
+/* Applies the strategic merge patch `patch` to `target`, an object of `type`, in place. Values may
+ * be moved out of patch, so it cannot be reused. Returns TT_EBADREQUEST for a malformed patch. */
 int tt_strategic_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *target,
                        yyjson_mut_val *patch, struct tt_err *err) TT_MUST_USE;
 

@@ -19,16 +19,19 @@
 /* Annotation that names the Stack that manages the object, as <namespace>/<name>. */
 #define TT_STACK_ANNOTATION "infra.tutti.dev/stack"
 
-/* Merges next into live, a value of doc. The result borrows strings from next, which must live as
- * long as doc. last may be NULL. type is NULL for a kind without a built-in schema, whose lists are
- * replaced. */
+/* Performs the three-way merge of client-side apply: merges the new manifest `next` into `live`, a
+ * value of doc, and deletes the fields removed since the previous manifest `last` (may be NULL).
+ * The result borrows strings from next, which must live as long as doc. type is NULL for a kind
+ * without a built-in schema, whose lists are replaced. */
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err) TT_MUST_USE;
-/* Sets the annotation of object to the object without it, and converts the object to the current
- * spelling. The annotation uses the stored spelling, so a rename does not change it (renames.h). */
+/* Stores the JSON of `object` in its own last-applied-configuration annotation, excluding that
+ * annotation. Renamed fields keep their former names in the annotation, so a rename does not change
+ * it, and get their current names in the object (renames.h). */
 int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err) TT_MUST_USE;
-/* Parses the last-applied annotation of live. *ret is NULL if it is absent or malformed, and may
- * borrow strings from live. */
+/* Parses the last-applied-configuration annotation of `live` into *ret, the previously applied
+ * manifest, which may borrow strings from live. *ret is NULL if the annotation is absent or
+ * malformed. */
 void tt_applied_get(struct tt_arena *arena, yyjson_mut_val *live, yyjson_mut_val **ret);
 
 #endif

@@ -14,11 +14,15 @@
  * else for /apis (all other groups). version is "v2" or "v2beta1". */
 void tt_discovery_aggregated(struct tt_buf *buf, const struct tt_kinds *kinds, bool core,
                              const char *version);
-void tt_discovery_api_versions(struct tt_buf *buf, struct tt_str server_address); /* GET /api */
-void tt_discovery_group_list(struct tt_buf *buf, const struct tt_kinds *kinds);   /* GET /apis */
-/* GET /apis/G. */
+/* Appends the APIVersions discovery document, the response to GET /api. */
+void tt_discovery_api_versions(struct tt_buf *buf, struct tt_str server_address);
+/* Appends the APIGroupList discovery document, the response to GET /apis. */
+void tt_discovery_group_list(struct tt_buf *buf, const struct tt_kinds *kinds);
+/* Appends the APIGroup discovery document, the response to GET /apis/GROUP. Returns false for an
+ * unknown group. */
 bool tt_discovery_group(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str group);
-/* GET /apis/G/V. */
+/* Appends the APIResourceList discovery document, the response to GET /apis/GROUP/VERSION. Returns
+ * false for an unknown group or version. */
 bool tt_discovery_resource_list(struct tt_buf *buf, const struct tt_kinds *kinds,
                                 struct tt_str group, struct tt_str version);
 

@@ -17,7 +17,8 @@ enum { TT_OPENAPI_HASH_SIZE = 33, TT_OPENAPI_SIZE_MAX = 8 << 20 };
 /* Writes the index for GET /openapi/v3:
  * {"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=..."}}}. */
 void tt_openapi_index(struct tt_buf *buf, const struct tt_kinds *kinds);
-/* Writes the document for a path such as "api/v1" or "apis/apps/v1". */
+/* Appends the OpenAPI v3 document of the group version at `path`, such as "api/v1" or
+ * "apis/apps/v1". Returns false for an unknown group version. */
 bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str path);
 /* Writes the OpenAPI v2 document with the definitions of all kinds, for clients that do not support
  * v3. */

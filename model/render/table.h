@@ -13,7 +13,9 @@
 #include "model/schema/schema.h"
 
 enum tt_table_include { TT_INCLUDE_METADATA, TT_INCLUDE_NONE, TT_INCLUDE_OBJECT };
-bool tt_table_include_parse(struct tt_str text, enum tt_table_include *ret); /* "" means Metadata */
+/* Parses the includeObject query parameter: None, Object, or Metadata (also ""). Returns false for
+ * any other value. */
+bool tt_table_include_parse(struct tt_str text, enum tt_table_include *ret);
 
 struct tt_table_list_meta {
     uint64_t revision;            /* shown as resourceVersion */
@@ -39,7 +41,8 @@ int tt_table_row(struct tt_buf *buf, struct tt_arena *arena, const struct tt_tab
                  const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 void tt_table_end(struct tt_buf *buf);
 
-/* Writes a stored object as PartialObjectMetadata. Metadata-only reads also use this. */
+/* Appends the stored object in `row` to buf as PartialObjectMetadata JSON, for table rows and
+ * metadata-only reads. */
 int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
                              const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 
@@ -47,7 +50,8 @@ int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
  * now_ms. tuttictl uses the same cells for its text tables. */
 int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
                    uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err) TT_MUST_USE;
-/* Returns the number of columns of a kind and sets *ret_columns. The default is Name and Age. */
+/* Sets *ret_columns to the columns that `kubectl get` shows for a kind, and returns their number.
+ * The default is Name and Age. */
 size_t tt_table_columns(const struct tt_kind *kind, const struct tt_column **ret_columns);
 
 #endif

@@ -13,19 +13,20 @@ struct cell {
     yyjson_val *root;   /* the object */
     uint64_t now_ms;    /* wall clock, for ages */
 };
-/* Renders the computed cell with this name. Returns false if there is none. */
+/* Appends the text of the computed table column `name`, such as "#age", for the object cell->root
+ * to cell->buf. Returns false for an unknown name. */
 bool table_cell_render(struct cell *cell, struct tt_str name);
-/* Appends labels as "a=b,c=d", with a leading comma unless first is set. Returns true if first was
- * set and there were no labels. */
+/* Appends labels to the cell as "a=b,c=d", with a leading comma unless `first` is set. Returns the
+ * value of `first` for the next call: true if it was set and there were no labels. */
 bool table_cell_pairs(struct cell *cell, yyjson_val *labels, bool first);
 
 struct cell_rendering {
     const char *name;                  /* the column's `value`, such as "#age" */
     void (*render)(struct cell *cell); /* appends the text, if any */
 };
-/* Appends value, or fallback if value is empty. */
+/* Appends `value` to the table cell's text, or `fallback` if `value` is empty. */
 void table_cell_text(struct cell *cell, struct tt_str value, const char *fallback);
-/* Appends the label selector at a dotted path, or "<none>". */
+/* Appends the label selector at the dotted `path` of the cell's object to the cell, or "<none>". */
 void table_cell_selector(struct cell *cell, const char *path);
 /* Starts the next item of an abbreviated list and increments *shown. Returns false after three
  * items, and appends " + more..." the first time. */

@@ -12,16 +12,21 @@
 const char *format_dns1123_label(struct tt_str text);
 const char *format_dns1123_subdomain(struct tt_str text);
 const char *format_dns1035_label(struct tt_str text);
-const char *format_path_segment(struct tt_str text);   /* role names, such as "system:x" */
-const char *format_qualified_name(struct tt_str text); /* label and annotation keys */
+/* Returns NULL if `text` is valid as one URL path segment, as role names such as "system:x" must
+ * be; otherwise a static error message. */
+const char *format_path_segment(struct tt_str text);
+/* Returns NULL if `text` is a valid label or annotation key; otherwise a static error message. */
+const char *format_qualified_name(struct tt_str text);
 const char *format_label_value(struct tt_str text);
 const char *format_config_key(struct tt_str text);
-/* Validates text against the format with this schema name. An unknown format accepts every
- * string. */
+/* Returns NULL if `text` is valid for the named format or the format is unknown; otherwise a static
+ * error message. */
 const char *format_check(struct tt_str format, struct tt_str text);
-/* Validate a key or a value of a map with the format labels, annotations, configKeys or
- * resourceNames. */
+/* Returns NULL if `key` is valid in a map with the named format (labels, annotations, configKeys or
+ * resourceNames) or the format is unknown; otherwise a static error message. */
 const char *format_check_key(struct tt_str format, struct tt_str key);
+/* Returns a static error message if the map format is "labels" and `value` is not a valid label
+ * value; otherwise NULL. */
 const char *format_check_value(struct tt_str format, struct tt_str value);
 
 #endif

@@ -28,16 +28,20 @@ struct kinds_source {
     const char *file;   /* for error messages */
     struct tt_str json; /* borrowed while loading */
 };
-/* Loads sources into a new unit with one reference. Types are also resolved in base, which may be
- * NULL. */
+/* Parses the schema files `sources` into a new unit (a set of types and kinds) with one reference.
+ * Type names are also resolved in base, which may be NULL. Returns TT_EINVALID for an invalid
+ * schema. */
 int kinds_unit_load(const struct kinds_source *sources, size_t count, const struct kinds_unit *base,
                     struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
-/* Creates an empty unit with these capacities and one reference. The caller fills it and then calls
- * kinds_unit_sort. */
+/* Creates an empty unit (a set of schema types and kinds) with these capacities and one reference.
+ * The caller fills it and then calls kinds_unit_sort. */
 struct kinds_unit *kinds_unit_new(size_t type_max, size_t kind_max);
-void kinds_unit_sort(struct kinds_unit *unit); /* sorts the types by name */
+/* Sorts the unit's types by name, which kinds_unit_type requires for its lookup. */
+void kinds_unit_sort(struct kinds_unit *unit);
 void kinds_unit_free(struct kinds_unit *unit);
-uint64_t kinds_fingerprint(uint64_t before, struct tt_str text); /* chained hash */
+/* Returns the FNV-1a hash of `text` seeded with the previous hash `before`, so that calls can be
+ * chained over several texts. */
+uint64_t kinds_fingerprint(uint64_t before, struct tt_str text);
 /* Builds the field lookup table of an object type. Returns false if the arena is full. */
 bool kinds_type_index(struct tt_arena *arena, struct tt_type *type) TT_MUST_USE;
 const struct tt_type *kinds_unit_type(const struct kinds_unit *unit, struct tt_str name);

@@ -20,21 +20,24 @@ struct tt_quantity {
 #define TT_QUANTITY_ONE ((tt_i128)1000000000) /* 1 in nano units */
 bool tt_quantity_parse(struct tt_str text, struct tt_quantity *ret);
 enum { TT_QUANTITY_TEXT_SIZE = 64 };
-/* Writes the canonical form, with the largest suffix of the family that leaves no fraction
- * ("1500m", "2Gi", "1"). Returns the length. */
+/* Writes the quantity to `out` in Kubernetes' canonical form, with the largest suffix of its family
+ * that leaves no fraction ("1500m", "2Gi", "1"). Returns the length. */
 size_t tt_quantity_format(const struct tt_quantity *quantity, char out[TT_QUANTITY_TEXT_SIZE]);
 int tt_quantity_cmp(const struct tt_quantity *a, const struct tt_quantity *b);
-bool tt_quantity_add(struct tt_quantity *a, const struct tt_quantity *b); /* false: overflow */
+/* Adds `b` to `a`. Returns false, leaving `a` unchanged, on overflow. */
+bool tt_quantity_add(struct tt_quantity *a, const struct tt_quantity *b);
 bool tt_quantity_sub(struct tt_quantity *a, const struct tt_quantity *b);
-/* Convert to milli units or whole units, rounding up. Both return false if the result is out of
- * range. */
+/* Converts a quantity to thousandths, rounding up. Returns false if the result is out of range. */
 bool tt_quantity_milli(const struct tt_quantity *quantity, int64_t *ret_milli);
+/* Converts a quantity to whole units, rounding up. Returns false if the result is out of range. */
 bool tt_quantity_value(const struct tt_quantity *quantity, int64_t *ret_value);
 
 bool tt_duration_parse(struct tt_str text, int64_t *ret_ns);
 enum { TT_DURATION_TEXT_SIZE = 40 };
-size_t tt_duration_format(int64_t ns, char out[TT_DURATION_TEXT_SIZE]); /* "1h30m0s" */
-/* Formats an age as kubectl does: "5s", "3m12s", "4h", "2d3h", "400d", "3y". */
+/* Writes `ns` nanoseconds to `out` as a Go duration, such as "1h30m0s", and returns the length. */
+size_t tt_duration_format(int64_t ns, char out[TT_DURATION_TEXT_SIZE]);
+/* Writes an age to `out` as kubectl formats it ("5s", "3m12s", "4h", "2d3h", "400d", "3y"), and
+ * returns the length. */
 size_t tt_duration_human(int64_t seconds, char out[TT_DURATION_TEXT_SIZE]);
 
 #endif

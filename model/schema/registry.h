@@ -28,36 +28,43 @@ struct tt_definition {
 };
 /* Limits for all definitions together. Definitions beyond them are not served. */
 enum { TT_DEFINITIONS_MAX = 1024, TT_DEFINITIONS_SIZE_MAX = 32 << 20 };
-/* Serves the built-in kinds and exactly these definitions, given oldest first. The older definition
- * wins a name conflict. `revision` is their store revision. The result is the same on every
- * member. */
+/* Publishes a new registry snapshot with the built-in kinds and exactly these CRDs, given oldest
+ * first. The older CRD wins a name conflict. `revision` is their store revision. The result is the
+ * same on every cluster member. */
 void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,
                         size_t count, uint64_t revision);
-/* Returns the revision of the latest tt_registry_define, or 0. Lock-free. A snapshot taken
- * afterwards is at least as new. */
+/* Returns the store revision passed to the latest tt_registry_define, or 0, without locking. A
+ * snapshot taken afterwards is at least as new. */
 uint64_t tt_registry_revision(const struct tt_registry *registry);
 
-struct tt_kinds *tt_registry_get(struct tt_registry *registry); /* returns a reference */
-/* Returns the generation of the current snapshot. Lock-free. */
+/* Returns a new reference to the current immutable snapshot of all kinds. The caller releases it
+ * with tt_kinds_unref. */
+struct tt_kinds *tt_registry_get(struct tt_registry *registry);
+/* Returns the generation of the registry's current snapshot, a counter that increases whenever the
+ * kinds change. Takes no lock. */
 uint64_t tt_registry_generation(const struct tt_registry *registry);
 struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds);
 void tt_kinds_unref(struct tt_kinds *kinds); /* accepts NULL */
-void tt_kinds_free(struct tt_kinds *kinds);  /* tt_kinds_unref, for TT_AUTO */
-/* Increases with each change. */
+/* Releases one reference to the snapshot, like tt_kinds_unref. It exists for TT_AUTO. */
+void tt_kinds_free(struct tt_kinds *kinds);
 TT_DEFINE_AUTO(tt_kinds)
+/* Returns the snapshot's generation, a counter that increases with each change to the registry's
+ * kinds. */
 uint64_t tt_kinds_generation(const struct tt_kinds *kinds);
 
-/* Reports whether the snapshot has a definition of this name. If so, *ret_problem is the reason why
- * it is not served, or "". */
+/* Reports whether the snapshot has a CRD of this name. If so, *ret_problem receives the reason why
+ * it is not served, or "" if it is served. */
 bool tt_kinds_defined(const struct tt_kinds *kinds, struct tt_str name, const char **ret_problem);
 
-/* Returns the kind of a resource, borrowed from the snapshot, or NULL. */
+/* Returns the kind served under this API group, version and plural resource name, borrowed from the
+ * snapshot, or NULL if there is none. */
 const struct tt_kind *tt_kinds_resource(const struct tt_kinds *kinds, struct tt_str group,
                                         struct tt_str version, struct tt_str plural);
 /* Returns the kind for an object's apiVersion ("v1", "apps/v1") and kind, or NULL. */
 const struct tt_kind *tt_kinds_kind(const struct tt_kinds *kinds, struct tt_str api_version,
                                     struct tt_str kind);
-/* Returns a shared type by its full name ("io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"). */
+/* Returns the schema type with this full name, such as
+ * "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions", or NULL if there is none. */
 const struct tt_type *tt_kinds_type(const struct tt_kinds *kinds, struct tt_str name);
 size_t tt_kinds_count(const struct tt_kinds *kinds);
 /* Returns the kind at `index`. Kinds are ordered by group, version and plural. */

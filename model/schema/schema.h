@@ -126,7 +126,7 @@ struct tt_kind {
     /* The same objects are also served as another version. Iterations over all objects skip this
      * kind. */
     bool is_other_version;
-    /* For custom resources: spec.conversion.webhook (versions.h), or NULL if versions differ only
+    /* For custom resources: spec.conversion.webhook (conversion.h), or NULL if versions differ only
      * in apiVersion. siblings lists all served versions. */
     yyjson_mut_val *conversion;
     const struct tt_kind *const *siblings; /* includes this kind */
@@ -151,8 +151,9 @@ enum tt_name_rule {
     TT_NAME_PATH_SEGMENT
 };
 
-/* tt_type_field and tt_kind_subresource return NULL if the name is unknown. */
+/* Returns the field of an object type with this JSON name, or NULL if there is none. */
 const struct tt_field *tt_type_field(const struct tt_type *type, struct tt_str name);
+/* Returns the kind's subresource with this name, such as "status", or NULL if there is none. */
 const struct tt_subresource *tt_kind_subresource(const struct tt_kind *kind, struct tt_str name);
 bool tt_kind_has_field_selector(const struct tt_kind *kind, struct tt_str path);
 bool tt_kind_has_verb(const struct tt_kind *kind, struct tt_str verb);

@@ -8,7 +8,8 @@
 
 #include "base/str.h"
 
-/* Hashes every byte, eight at a time, so that similar user-defined names do not collide. */
+/* Returns the hash of a field name for a type's field lookup table. Hashes every byte, eight at a
+ * time, so that similar user-defined names do not collide. */
 static inline uint32_t kinds_field_hash(struct tt_str name)
 {
     uint64_t first = 0, last = 0;

@@ -31,9 +31,12 @@ struct tt_rule {
     /* Validates an update against the stored object. For root types only. */
     void (*check_update)(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old);
 };
-const struct tt_rule *kinds_rule(struct tt_str name); /* NULL if unknown */
+/* Returns the defaulting and validation rule that schemas refer to by `name`, or NULL if it is
+ * unknown. */
+const struct tt_rule *kinds_rule(struct tt_str name);
 
-/* Adds a cause at path.name, or at `path` if `name` is empty. */
+/* Adds a validation error with a printf-style message to ctx->causes, for the field `name` below
+ * `path`, or for `path` itself if `name` is empty. */
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,
                 const char *name, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Formats a value for a message: strings quoted, others as JSON, truncated to 128 characters. */
@@ -44,14 +47,16 @@ const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val);
 void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
                            const struct tt_field_path *path);
 
-/* Validates a webhook's parent.clientConfig. */
+/* Validates a webhook's clientConfig (exactly one of url and service, correctly formed) and adds
+ * errors to ctx->causes. `parent` is the path of the object that contains clientConfig. */
 void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
                        const struct tt_field_path *parent);
 
 /* Validates an update of a pod's ephemeral containers: new ones need unique names and may only use
  * the fields allowed for debugging; existing ones are immutable. */
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
-/* Warns about fractional bytes in a container's resources, which are at `path`. */
+/* Adds a warning to `issues` for each byte quantity in a container's `resources` that is not a
+ * whole number. `path` is the field path of `resources`. */
 void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                         const struct tt_field_path *path);
 

@@ -60,41 +60,50 @@ struct tt_stack_world {
     /* Planned objects outside the Stack; borrowed; may be NULL. */
     struct tt_planned_state *planned_state;
 };
+/* Compares a Stack resource's desired object with the stored one, and stores the required change
+ * (create, update, replace, ...) in *ret_change. */
 int tt_stack_change_find(const struct tt_stack_world *world,
                          const struct tt_stack_resource *resource,
                          struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;
-/* Computes the change for reporting only. For an existing Stack, the cost is proportional to the
- * edit. A trimmed change has `old` and must not be written. */
+/* Computes the change that a resource needs, like tt_stack_change_find but for reporting only. If
+ * its object is an existing Stack, that Stack's unchanged resources are omitted ("trimmed"), so the
+ * cost is proportional to the edit. A trimmed change has `old` and must not be written. */
 int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
                                  const struct tt_stack_resource *resource,
                                  struct tt_stack_change *ret_change,
                                  struct tt_err *err) TT_MUST_USE;
-/* Reports whether a trimmed change must be recomputed with all resources, because an error needs
- * its index in the full list or the full Stack may be too large. */
+/* Reports whether a change that was computed without a Stack's unchanged resources must be
+ * recomputed with all of them, because an error needs its index in the full list or the full Stack
+ * may be too large. */
 bool tt_stack_change_needs_full(const struct tt_stack_change *change);
-/* Turns an UPDATE with unknown values into a REPLACE if an immutable field differs or is unknown.
- * For plans. */
+/* Refines a planned UPDATE that has values known only after apply: turns it into a REPLACE if an
+ * immutable field differs or is unknown. Leaves other changes as they are. */
 int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_err *err) TT_MUST_USE;
-bool tt_stack_change_writes(const struct tt_stack_change *change); /* `desired` is to be written */
+/* Reports whether applying the change writes change->desired to the store, which is true for a
+ * create, update or replace. */
+bool tt_stack_change_writes(const struct tt_stack_change *change);
 /* Sets is_drift on a CREATE if the object was deleted externally. `was_ready` means that the Stack
  * has been ready with this spec; during a rollout or rollback, missing objects are not drift and
  * are always created. */
 int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready,
                                   struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
-/* Returns TT_EFORBIDDEN if world->may_read denies access to the object. */
+/* Checks through the callback world->may_read that the user may read the object `ref`. Returns
+ * TT_EFORBIDDEN if not, and TT_OK if the user may or there is no callback. */
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err) TT_MUST_USE;
-/* Returns the stored item, or NULL. */
+/* Returns the store entry of the object `ref` in the store snapshot world->version, or NULL if it
+ * does not exist. */
 const struct tt_item *tt_world_item(const struct tt_stack_world *world,
                                     const struct tt_object_ref *ref);
-/* Reads and parses the stored object. *ret_item and *ret_root are NULL if it does not exist. */
+/* Reads the object `ref` from the store snapshot world->version. *ret_item receives its store entry
+ * and *ret_root its parsed JSON; both are NULL if it does not exist. */
 int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                  const struct tt_item **ret_item, yyjson_val **ret_root,
                  struct tt_err *err) TT_MUST_USE;
-/* Evaluates spec.outputs, omitting unknown values. *ret_outputs is NULL if there are no outputs. If
- * one is invalid, it is omitted and *ret_why (in the arena) explains why; otherwise *ret_why is
- * NULL. */
+/* Resolves the references in a Stack's spec.outputs into *ret_outputs, omitting values that are not
+ * known yet. *ret_outputs is NULL if there are no outputs. If one is invalid, it is omitted and
+ * *ret_why (in the arena) explains why; otherwise *ret_why is NULL. */
 int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yyjson_mut_doc *doc,
                      yyjson_mut_val **ret_outputs, const char **ret_why,
                      struct tt_err *err) TT_MUST_USE;

@@ -19,8 +19,9 @@ struct tt_dependency_cache {
     struct tt_dependency *needs;  /* by resource index */
     size_t size;                  /* cached bytes */
 };
-/* Initializes the cache. Resources that the Stack's `outputs` (may be NULL) refer to are needed
- * until the end. */
+/* Initializes a cache of the stored objects that a Stack's resources refer to during a plan. Those
+ * that the Stack's `outputs` (may be NULL) refer to are kept until the end. Returns false if the
+ * arena is full. */
 bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph,
                               yyjson_val *outputs, struct tt_arena *arena) TT_MUST_USE;
 void tt_dependency_cache_fini(struct tt_dependency_cache *cache);
@@ -31,8 +32,9 @@ bool tt_dependency_is_needed(const struct tt_dependency_cache *cache,
  * cached. */
 struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache,
                                            const struct tt_stack_resource *resource);
-/* Marks the resource as planned; call it in graph order. `unchanged` is its stored object if the
- * plan does not change it, otherwise NULL. */
+/* Marks the resource as planned and evicts the cached objects that no remaining resource needs;
+ * call it in dependency order. `unchanged` is the resource's stored object, to be cached, if the
+ * plan does not change it; otherwise NULL. */
 void tt_dependency_cache_done(struct tt_dependency_cache *cache,
                               const struct tt_stack_resource *resource, yyjson_val *unchanged);
 

@@ -24,9 +24,9 @@ struct tt_diff {
     size_t count;                           /* result: differing fields, listed or not */
     char more_hash[TT_DIFF_HASH_TEXT_SIZE]; /* result: hash of the unlisted fields, or "" */
 };
-/* Appends {"path", "before", "after"} to `list`, which belongs to `doc`, for each differing field.
- * "unknown" replaces "after" for a value known after apply, and "isSecret" replaces both for a
- * hidden value. */
+/* Compares diff->before with diff->after, and appends {"path", "before", "after"} to `list`, which
+ * belongs to `doc`, for each differing field. "unknown" replaces "after" for a value known after
+ * apply, and "isSecret" replaces both for a hidden value. */
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list,
             struct tt_err *err) TT_MUST_USE;
 

@@ -18,14 +18,16 @@ struct tt_stack_edit {
     yyjson_val *outputs;          /* of the new spec; may be NULL */
 };
 
-/* Removes the unchanged resources from `desired`, and sets *ret_old to `stored` without them. One
- * of them is kept in both; its name is *ret_kept. Does nothing if that would hide a difference:
- * when resources were reordered or either list is empty. */
+/* Removes the unchanged items of spec.resources from the Stack `desired`, to make comparing
+ * cheaper, and sets *ret_old to the Stack `stored` without them. One of them is kept in both; its
+ * name is *ret_kept. Does nothing if that would hide a difference: when resources were reordered or
+ * either list is empty. */
 int tt_edit_trim(const struct tt_object *desired, yyjson_val *stored, struct tt_object *ret_old,
                  struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
-/* Returns, for tt_graph_check, which objects of `after` are new or changed since `before`. `stack`
- * and `before` are both full or both trimmed; `after` is full. The result is in the arena, or NULL
- * if it cannot be determined. */
+/* Returns one flag per resource of the graph `after`, true if its object is new or changed since
+ * the graph `before`, for tt_graph_check. The edited `stack` and `before` either both include or
+ * both omit the unchanged resources; `after` has all. The array is in the arena, or NULL if it
+ * cannot be determined. */
 const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
                          const struct tt_graph *after, struct tt_arena *arena) TT_MUST_USE;
 

@@ -58,7 +58,8 @@ struct tt_graph_source {
 };
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
-/* Validates the objects and outputs. `is_edited`, by resource index, is false for objects that were
+/* Validates the objects and outputs of a Stack, adds each error to `issues`, and returns
+ * TT_EINVALID if there are any. `is_edited`, by resource index, is false for objects that were
  * already validated in their current form; those are skipped unless their inputs may have changed.
  * NULL validates all. */
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
@@ -69,25 +70,29 @@ const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, stru
 const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
                                                      const struct tt_object_ref *ref);
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b);
-/* Returns the object's name in the spec, without a successor's suffix. */
+/* Returns the name of the resource's object as written in the Stack's spec, without the suffix
+ * ("-2") that a create-before-delete replacement adds. */
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource);
 /* Returns the next successor name after resource->ref (web, web-2, web-3, ...), for a replacement
  * that is created first. The name is in the arena, or "" if that is full. */
 struct tt_str tt_graph_successor(const struct tt_graph *graph,
                                  const struct tt_stack_resource *resource, struct tt_arena *arena);
-/* tt_graph_bind points the resource at `ref` if its base name is still `first`, and otherwise at
- * the object in the spec. After binding all resources, call tt_graph_index to rebuild the index; it
- * returns TT_EINVALID if two resources are the same object. */
+/* Points the resource at the existing object `ref`, which may be a replacement such as "web-2", if
+ * the spec still gives that object's original name `first`; otherwise points it at the object named
+ * in the spec. Call tt_graph_index after binding all resources. */
 void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref,
                    struct tt_str first);
+/* Rebuilds the graph's lookup index after tt_graph_bind calls. Returns TT_EINVALID if two resources
+ * are the same object. */
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err) TT_MUST_USE;
 /* Returns the kind named by a word such as "secret", "secrets" or "Secret", or NULL if it is
  * unknown or ambiguous. */
 const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word);
 bool tt_kind_is_stack(const struct tt_kind *kind);
-bool tt_kind_holds_secrets(const struct tt_kind *kind); /* its objects are Secrets */
-/* Returns TT_EINVALID with the first issue and the number of further ones, or TT_OK if there are
- * none. */
+/* Reports whether `kind` is the core Secret kind. */
+bool tt_kind_holds_secrets(const struct tt_kind *kind);
+/* Converts validation issues to an error: returns TT_EINVALID with the first issue and the number
+ * of further ones in `err`, or TT_OK if there are none. */
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err);
 
 /* The callback of tt_references_each, which visits the references that this Stack interpolates. In

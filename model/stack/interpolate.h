@@ -29,11 +29,13 @@ struct tt_interpolate {
      * resolved, and become placeholders of the right type. */
     struct tt_issues *issues;
 };
-/* Interpolates `val`, which is an object of `kind`, or any value if `kind` is NULL. */
+/* Stores in *ret_val a copy of `val` with its ${...} references replaced by their values. `val` is
+ * an object of `kind`, or any value if `kind` is NULL. `path` locates it in error messages. */
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
                    const struct tt_field_path *path, yyjson_mut_val **ret_val,
                    struct tt_err *err) TT_MUST_USE;
-/* Interpolates a resource's object and sets its name and namespace. */
+/* Stores in *ret_object the desired object of a Stack resource, with its ${...} references replaced
+ * by their values and its name and namespace set. */
 int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
                             const struct tt_field_path *path, yyjson_mut_val **ret_object,
                             struct tt_err *err) TT_MUST_USE;

@@ -54,29 +54,36 @@ struct tt_listed {
     uint64_t settled_at;          /* revision at which all rows were current; 0: unknown */
     const bool *is_edited;        /* since settled_at, by resource index; borrowed */
 };
-/* Reads the entries whose objects are not in `listed`, or all entries if `listed` is NULL. */
+/* Reads the Stack's inventory entries (its records of managed objects) whose objects are no longer
+ * in the spec `listed`, or all entries if `listed` is NULL. */
 int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
                           const struct tt_stack_id *stack, const struct tt_listed *listed,
                           struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;
-/* Appends the key prefix of the Stack's rows. A row's key is the prefix plus the resource name. */
+/* Appends the store key prefix of the Stack's inventory entries. An entry's key is the prefix plus
+ * the resource name. */
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);
-/* Reads one resource's entry. ret_entry->item is NULL if there is none. */
+/* Reads the inventory entry that records which object the Stack's resource `name` manages.
+ * ret_entry->item is NULL if there is none. */
 int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
                      const struct tt_stack_id *stack, struct tt_str name,
                      struct tt_inventory_entry *ret_entry, struct tt_err *err) TT_MUST_USE;
-/* Binds CreateFirst and protected resources to the objects in their rows, which may be successors;
- * using the base name would replace such an object. Names are allocated in the arena. */
+/* Points the graph's CreateFirst and protected resources at the objects recorded in the Stack's
+ * inventory. These may be replacements such as "web-2", which using the name in the spec would
+ * replace again. Names are allocated in the arena. */
 int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_graph *graph,
                       struct tt_err *err) TT_MUST_USE;
-/* Appends the ID and the JSON of the resource's row. `flags` holds enum tt_inventory_flag bits. */
+/* Serializes the inventory entry that records a Stack resource's object: appends its ID to `id` and
+ * its JSON to `json`. `flags` holds enum tt_inventory_flag bits. */
 void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
                         const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
                         struct tt_buf *json);
 /* Returns the owning Stack from the object's annotation, as "<namespace>/<name>", or "". */
 struct tt_str tt_stack_mark(yyjson_val *object);
-/* Reports whether the Stack has the TT_STACK_ROLLBACK annotation. */
+/* Reports whether a nested Stack has the TT_STACK_ROLLBACK annotation, which means that its parent
+ * is rolling back. */
 bool tt_stack_is_rolling_back(yyjson_val *stack);
+/* Reports whether the object's annotation names `stack` as its owning Stack. */
 bool tt_is_marked_by(yyjson_val *object, const struct tt_stack_id *stack);
 
 #endif

@@ -43,10 +43,12 @@ struct tt_plan_line {
 };
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err) TT_MUST_USE;
-/* Adds the line for a change, including its field diff. */
+/* Adds an entry for one resource's change, including its field diff, to the plan's list of
+ * changes. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
                               const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
-/* Returns the complete plan in *ret_plan. */
+/* Assembles the plan document, {"summary": counts by action, "changes": [...]}, in *ret_plan.
+ * Returns TT_ETOOLARGE if the arena is full. */
 int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -26,7 +26,8 @@ int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_
 int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref,
                          struct tt_arena *arena, yyjson_val **ret_root,
                          struct tt_err *err) TT_MUST_USE;
-/* Reports whether the object was looked up before the plan changed it. */
+/* Reports whether an earlier tt_planned_state_get for the object found no planned state, meaning
+ * that the object was looked up before the plan changed it. */
 bool tt_planned_state_was_missed(const struct tt_planned_state *state,
                                  const struct tt_object_ref *ref);
 

@@ -23,9 +23,11 @@ enum tt_segment {
     TT_SEGMENT_REFERENCE, /* the text between the braces */
     TT_SEGMENT_OPEN,      /* an unterminated reference */
 };
-/* Removes the next segment from *rest and returns its type. */
+/* Splits the next segment, literal text or a ${...} reference, off *rest into *ret_segment, and
+ * returns its type. Returns TT_SEGMENT_END if *rest is empty. */
 enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment);
-/* Reports whether the text is exactly one reference, in which case the value keeps its type. */
+/* Reports whether `text` is exactly one ${...} reference, in which case the referenced value keeps
+ * its type. *ret_reference receives the text between the braces. */
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);
 
 enum tt_reference_kind { TT_REFERENCE_RESOURCE, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };
@@ -35,12 +37,15 @@ struct tt_reference {
     struct tt_str name; /* of the resource, parameter or object */
     struct tt_str path; /* may be empty for parameters */
 };
-/* Parses the text between the braces. Returns false if it is malformed. */
+/* Parses the text between the braces of a Stack's ${...} reference, such as "db.status.address",
+ * into *ret_reference. Returns false if it is malformed. */
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);
 
-/* Removes the first member from a path. Returns false at the end or if the path is malformed. */
+/* Splits the first member name or list index off a field path, such as "status.conditions[0]", into
+ * *ret_member. Returns false at the end or if the path is malformed. */
 bool tt_path_next(struct tt_str *path, struct tt_str *ret_member);
-/* Returns the value at `path`, or NULL if it is absent or null. */
+/* Returns the JSON value at a field path below `root`, such as "status.conditions[0].type", or NULL
+ * if it is absent or null. */
 yyjson_val *tt_path_value(yyjson_val *root, struct tt_str path);
 /* Returns the type at `path`, or NULL if there is no such field. Everything below TT_TYPE_ANY has
  * that type. */

@@ -25,18 +25,21 @@ struct tt_retention_edit {
     bool is_by_user;               /* a user's edit cannot remove protected resources */
     const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
-/* Writes the retention annotation to `object`, the Stack after the edit. `old` is the Stack before
- * it and may be the same object. */
+/* Records the retain and protect settings of the resources that an edit removes from a Stack, in an
+ * annotation on `object`, the Stack after the edit. `old` is the Stack before it and may be the
+ * same object. Returns TT_EFORBIDDEN if a user's edit removes a protected resource. */
 int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
                         struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Copies the annotation from `old`, for an edit that does not change the spec. */
+/* Copies the TT_STACK_RETAINED annotation (retain and protect settings of removed resources) from
+ * the Stack `old` to `object`, for an edit that does not change the spec. */
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                       struct tt_err *err) TT_MUST_USE;
-/* Writes the retention annotation to a Stack that is about to be deleted, based on its spec. Does
- * nothing for an invalid spec, which has created no objects. */
+/* Records the retain and protect settings of a Stack's resources in an annotation on the Stack
+ * before it is deleted. Does nothing for an invalid spec, which has created no objects. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
-/* Applies the Stack's retention annotation to the inventory entry. */
+/* Sets entry->is_retained and entry->is_protected if the Stack's TT_STACK_RETAINED annotation
+ * records those settings for the entry's object. */
 void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry);
 
 #endif

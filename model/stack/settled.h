@@ -17,9 +17,12 @@
 
 /* ---- for the Stack controller ---- */
 
-void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id); /* appends the row's ID */
-/* Reports whether enough objects have changed to justify rewriting the row, and if so appends its
- * JSON. The Stack (`item`, `root`) must be settled in the world's version. */
+/* Appends to `id` the ID of the store record that holds the revision at which the Stack was last
+ * fully reconciled. */
+void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id);
+/* Reports whether enough objects have changed to justify updating the record of the revision at
+ * which the Stack was last fully reconciled, and if so appends the new record to `json`. The Stack
+ * (`item`, `root`) must be fully reconciled in the store snapshot world->version. */
 bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *item,
                       yyjson_val *root, struct tt_buf *json);
 
@@ -31,14 +34,18 @@ struct tt_settled {
     bool *is_edited;            /* by resource index: its spec has changed since */
     bool *is_stable;            /* by resource index: references to it are unchanged */
 };
-/* Initializes `settled` from the Stack's own change and its planned graph. */
+/* Initializes `settled`, which lets a plan skip unchanged resources, with the revision at which the
+ * Stack was last fully reconciled and the resources edited since. `change` is the change to the
+ * Stack object itself, and `graph` its planned graph. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_stack_change *change, const struct tt_graph *graph);
-/* tt_settled_find returns true if the resource is still settled, and sets *ret_change to
- * TT_STACK_UNCHANGED without `stored`. Call it in graph order, and pass each resource's change to
- * tt_settled_record. */
+/* Reports whether a plan can skip the resource because neither it nor its dependencies have changed
+ * since the Stack was last fully reconciled. If so, sets *ret_change to TT_STACK_UNCHANGED without
+ * `stored`. Call it in dependency order, and pass each resource's change to tt_settled_record. */
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_stack_resource *resource, struct tt_stack_change *ret_change);
+/* Records whether the resource of a planned `change` is unchanged, so that tt_settled_find can
+ * decide whether to skip its dependents. */
 void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
                        const struct tt_stack_change *change);
 

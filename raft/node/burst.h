@@ -19,11 +19,12 @@ struct burst {
     uint64_t sampled_size; /* log size at the last sample */
     bool is_active;        /* the last sample found a burst */
 };
-/* Samples the log's growth, at most once a second; call it frequently. `log_size` is the bytes
- * logged since the last snapshot. */
+/* Samples the Raft log's growth rate to detect a burst of writes. Call it frequently; it samples at
+ * most once a second. `log_size` is the bytes logged since the last snapshot. */
 void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size);
-/* Reports whether a due snapshot should wait for the burst to end. `due_size` is the snapshot
- * threshold and `disk_free` the space left for further growth, both in bytes. */
+/* Reports whether a due snapshot should wait for the current burst of writes to end. `log_size` is
+ * the log's growth since the last snapshot, `due_size` the snapshot threshold and `disk_free` the
+ * space left for further growth, all in bytes. */
 bool burst_defers_snapshot(const struct burst *burst, uint64_t log_size, uint64_t due_size,
                            uint64_t disk_free);
 

@@ -32,17 +32,20 @@ struct forwarded {
 };
 
 void forwarded_init(struct forwarded *forwarded);
-/* Adds an attempt. `term` must not decrease between calls. */
+/* Starts tracking `attempt`, a proposal that was forwarded to the leader of `term` under the ID
+ * `request`. `term` must not decrease between calls. */
 void forwarded_add(struct forwarded *forwarded, struct attempt *attempt, uint64_t request,
                    uint64_t term);
-/* Removes and returns the attempt for `request`, or returns NULL if there is none. */
+/* Stops tracking the proposal that was forwarded to the leader under the ID `request`, and returns
+ * it. Returns NULL if there is none. */
 struct attempt *forwarded_take(struct forwarded *forwarded, uint64_t request);
-/* Removes and returns the oldest attempt with a term below `term`, or NULL if there is none. Call
- * it before applying a committed entry of `term`. The attempt is certainly lost, unless it is
- * `hidden`, in which case its outcome is unknown. */
+/* Removes and returns the oldest proposal that was forwarded to a leader of a term below `term`, or
+ * NULL if there is none. Call it before applying a committed entry of `term`. The proposal can
+ * never commit, unless it is `hidden` (possibly inside an installed snapshot), in which case its
+ * outcome is unknown. */
 struct attempt *forwarded_settled(struct forwarded *forwarded, uint64_t term);
-/* Marks the attempts up to `term` as hidden, after a snapshot whose last entry has that term was
- * installed. */
+/* Marks the proposals forwarded in terms up to `term` as `hidden`: they may be inside the snapshot
+ * that was just installed, whose last entry has that term, so their outcome is unknown. */
 void forwarded_hide(struct forwarded *forwarded, uint64_t term);
 
 #endif

@@ -26,14 +26,17 @@ struct tt_marks {
     struct tt_mark list[TT_MARKS_MAX]; /* unordered */
 };
 
-/* Returns the watermark of a member, or NULL if none was recorded. */
+/* Returns the highest term, vote and committed log position that a member has reported, or NULL if
+ * none was recorded. */
 const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t member_id);
-/* Raises a member's watermark; never lowers it. If the table is full, evicts an entry for which
- * `is_member` returns false. */
+/* Records the term, vote and committed log position that a member reported in `mark`, keeping any
+ * higher recorded values. If the table is full, evicts an entry for which `is_member` returns
+ * false. */
 void tt_marks_raise(struct tt_marks *marks, const struct tt_mark *mark,
                     bool (*is_member)(const void *ctx, uint64_t member_id), const void *ctx);
-/* Loads the watermarks from the member directory `dir`. Yields none if the file is missing or
- * belongs to another cluster ID (member IDs restart after a recovery). */
+/* Loads each peer's highest reported term, vote and committed log position from the member
+ * directory `dir`. *ret_marks is empty if the file is missing or belongs to another cluster ID
+ * (member IDs restart after a recovery). */
 int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                   struct tt_marks *ret_marks, struct tt_err *err) TT_MUST_USE;
 int tt_marks_save(const struct tt_disk *disk, const char *dir, const char *cluster_id,

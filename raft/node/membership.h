@@ -32,7 +32,8 @@ struct tt_membership {
 
 int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes **ret,
                          struct tt_err *err) TT_MUST_USE;
-/* Decodes and fully validates a configuration, because libraft's decoder trusts its input. */
+/* Decodes a Raft configuration (the list of members) into *ret and fully validates it, because
+ * libraft's decoder trusts its input. */
 int tt_membership_decode(struct tt_str bytes, struct tt_membership *ret,
                          struct tt_err *err) TT_MUST_USE;
 /* Splits the payload of a RAFT_CHANGE entry into the configuration and the command that follows its
@@ -55,10 +56,13 @@ bool tt_membership_sole_voter(const struct tt_membership *membership, uint64_t i
 bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_t index,
                                   uint64_t id);
 
-/* tt_membership_add adds a spare, whose name must be valid in a certificate and whose address must
- * be usable by peers. tt_membership_promote advances a member by one step, to `role`. */
+/* Adds the server `spare` to the configuration as a non-voter. Its name must be valid in a
+ * certificate and its address usable by peers. Returns TT_EEXISTS if its ID, name or address is in
+ * use. */
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err) TT_MUST_USE;
+/* Promotes member `id` by one step, to `role`: from spare to standby, or from standby to voter.
+ * Returns TT_ECONFLICT for any other change and TT_ENOTFOUND for an unknown ID. */
 int tt_membership_promote(struct tt_membership *membership, uint64_t id, enum tt_member_role role,
                           struct tt_err *err) TT_MUST_USE;
 /* Removes a member. `reachable_voters` is the number of remaining voters that are reachable; it

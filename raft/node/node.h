@@ -159,13 +159,13 @@ TT_DEFINE_AUTO(tt_node)
  * ones. The caller then stops the log queue and frees the node. */
 void tt_node_stop(struct tt_node *node);
 
-/* Starts the node; this must be the first input. Returns TT_ECORRUPT if the log and the snapshot
- * are inconsistent. */
+/* Starts Raft from the persisted state `disk`; call it before any other input. Returns TT_ECORRUPT
+ * if the log and the snapshot are inconsistent. */
 int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk,
                   struct tt_err *err) TT_MUST_USE;
-/* Sets the peers' watermarks, as persisted by a previous run. Call it before tt_node_start. */
+/* Restores each peer's highest reported term, vote and commit index, before tt_node_start. */
 void tt_node_set_marks(struct tt_node *node, const struct tt_marks *marks);
-/* Borrowed; the caller persists them. */
+/* Returns each peer's highest reported term, vote and commit index (borrowed), to persist. */
 const struct tt_marks *tt_node_marks(const struct tt_node *node);
 void tt_node_tick(struct tt_node *node);
 /* Sets the peers to accept until a member reports a newer configuration. `members` is the
@@ -188,13 +188,13 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
 /* Handles an authenticated member's report that the configuration committed at `index` excludes
  * this server. Ignores the report if a newer known configuration includes it. */
 void tt_node_report_removed(struct tt_node *node, uint64_t index);
-/* Call about once a second (rule 8). */
+/* Records the free disk space, which limits writes when low (rule 8). Call it once a second. */
 void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes);
 /* Returns the voter to transfer leadership to because this server is low on disk space, or 0. */
 uint64_t tt_node_successor(const struct tt_node *node);
 
-/* tt_node_propose, tt_node_read and tt_node_change submit an op. Every op completes through
- * tt_node_io, even a rejected one (TT_EBUSY, TT_ECLOSED). */
+/* Submits a command for replication. As with tt_node_read and tt_node_change, the op always
+ * completes through tt_node_io, even if it is rejected (TT_EBUSY, TT_ECLOSED). */
 void tt_node_propose(struct tt_node *node, struct tt_propose_op *op);
 void tt_node_read(struct tt_node *node, struct tt_read_op *op);
 void tt_node_change(struct tt_node *node, struct tt_change_op *op);
@@ -202,13 +202,15 @@ void tt_node_change(struct tt_node *node, struct tt_change_op *op);
  * is cheap when idle. */
 void tt_node_turn(struct tt_node *node);
 
-/* Completes tt_node_snapshots.take. In all snapshot completions, `code` is 0 or a TT_E* code. */
+/* Reports to the node that the snapshot it requested (tt_node_snapshots.take) has been written. In
+ * all snapshot completions, `code` is 0 or a TT_E* code. */
 void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot *meta, int code);
-/* Completes tt_node_snapshots.read. Takes the reference on `chunk`, which is NULL if the read
- * failed. */
+/* Gives the node the snapshot chunk that it requested for a peer (tt_node_snapshots.read). Takes
+ * the reference on `chunk`, which is NULL if the read failed. */
 void tt_node_snapshot_chunk(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
                             struct tt_bytes *chunk);
-/* Completes tt_node_snapshots.stage. `offset` is the end of the staged chunk. */
+/* Reports to the node that a received snapshot chunk, ending at `offset`, has been written to disk
+ * (tt_node_snapshots.stage). `code` is 0 or a TT_E* code. */
 void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offset, int code);
 void tt_node_snapshot_installed(struct tt_node *node, uint64_t index, int code);
 

@@ -9,10 +9,11 @@
 
 #include "raft/node/node.h"
 
-/* Loads the hard state and the entries of `wal`. Copies `snapshot`, whose index is 0 if there is
- * none. */
+/* Loads the Raft term, vote and log entries from `wal` into *ret, for starting a node. Copies
+ * `snapshot`, whose index is 0 if there is none. */
 int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
                  struct tt_node_disk *ret, struct tt_err *err) TT_MUST_USE;
-void tt_node_load_fini(struct tt_node_disk *disk); /* accepts a zeroed struct */
+/* Frees the loaded entries. Accepts a zeroed struct. */
+void tt_node_load_fini(struct tt_node_disk *disk);
 
 #endif

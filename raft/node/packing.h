@@ -18,12 +18,13 @@ struct packed_command {
     uint64_t request;      /* that member's request ID */
 };
 
-size_t packing_size(const struct packed_command *packed); /* encoded size, in bytes */
-/* Writes `packed` at `to`, which must have space for packing_size bytes. Returns a pointer to the
- * command's own bytes, which come last. */
+/* Returns the bytes that the command `packed` takes in a Raft entry, including its header. */
+size_t packing_size(const struct packed_command *packed);
+/* Writes a command and its header into a Raft entry's payload at `to`, which must have space for
+ * packing_size bytes. Returns a pointer to the command's own bytes, which follow the header. */
 uint8_t *packing_put(uint8_t *to, const struct packed_command *packed);
-/* Consumes one command from the front of *rest. Returns 1 on success, 0 at the end, or
- * TT_ECORRUPT. */
+/* Consumes the next command from *rest, the unread part of a Raft entry's payload, into *ret.
+ * Returns 1 on success, 0 at the end, or TT_ECORRUPT. */
 int packing_next(struct tt_str *rest, struct packed_command *ret) TT_MUST_USE;
 
 #endif

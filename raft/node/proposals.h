@@ -69,17 +69,22 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 const Tt__Peer__Forward *forward,
                                 struct peer_attachment *attachment);
 void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply *reply);
-/* Submits or forwards the queued commands that can proceed, and expires overdue ones. */
+/* Appends the queued commands that can proceed to the log, or forwards them to the leader, and
+ * times out overdue ones. */
 void proposals_turn(struct tt_node *node);
-/* Returns the local batch for the entry at (index, term), or NULL. Call it before applying the
- * entry. Requeues the commands that can no longer commit. */
+/* Returns the batch of commands that this server proposed in the log entry at (index, term), or
+ * NULL if there is none. Call it before applying the entry. Requeues the commands that can no
+ * longer commit. */
 struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_batch_done(struct tt_node *node, struct proposal_batch *batch);
 /* Records that a command forwarded by this server was applied in the entry at `index`. */
 void proposals_forwarded_applied(struct tt_node *node, uint64_t request, uint64_t index,
                                  const struct tt_apply_result *result);
-void proposals_published(struct tt_node *node); /* call once applied_index is visible to readers */
-/* Handles an installed snapshot, whose last entry is (index, term). */
+/* Completes the proposals whose results are published. Call it once applied_index is visible to
+ * readers. */
+void proposals_published(struct tt_node *node);
+/* Resolves pending proposals after a snapshot that ends at (index, term) was installed. Those that
+ * may be inside it complete with TT_ETIMEOUT, because their outcome is unknown. */
 void proposals_installed(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_leadership_lost(struct tt_node *node);
 void proposals_stop(struct tt_node *node);

@@ -55,6 +55,8 @@ void read_index_reply(struct tt_node *node, const Tt__Peer__ReadIndexReply *repl
 void read_index_probe(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadProbe *probe);
 void read_index_ack(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadProbeReply *ack);
 void read_index_turn(struct tt_node *node);
+/* Completes the pending linearizable reads whose required log index is now applied and visible to
+ * readers. */
 void read_index_published(struct tt_node *node);
 void read_index_leadership_lost(struct tt_node *node);
 void read_index_stop(struct tt_node *node);

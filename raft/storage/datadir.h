@@ -33,11 +33,12 @@ struct tt_datadir_identity {
 };
 
 struct tt_datadir;
-/* Opens the directory, creating it if needed, takes the lock and removes the leftovers of an
- * interrupted bootstrap. Pass lock = false for a simulated disk. */
+/* Opens the server's data directory `dir`, creating it if needed, locks it and removes the
+ * leftovers of an interrupted bootstrap. Pass lock = false for a simulated disk. */
 int tt_datadir_open(const struct tt_disk *disk, const char *dir, bool lock, struct tt_datadir **ret,
                     struct tt_err *err) TT_MUST_USE;
-void tt_datadir_free(struct tt_datadir *datadir); /* releases the lock; accepts NULL */
+/* Releases the lock and frees the struct. Accepts NULL. */
+void tt_datadir_free(struct tt_datadir *datadir);
 TT_DEFINE_AUTO(tt_datadir)
 bool tt_datadir_has_member(const struct tt_datadir *datadir);
 /* A new member and the initial entries of its log (none for a joining server). */
@@ -52,18 +53,23 @@ int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_boo
                          struct tt_err *err) TT_MUST_USE;
 int tt_datadir_identity(const struct tt_datadir *datadir, struct tt_datadir_identity *ret,
                         struct tt_err *err) TT_MUST_USE;
-/* Replaces the identity of the existing member. Recovery uses it to assign a new cluster ID. */
+/* Replaces the member identity stored in the data directory. Recovery uses it to assign a new
+ * cluster ID. */
 int tt_datadir_set_identity(struct tt_datadir *datadir, const struct tt_datadir_identity *identity,
                             struct tt_err *err) TT_MUST_USE;
-const char *tt_datadir_member_dir(const struct tt_datadir *datadir);   /* borrowed */
-const char *tt_datadir_log_dir(const struct tt_datadir *datadir);      /* borrowed */
-const char *tt_datadir_snapshot_dir(const struct tt_datadir *datadir); /* borrowed */
-/* Moves `member` into quarantine and writes `reason` to a file in it. If `ret_path` is not NULL, it
- * receives the new path, which the caller frees with tt_free. No log or snapshot file may be
- * open. */
+/* Returns the borrowed path of the member directory. */
+const char *tt_datadir_member_dir(const struct tt_datadir *datadir);
+/* Returns the borrowed path of the log directory. */
+const char *tt_datadir_log_dir(const struct tt_datadir *datadir);
+/* Returns the borrowed path of the snapshot directory. */
+const char *tt_datadir_snapshot_dir(const struct tt_datadir *datadir);
+/* Moves the `member` subdirectory, which holds the Raft state, into quarantine so that it is no
+ * longer used, and writes `reason` to a file in it. If `ret_path` is not NULL, it receives the new
+ * path, which the caller frees with tt_free. No log or snapshot file may be open. */
 int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char **ret_path,
                           struct tt_err *err) TT_MUST_USE;
-/* Returns the free space of the directory's file system, for the disk reserve (rule 8). */
+/* Stores the free space of the data directory's file system in *ret_bytes. The node uses it to
+ * maintain its disk reserve (rule 8). */
 int tt_datadir_free_space(const struct tt_datadir *datadir, uint64_t *ret_bytes,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -86,8 +86,9 @@ int tt_disk_read(struct tt_disk_file *file, uint64_t offset, void *out, size_t s
 int tt_disk_write(struct tt_disk_file *file, uint64_t offset, const void *bytes, size_t size,
                   struct tt_err *err) TT_MUST_USE;
 int tt_disk_sync(struct tt_disk_file *file, struct tt_err *err) TT_MUST_USE;
-/* Writes the range back and waits, without making it durable (no metadata, no device flush). This
- * keeps a large file from building up dirty pages that would delay other syncs. */
+/* Writes the dirty pages of a file range to the device and waits, without making them durable (no
+ * metadata, no device flush). This keeps a large file from building up dirty pages that would delay
+ * other syncs. */
 int tt_disk_drain(struct tt_disk_file *file, uint64_t offset, uint64_t size,
                   struct tt_err *err) TT_MUST_USE;
 int tt_disk_size(struct tt_disk_file *file, uint64_t *ret_size, struct tt_err *err) TT_MUST_USE;

@@ -16,7 +16,8 @@
 
 struct tt_disk_memory;
 struct tt_disk_memory *tt_disk_memory_new(void);
-void tt_disk_memory_free(struct tt_disk_memory *memory); /* no file may be open */
+/* Frees the disk. No file may be open. */
+void tt_disk_memory_free(struct tt_disk_memory *memory);
 TT_DEFINE_AUTO(tt_disk_memory)
 const struct tt_disk *tt_disk_memory_disk(struct tt_disk_memory *memory);
 

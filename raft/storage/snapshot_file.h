@@ -45,15 +45,17 @@ void tt_snapshot_handle_encode(const struct tt_snapshot_handle *handle,
 int tt_snapshot_handle_decode(struct tt_str bytes, struct tt_snapshot_handle *ret,
                               struct tt_err *err) TT_MUST_USE;
 
-/* Writes a local snapshot. */
+/* A writer creates a local snapshot file. */
 struct tt_snapshot_file_writer;
 int tt_snapshot_file_create(const struct tt_disk *disk, const char *dir,
                             const struct tt_snapshot_meta *meta,
                             struct tt_snapshot_file_writer **ret, struct tt_err *err) TT_MUST_USE;
-/* The stream may be split anywhere. */
+/* Appends the next bytes of the serialized store to the snapshot file being written. The stream may
+ * be split anywhere. */
 int tt_snapshot_file_append(struct tt_snapshot_file_writer *writer, struct tt_str bytes,
                             struct tt_err *err) TT_MUST_USE;
-/* Finishes the file. On success it is durable under its final name. */
+/* Finishes the snapshot file and describes it in *ret. On success the file is durable under its
+ * final name. */
 int tt_snapshot_file_commit(struct tt_snapshot_file_writer *writer, struct tt_snapshot_handle *ret,
                             struct tt_err *err) TT_MUST_USE;
 /* Frees the writer, and removes the temporary file unless it was committed. */
@@ -84,15 +86,15 @@ int tt_snapshot_file_open(const struct tt_disk *disk, const char *dir, uint64_t 
                           struct tt_err *err) TT_MUST_USE;
 const struct tt_snapshot_meta *tt_snapshot_file_meta(const struct tt_snapshot_file *file);
 struct tt_snapshot_handle tt_snapshot_file_handle(const struct tt_snapshot_file *file);
-/* Returns the next chunk, borrowed until the next call. An empty chunk means that the file has
- * ended and is fully verified. */
+/* Reads the next chunk of the serialized store into *ret_chunk, borrowed until the next call. An
+ * empty chunk means that the file has ended and is fully verified. */
 int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chunk,
                           struct tt_err *err) TT_MUST_USE;
 /* Appends raw file bytes at `offset` to `out`, for a peer. Reads `size` bytes, capped at
  * TT_SNAPSHOT_RAW_SIZE_MAX; fewer only at the end of the file. */
 int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
                               struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
-/* Reads the whole file, then rewinds. */
+/* Verifies the checksums by reading the whole file, then rewinds it. */
 int tt_snapshot_file_verify(struct tt_snapshot_file *file, struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_file_free(struct tt_snapshot_file *file);
 TT_DEFINE_AUTO(tt_snapshot_file)

@@ -24,13 +24,15 @@ enum {
 };
 #define SNAPSHOT_MAGIC UINT64_C(0x746f68732d747574) /* "tut-shot" */
 
-/* Free with tt_free. */
+/* Returns the path of a snapshot file, which the caller frees with tt_free. */
 char *snapshot_path(const char *dir, uint64_t index, uint64_t term, const char *suffix);
-/* Decodes the header, without the configuration's bytes. Returns false if it is malformed. */
+/* Decodes a snapshot file's fixed header into *ret, and stores the size of the Raft configuration
+ * that follows it in *ret_configuration_size. Returns false if the header is malformed. */
 bool snapshot_header_decode(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_snapshot_meta *ret,
                             uint32_t *ret_configuration_size);
 bool snapshot_header_check(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_str configuration);
-EVP_MD_CTX *snapshot_hash_new(void); /* SHA-256 */
+/* Creates a SHA-256 context. */
+EVP_MD_CTX *snapshot_hash_new(void);
 void snapshot_hash_add(EVP_MD_CTX *hash, const void *bytes, size_t size);
 void snapshot_hash_end(EVP_MD_CTX *hash, uint8_t out[TT_SNAPSHOT_HASH_SIZE]);
 

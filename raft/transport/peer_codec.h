@@ -29,8 +29,10 @@ enum {
     PEER_TIMEOUT_MS_MAX = 3600 * 1000,
 };
 
-uint64_t peer_cluster_hash(const char *cluster_id); /* must stay stable: it is on the wire */
-/* Sets message->cluster and encodes the part of the frame that precedes the attachment. */
+/* Returns the hash of a cluster ID. The hash is sent to peers, so it must never change. */
+uint64_t peer_cluster_hash(const char *cluster_id);
+/* Sets message->cluster to the cluster ID hash `cluster` and returns the encoded message. In a
+ * frame, these bytes precede any attached payloads. */
 struct tt_bytes *peer_encode(uint64_t cluster, Tt__Peer__Message *message);
 /* The unread part of a received frame's attachment. */
 struct peer_attachment {
@@ -40,16 +42,16 @@ struct peer_attachment {
 int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **ret_message,
                 struct peer_attachment *ret_attachment, struct tt_err *err) TT_MUST_USE;
 void peer_message_free(Tt__Peer__Message *message); /* accepts NULL */
-/* Returns the next payload as a slice, for short-lived use: it keeps the whole frame in memory. */
+/* Consumes the next `size` bytes attached to a peer's message and returns them without copying. The
+ * result keeps the whole frame in memory, so it is for short-lived use. */
 struct tt_bytes *peer_payload_take(struct peer_attachment *attachment, size_t size);
-/* Returns the next payload for long-term use. Copies it if needed, so that it retains at most a few
- * times its own size. */
+/* Consumes the next `size` bytes attached to a peer's message and returns them for long-term use.
+ * Copies them if needed, so that the result retains at most a few times its own size. */
 struct tt_bytes *peer_payload_keep(struct peer_attachment *attachment, size_t size);
 void peer_payload_skip(struct peer_attachment *attachment, size_t size);
 
-/* Convert snapshot metadata to and from its wire form. The result of peer_snapshot_to_wire borrows
- * from `snapshot`. */
 struct tt_node_snapshot;
+/* Converts snapshot metadata to its wire form. The result borrows from `snapshot`. */
 void peer_snapshot_to_wire(const struct tt_node_snapshot *snapshot, Tt__Peer__Snapshot *ret);
 void peer_snapshot_from_wire(const Tt__Peer__Snapshot *wire, struct tt_node_snapshot *ret);
 

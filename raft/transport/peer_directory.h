@@ -20,16 +20,18 @@
 enum { TT_PEER_DIRECTORY_ENTRIES_MAX = 256 };
 
 struct tt_peer_directory;
-/* Opens the peer directory in the member directory `dir`. A file with another cluster ID is treated
- * as empty, because member IDs restart after a recovery. */
+/* Loads the record of which data directory each peer uses from the member directory `dir`. A file
+ * with another cluster ID is treated as empty, because member IDs restart after a recovery. */
 int tt_peer_directory_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                            struct tt_peer_directory **ret_peers, struct tt_err *err) TT_MUST_USE;
 void tt_peer_directory_free(struct tt_peer_directory *peers);
 TT_DEFINE_AUTO(tt_peer_directory)
-/* Returns the recorded incarnation of a member, or 0 if there is none. */
+/* Returns the recorded incarnation of a member (the random ID of its data directory), or 0 if there
+ * is none. */
 uint64_t tt_peer_directory_get(const struct tt_peer_directory *peers, uint64_t member_id);
-/* Checks a member's incarnation against the record, or records it if the member is new. Blocks on
- * the disk only in the latter case, once per member. */
+/* Checks that a member still has the same `incarnation`, the random ID of its data directory.
+ * Returns TT_ECONFLICT if it differs from the record, because the member has lost its state.
+ * Records it if the member is new; only that case blocks on the disk. */
 int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id,
                                uint64_t incarnation, struct tt_err *err) TT_MUST_USE;
 

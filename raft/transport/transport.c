@@ -374,7 +374,7 @@ static void on_turn(void *ctx)
     struct tt_transport *transport = ctx;
     while (!tt_list_empty(&transport->dirty)) {
         tt_transport_link_flush(
-            TT_CONTAINER_OF(transport->dirty.next, struct site_agent, dirty_node));
+            TT_CONTAINER_OF(transport->dirty.next, struct link, dirty_node));
     }
 }
 
@@ -388,7 +388,7 @@ static void close_revoked_peer(struct peer *peer)
 {
     struct tt_transport *transport = peer->transport;
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct site_agent *link = &peer->links[i];
+        struct link *link = &peer->links[i];
         if (link->stream != NULL && is_revoked(transport->config.client_tls, link->stream)) {
             transport->stats.cut_count++;
             tt_transport_link_reset(link);

@@ -104,8 +104,8 @@ int tt_transport_start(struct tt_transport *transport, struct tt_err *err) TT_MU
  * or address changed. Only peers in the table are admitted. */
 void tt_transport_set_peers(struct tt_transport *transport, const struct tt_member *members,
                             size_t count);
-/* Sets the newest committed configuration, which is copied. Members that it removed are notified
- * when they connect. */
+/* Gives the transport a copy of the newest committed membership, from log index `index`. Former
+ * members are notified of their removal when they connect. */
 void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
                                 const struct tt_membership *membership);
 /* Sends the concatenated parts as one frame, which may be lost. Takes a reference on each part and

@@ -38,8 +38,8 @@ struct tt_frame {
 };
 void tt_frame_reader_init(struct tt_frame_reader *reader, size_t size_max);
 void tt_frame_reader_fini(struct tt_frame_reader *reader);
-/* Consumes bytes from the front of *bytes. Returns 1 if *ret_frame is complete (call again with the
- * rest), 0 if more bytes are needed, or a negative error code. */
+/* Assembles a peer protocol frame by consuming the front of *bytes. Returns 1 if *ret_frame is
+ * complete (call again with the rest), 0 if more bytes are needed, or a negative error code. */
 int tt_frame_read(struct tt_frame_reader *reader, struct tt_str *bytes, struct tt_frame *ret_frame,
                   struct tt_err *err) TT_MUST_USE;
 

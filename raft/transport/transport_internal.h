@@ -46,7 +46,7 @@ enum link_state {
 
 struct peer;
 /* The outgoing connection to a peer on one channel. */
-struct site_agent {
+struct link {
     struct peer *peer;                 /* borrowed; contains this link */
     enum tt_transport_channel channel; /* FAST is always dialled, BULK on first use */
     enum link_state state;             /* frames are sent only in LINK_READY */
@@ -80,7 +80,7 @@ struct peer {
     char host[TT_ADDRESS_SIZE];             /* parsed from `address` */
     uint16_t port;                          /* parsed from `address` */
     enum tt_member_role role;               /* from the newest peer table */
-    struct site_agent links[CHANNEL_COUNT]; /* indexed by channel */
+    struct link links[CHANNEL_COUNT]; /* indexed by channel */
     struct intake intakes[CHANNEL_COUNT];   /* indexed by channel */
     uint32_t pending;                       /* open streams and timers; freed at 0 once removed */
     bool removed;                           /* closing permanently; not in any list */
@@ -130,12 +130,13 @@ struct tt_transport {
 /* Outgoing side. */
 void tt_transport_peer_add(struct tt_transport *transport, const struct tt_member *member);
 void tt_transport_peer_remove(struct peer *peer);
-/* Takes ownership of `frame`. */
-void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame);
-void tt_transport_link_flush(struct site_agent *link);
-void tt_transport_link_dial_now(struct site_agent *link); /* the peer is up: skip the backoff */
+/* Queues `frame` and takes ownership of it. Drops it if the link is down or its queue is full. */
+void tt_transport_link_enqueue(struct link *link, struct out_frame *frame);
+void tt_transport_link_flush(struct link *link);
+/* Dials without waiting for the backoff, because the peer is known to be up. */
+void tt_transport_link_dial_now(struct link *link);
 /* Closes the connection, which is redialled. */
-void tt_transport_link_reset(struct site_agent *link);
+void tt_transport_link_reset(struct link *link);
 void tt_transport_frame_free(struct out_frame *frame);
 
 /* Incoming side. */
@@ -145,7 +146,8 @@ void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial
 
 /* Shared. */
 struct peer *tt_transport_peer_find(struct tt_transport *transport, uint64_t id);
-void tt_transport_release(struct tt_transport *transport); /* decrements `pending` */
+/* Decrements `pending`. When it reaches 0 during a stop, posts `stopped` to the core. */
+void tt_transport_release(struct tt_transport *transport);
 void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id);
 void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
 void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
@@ -162,6 +164,8 @@ struct delivery {
     uint8_t type;                   /* from the frame's header */
     struct tt_bytes *payload;       /* a reference, passed to the receiver */
 };
-void tt_transport_delivery_run(struct tt_msg *msg); /* runs on the core thread */
+/* Passes a frame to `received` on the core thread, then posts a confirmation if one was
+ * requested. */
+void tt_transport_delivery_run(struct tt_msg *msg);
 
 #endif

@@ -17,7 +17,7 @@
  * limit, the connection is aborted and the queue dropped. If the peer rejects or disconnects, the
  * backoff doubles, with jitter, until a hello is accepted. */
 
-static void link_dial(struct site_agent *link);
+static void link_dial(struct link *link);
 
 void tt_transport_frame_free(struct out_frame *frame)
 {
@@ -27,7 +27,7 @@ void tt_transport_frame_free(struct out_frame *frame)
     tt_free(frame);
 }
 
-static struct tt_transport *transport_of(const struct site_agent *link)
+static struct tt_transport *transport_of(const struct link *link)
 {
     return link->peer->transport;
 }
@@ -37,7 +37,7 @@ static size_t cost_of(const struct out_frame *frame)
     return frame->size + FRAME_COST;
 }
 
-static void queue_remove(struct site_agent *link, struct out_frame *frame)
+static void queue_remove(struct link *link, struct out_frame *frame)
 {
     TT_ASSERT(link->queue_size >= cost_of(frame));
     link->queue_size -= cost_of(frame);
@@ -49,7 +49,7 @@ static void queue_remove(struct site_agent *link, struct out_frame *frame)
     link->offset = 0;
 }
 
-static void queue_drop(struct site_agent *link)
+static void queue_drop(struct link *link)
 {
     while (!tt_list_empty(&link->queue)) {
         transport_of(link)->stats.dropped_count++;
@@ -70,7 +70,7 @@ static void peer_release(struct peer *peer)
     tt_transport_release(transport);
 }
 
-static void mark_dirty(struct site_agent *link)
+static void mark_dirty(struct link *link)
 {
     if (tt_list_empty(&link->dirty_node)) {
         tt_list_push_back(&transport_of(link)->dirty, &link->dirty_node);
@@ -78,7 +78,7 @@ static void mark_dirty(struct site_agent *link)
 }
 
 /* Returns the next bytes to write of the oldest frame: its header, then its parts. */
-static struct tt_str next_chunk(struct site_agent *link, struct out_frame *frame)
+static struct tt_str next_chunk(struct link *link, struct out_frame *frame)
 {
     if (!link->started) {
         tt_frame_header(frame->header, frame->type, frame->parts, frame->part_count);
@@ -93,7 +93,7 @@ static struct tt_str next_chunk(struct site_agent *link, struct out_frame *frame
 }
 
 /* Moves as much as fits from the queue into the stream. */
-static void pump(struct site_agent *link)
+static void pump(struct link *link)
 {
     while (link->stream != NULL && !tt_list_empty(&link->queue)) {
         struct out_frame *frame = TT_CONTAINER_OF(link->queue.next, struct out_frame, node);
@@ -116,7 +116,7 @@ static void pump(struct site_agent *link)
     }
 }
 
-void tt_transport_link_flush(struct site_agent *link)
+void tt_transport_link_flush(struct link *link)
 {
     tt_list_remove(&link->dirty_node);
     if (link->state == LINK_READY) {
@@ -128,7 +128,7 @@ void tt_transport_link_flush(struct site_agent *link)
 }
 
 /* Handles the end of the connection: drops the queue and schedules a redial. */
-static void link_down(struct site_agent *link)
+static void link_down(struct link *link)
 {
     struct tt_transport *transport = transport_of(link);
     bool was_ready = link->state == LINK_READY;
@@ -154,7 +154,7 @@ static void link_down(struct site_agent *link)
         (uint32_t)tt_u64_min((uint64_t)link->backoff_ms * 2, transport->config.backoff_ms_max);
 }
 
-void tt_transport_link_reset(struct site_agent *link)
+void tt_transport_link_reset(struct link *link)
 {
     struct tt_tls_stream *stream = link->stream;
     if (stream != NULL) {
@@ -166,7 +166,7 @@ void tt_transport_link_reset(struct site_agent *link)
 
 static void on_backoff(struct tt_timer *timer)
 {
-    struct site_agent *link = TT_CONTAINER_OF(timer, struct site_agent, backoff);
+    struct link *link = TT_CONTAINER_OF(timer, struct link, backoff);
     TT_ASSERT(link->state == LINK_BACKOFF && link->stream == NULL);
     if (link->channel == TT_TRANSPORT_FAST) {
         link_dial(link);
@@ -175,7 +175,7 @@ static void on_backoff(struct tt_timer *timer)
     }
 }
 
-void tt_transport_link_dial_now(struct site_agent *link)
+void tt_transport_link_dial_now(struct link *link)
 {
     if (link->state == LINK_BACKOFF) {
         link->backoff_ms = transport_of(link)->config.backoff_ms_min;
@@ -185,7 +185,7 @@ void tt_transport_link_dial_now(struct site_agent *link)
 
 static void on_opened(void *ctx, struct tt_tls_stream *stream)
 {
-    struct site_agent *link = ctx;
+    struct link *link = ctx;
     if (link->stream != stream) {
         return; /* already reset */
     }
@@ -219,7 +219,7 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
 
 /* Reports whether `frame` is a removal notice. The core decides whether to trust it; a spare has no
  * log, so its notice is ignored. */
-static bool is_removal(const struct site_agent *link, const struct tt_frame *frame)
+static bool is_removal(const struct link *link, const struct tt_frame *frame)
 {
     return frame->type == TT_FRAME_REMOVED && frame->payload->size == TT_FRAME_REMOVED_SIZE &&
            link->state == LINK_DIALING;
@@ -229,7 +229,7 @@ static bool is_removal(const struct site_agent *link, const struct tt_frame *fra
  * removed. */
 static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes)
 {
-    struct site_agent *link = ctx;
+    struct link *link = ctx;
     struct tt_frame frame = {0};
     struct tt_err err;
     if (link->stream != stream) {
@@ -270,13 +270,13 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
 
 static void on_writable(void *ctx, struct tt_tls_stream *stream)
 {
-    struct site_agent *link = ctx;
+    struct link *link = ctx;
     if (link->stream == stream) {
         mark_dirty(link);
     }
 }
 
-static void log_failure(const struct site_agent *link, const struct tt_err *err)
+static void log_failure(const struct link *link, const struct tt_err *err)
 {
     if (err != NULL) {
         TT_LOG(TT_LOG_DEBUG, "transport", "connection to a peer failed",
@@ -286,7 +286,7 @@ static void log_failure(const struct site_agent *link, const struct tt_err *err)
 
 static void on_closed(void *ctx, struct tt_tls_stream *stream, const struct tt_err *err)
 {
-    struct site_agent *link = ctx;
+    struct link *link = ctx;
     if (link->stream == stream) {
         link->stream = NULL;
         log_failure(link, err);
@@ -298,7 +298,7 @@ static void on_closed(void *ctx, struct tt_tls_stream *stream, const struct tt_e
     peer_release(link->peer);
 }
 
-static void link_dial(struct site_agent *link)
+static void link_dial(struct link *link)
 {
     struct peer *peer = link->peer;
     struct tt_transport *transport = peer->transport;
@@ -334,7 +334,7 @@ static void link_dial(struct site_agent *link)
     peer->pending++;
 }
 
-void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame)
+void tt_transport_link_enqueue(struct link *link, struct out_frame *frame)
 {
     struct tt_transport *transport = transport_of(link);
     if (link->state == LINK_IDLE) {
@@ -386,7 +386,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
     tt_list_push_back(&transport->peers, &peer->node);
     transport->pending++;
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct site_agent *link = &peer->links[i];
+        struct link *link = &peer->links[i];
         link->peer = peer;
         link->channel = (enum tt_transport_channel)i;
         peer->intakes[i].serial = ++transport->intake_serial;
@@ -401,7 +401,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
 
 static void on_backoff_closed(struct tt_timer *timer)
 {
-    peer_release(TT_CONTAINER_OF(timer, struct site_agent, backoff)->peer);
+    peer_release(TT_CONTAINER_OF(timer, struct link, backoff)->peer);
 }
 
 void tt_transport_peer_remove(struct peer *peer)
@@ -410,7 +410,7 @@ void tt_transport_peer_remove(struct peer *peer)
     peer->removed = true;
     tt_list_remove(&peer->node);
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct site_agent *link = &peer->links[i];
+        struct link *link = &peer->links[i];
         bool was_ready = link->state == LINK_READY;
         struct tt_tls_stream *stream = link->stream;
         link->state = LINK_CLOSED;

@@ -80,26 +80,28 @@ int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_ent
  * TT_ECORRUPT. */
 int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
                 struct tt_wal_recovered *ret, struct tt_err *err) TT_MUST_USE;
-void tt_wal_free(struct tt_wal *log); /* does not sync, like a crash; accepts NULL */
+/* Frees the log without syncing it, as in a crash. Accepts NULL. */
+void tt_wal_free(struct tt_wal *log);
 TT_DEFINE_AUTO(tt_wal)
-/* Shuts down cleanly: syncs everything and advances the watermark to the end of the log. */
+/* Shuts the log down cleanly: syncs everything and persists the end of the log as the position that
+ * recovery must reach (the watermark). */
 int tt_wal_stop(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
-/* The tt_wal_stage_* functions add a record to the current batch, in call order. They return
- * TT_ETOOLARGE if the batch is full (write, sync and retry), and TT_EBADREQUEST if the record can
- * never be staged (out of order, or larger than a segment). */
+/* Adds a log entry to the batch that tt_wal_write writes next. Like all tt_wal_stage_* functions,
+ * it keeps the call order, and returns TT_ETOOLARGE if the batch is full (write, sync and retry) or
+ * TT_EBADREQUEST if the record can never be added (out of order, or larger than a segment). */
 int tt_wal_stage_entry(struct tt_wal *log, const struct tt_wal_entry *entry,
                        struct tt_err *err) TT_MUST_USE;
 int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_for,
                             struct tt_err *err) TT_MUST_USE;
-/* Stages the removal of all entries from `from_index` onwards. */
+/* Adds a record to the next write batch that removes all entries from `from_index` onwards. */
 int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err *err) TT_MUST_USE;
-/* Stages a local snapshot, whose file is already durable. Entries below `keep_from` (at most
- * snapshot->index + 1) may be dropped. */
+/* Adds a record of a local snapshot, whose file is already durable, to the next write batch.
+ * Entries below `keep_from` (at most snapshot->index + 1) may then be dropped. */
 int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                           uint64_t keep_from, struct tt_err *err) TT_MUST_USE;
-/* Stages a leader's snapshot, whose file is already durable. All entries are dropped, and the log
- * continues at snapshot->index + 1. */
+/* Adds a record of a leader's snapshot, whose file is already durable, to the next write batch. All
+ * entries are dropped, and the log continues at snapshot->index + 1. */
 int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                          struct tt_err *err) TT_MUST_USE;
 /* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next
@@ -108,11 +110,12 @@ int tt_wal_write(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 /* Makes the written batch durable. */
 int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
-/* tt_wal_watermark persists the position that recovery must at least reach. It is off the
- * acknowledgement path and runs at most 100 ms after a sync. Each call also removes one segment
- * that a durable snapshot has made obsolete. */
-/* True if there is something to write or remove. */
+/* Reports whether tt_wal_watermark has work to do: persisting a new position that recovery must
+ * reach, or removing an obsolete segment file. */
 bool tt_wal_watermark_due(const struct tt_wal *log);
+/* Persists the watermark, the synced log position that recovery must reach to rule out data loss.
+ * It is off the acknowledgement path and runs at most 100 ms after a sync. Each call also removes
+ * one segment that a durable snapshot has made obsolete. */
 int tt_wal_watermark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* tt_wal_mark and the removal job are the two halves of tt_wal_watermark, for callers that must not
@@ -123,8 +126,12 @@ struct tt_wal_removal {
     const struct tt_disk *disk; /* borrowed from the log */
     char *path;                 /* owned: tt_wal_removal_run frees it */
 };
+/* Persists the synced log position that recovery must reach (the watermark) if it has moved,
+ * without removing segments. */
 int tt_wal_mark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
-bool tt_wal_removal_want(struct tt_wal *log, struct tt_wal_removal *ret_job); /* once per segment */
+/* Returns true if an obsolete segment file should be deleted, and fills *ret_job for
+ * tt_wal_removal_run. Yields each segment once. */
+bool tt_wal_removal_want(struct tt_wal *log, struct tt_wal_removal *ret_job);
 int tt_wal_removal_run(struct tt_wal_removal *job, struct tt_err *err) TT_MUST_USE;
 
 /* Segments are preallocated (zero-filled) so that a rollover does not stall. When
@@ -138,7 +145,9 @@ struct tt_wal_prepare {
     uint64_t size;              /* bytes */
     struct tt_pace *pace;       /* borrowed; NULL (the initial value): no pacing */
 };
-bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job); /* once per segment */
+/* Returns true if a segment file should be preallocated, and fills *ret_job for tt_wal_prepare_run.
+ * Yields each segment once. */
+bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job);
 int tt_wal_prepare_run(const struct tt_wal_prepare *job, struct tt_err *err) TT_MUST_USE;
 void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int result);
 /* Returns the percentage of disk time that preallocation may use. It is minimal while there is
@@ -161,8 +170,9 @@ struct tt_wal_plan {
     size_t count;                             /* entries, at most TT_WAL_READ_COUNT_MAX */
     uint64_t position[TT_WAL_READ_COUNT_MAX]; /* byte address of each entry's record */
 };
-/* Plans a read of as many synced entries from `first_index` as fit in `size_max` payload bytes, and
- * at least one. Returns TT_ENOTFOUND if `first_index` is compacted or not synced yet. */
+/* Locates synced entries on disk for a later tt_wal_read and describes them in *ret_plan: from
+ * `first_index`, as many as fit in `size_max` payload bytes, and at least one. Returns TT_ENOTFOUND
+ * if `first_index` is compacted or not synced yet. */
 int tt_wal_plan(struct tt_wal *log, uint64_t first_index, uint64_t size_max,
                 struct tt_wal_plan *ret_plan, struct tt_err *err) TT_MUST_USE;
 void tt_wal_plan_fini(struct tt_wal_plan *plan);
@@ -172,15 +182,19 @@ void tt_wal_plan_fini(struct tt_wal_plan *plan);
 int tt_wal_read(const struct tt_wal_plan *plan, struct tt_wal_entry *entries,
                 struct tt_err *err) TT_MUST_USE;
 
-/* Return the state as of the last staged record. Call them on the log's thread. */
+/* Returns the Raft term, including records that are not written yet, as do tt_wal_voted_for,
+ * tt_wal_first_index and tt_wal_last_index for their values. Call them on the log's thread. */
 uint64_t tt_wal_term(const struct tt_wal *log);
 uint64_t tt_wal_voted_for(const struct tt_wal *log);
 uint64_t tt_wal_first_index(const struct tt_wal *log);
 uint64_t tt_wal_last_index(const struct tt_wal *log);
-/* Returns the term and type of a retained entry, or false if `index` is not in [first, last]. */
+/* Stores the term and type of entry `index` in *ret_term and *ret_type. Returns false if the log
+ * does not hold that entry. */
 bool tt_wal_entry_info(const struct tt_wal *log, uint64_t index, uint64_t *ret_term,
                        uint8_t *ret_type);
-uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log); /* triggers snapshots */
-uint64_t tt_wal_disk_bytes(const struct tt_wal *log);           /* total over all segments */
+/* Returns the bytes written since the last snapshot, which determine when the next one is due. */
+uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log);
+/* Returns the total size of all segments. */
+uint64_t tt_wal_disk_bytes(const struct tt_wal *log);
 
 #endif

@@ -10,8 +10,8 @@
 #include "raft/wal/log.h"
 
 struct tt_wal_cache;
-/* Creates a cache. `size_max` counts payload bytes plus a fixed cost per entry; the newest entry is
- * never evicted. */
+/* Creates an in-memory cache of recent Raft log entries. The limit `size_max` counts payload bytes
+ * plus a fixed cost per entry; the newest entry is never evicted. */
 struct tt_wal_cache *tt_wal_cache_new(uint64_t size_max);
 void tt_wal_cache_free(struct tt_wal_cache *cache);
 TT_DEFINE_AUTO(tt_wal_cache)
@@ -28,8 +28,10 @@ void tt_wal_cache_reset(struct tt_wal_cache *cache);
 /* Returns the entry at `index`, or NULL if it is not cached. The entry is borrowed until the cache
  * is next modified. */
 const struct tt_wal_entry *tt_wal_cache_get(const struct tt_wal_cache *cache, uint64_t index);
-uint64_t tt_wal_cache_first(const struct tt_wal_cache *cache); /* 0 when empty */
-uint64_t tt_wal_cache_last(const struct tt_wal_cache *cache);  /* 0 when empty */
+/* Returns the lowest cached index, or 0 if the cache is empty. */
+uint64_t tt_wal_cache_first(const struct tt_wal_cache *cache);
+/* Returns the highest cached index, or 0 if the cache is empty. */
+uint64_t tt_wal_cache_last(const struct tt_wal_cache *cache);
 uint64_t tt_wal_cache_bytes(const struct tt_wal_cache *cache);
 
 #endif

@@ -115,8 +115,10 @@ bool log_base_decode(const uint8_t *in, size_t size, struct log_state *ret);
 void log_watermark_encode(const struct log_watermark *mark, uint8_t out[LOG_SECTOR]);
 bool log_watermark_decode(const uint8_t in[LOG_SECTOR], struct log_watermark *ret);
 
-/* log_segment_path and log_watermark_path return a path, which the caller frees with tt_free. */
+/* Returns the path of log segment `number` in `dir`, which the caller frees with tt_free. */
 char *log_segment_path(const char *dir, uint64_t number);
+/* Returns the path of the file in `dir` that records how far the log is known to be synced. The
+ * caller frees it with tt_free. */
 char *log_watermark_path(const char *dir);
 /* Parses a segment's file name. Returns false for any other name. */
 bool log_segment_name_parse(const char *name, uint64_t *ret_number);

@@ -44,14 +44,18 @@ struct tt_wal {
     struct log_watermark synced;    /* end, chain and batch as of the last sync */
 };
 
-uint64_t log_segment_size(const struct tt_wal *wal); /* bytes */
-/* Creates a log positioned before its first segment. */
+/* Returns the size of a segment in bytes. */
+uint64_t log_segment_size(const struct tt_wal *wal);
+/* Allocates the in-memory state of an empty write-ahead log, positioned before its first segment.
+ * `mark` supplies the log ID and the segment size. */
 struct tt_wal *log_new(const struct tt_wal_config *config, const struct log_watermark *mark);
 /* Rolls over to the next segment: preallocates it if needed, then writes and syncs its header. */
 int log_roll(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err) TT_MUST_USE;
+/* Marks the log as failed, adds the operation `what` to `err` and returns the error code `r`. */
 int log_dead(struct tt_wal *wal, int r, struct tt_err *err, const char *what) TT_MUST_USE;
-void log_synced(struct tt_wal *wal); /* records that everything written is durable */
+/* Records that everything written so far is durable. */
+void log_synced(struct tt_wal *wal);
 int log_mark_write(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -36,11 +36,12 @@ struct log_scan {
     uint64_t reason_at; /* virtual sector that `reason` refers to */
 };
 
-/* Initialises a scan that starts at the first sector of mark->first_segment. */
+/* Initialises the recovery scan of a write-ahead log, which starts at the first sector of
+ * mark->first_segment. */
 void log_scan_init(struct log_scan *scan, const struct log_watermark *mark);
 void log_scan_fini(struct log_scan *scan);
-/* Feeds the next consecutive sector. Returns false if the log is corrupt; feed no more sectors
- * then. */
+/* Passes the next consecutive disk sector of the log to the recovery scan. Returns false if the log
+ * is corrupt; feed no more sectors then. */
 bool log_scan_feed(struct log_scan *scan, uint64_t position, const uint8_t sector[LOG_SECTOR]);
 bool log_scan_finish(struct log_scan *scan);
 

@@ -17,21 +17,26 @@ extern const struct tt_domain tt_containers_domain; /* defined in domain.c */
 
 struct tt_controller *tt_deployment_controller_new(void);
 struct tt_controller *tt_replicaset_controller_new(void);
-struct tt_controller *tt_replication_controller_new(void); /* ReplicationControllers */
+/* Creates the controller that maintains the pods of ReplicationControllers. */
+struct tt_controller *tt_replication_controller_new(void);
 struct tt_controller *tt_daemonset_controller_new(void);
 struct tt_controller *tt_statefulset_controller_new(void);
-struct tt_controller *tt_disruption_controller_new(void); /* PodDisruptionBudgets */
+/* Creates the controller that computes the status of PodDisruptionBudgets. */
+struct tt_controller *tt_disruption_controller_new(void);
 struct tt_controller *tt_job_controller_new(void);
-struct tt_controller *tt_cronjob_controller_new(void); /* reads the host's time zones */
+/* Creates the controller that starts the Jobs of CronJobs. It reads the host's time zones. */
+struct tt_controller *tt_cronjob_controller_new(void);
 struct tt_controller *tt_scheduler_controller_new(void);
-struct tt_controller *tt_volume_controller_new(void); /* volumes and claims */
+/* Creates the controller of PersistentVolumes and PersistentVolumeClaims. */
+struct tt_controller *tt_volume_controller_new(void);
 
 struct tt_controller *tt_node_controller_new(void);
 struct tt_controller *tt_endpoint_controller_new(void);
 /* Creates the controller of the `kubernetes` Service, through which pods reach the servers. Keeps
  * `cluster`. */
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
-struct tt_controller *tt_isolation_controller_new(void); /* resolves NetworkPolicies */
+/* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
+struct tt_controller *tt_isolation_controller_new(void);
 /* Creates the controller that assigns each node a /24 of `all`, the cluster's pod CIDR (/8 to
  * /24). */
 struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all);

@@ -10,20 +10,22 @@
 
 /* Reports whether the pod is neither being deleted nor finished. */
 bool pod_is_active(const struct tt_view *pod);
-/* Reports whether the pod has been Ready for min_ready_seconds. *ret_wait_ms is the time until it
- * will have been, or 0. */
+/* Reports whether the pod has been Ready for min_ready_seconds. *ret_wait_ms is the remaining time
+ * for a Ready pod that is not available yet, and otherwise 0. */
 bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint64_t now_ms,
                       uint64_t *ret_wait_ms);
 #define POD_TOLERATES_FOREVER UINT64_MAX
 /* The default toleration of not-ready and unreachable. */
 #define POD_DEFAULT_TOLERATION_MS UINT64_C(300000)
-/* Reports whether the pod tolerates the taint, and for how long. *ret_ms is tolerationSeconds (0 if
- * negative), or POD_TOLERATES_FOREVER if that is absent or very large. */
+/* Reports whether the pod tolerates the taint. If so, *ret_ms is tolerationSeconds in milliseconds
+ * (0 if negative), or POD_TOLERATES_FOREVER if that is absent or very large. */
 bool pod_tolerates(const struct tt_view *pod, yyjson_val *taint, uint64_t *ret_ms);
-/* adopt_orphan makes `owner` the controller of an orphan; release_owned removes the references to
- * `owner`. Each adds one write. The caller must rely on the owner. */
+/* Adds one write that makes `owner` the controller of `orphan`. The caller must make the commit
+ * conditional on the owner (tt_pass_rely). */
 int adopt_orphan(struct tt_pass *pass, const struct tt_view *owner, const struct tt_view *orphan,
                  struct tt_err *err) TT_MUST_USE;
+/* Adds one write that removes the owner references to `owner` from `owned`. The caller must make
+ * the commit conditional on the owner (tt_pass_rely). */
 int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struct tt_view *owned,
                   struct tt_err *err) TT_MUST_USE;
 /* Builds an owner reference in `doc` with controller and blockOwnerDeletion set. */
@@ -34,12 +36,14 @@ yyjson_mut_val *owner_reference(yyjson_mut_doc *doc, const struct tt_view *owner
  * per-pod fields. Returns NULL if the arena is full. */
 yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owner,
                                 yyjson_val *template);
-/* Sets one label or annotation in `doc`. `list` is "labels" or "annotations". */
+/* Sets one label or annotation in the object `doc`. `list` is "labels" or "annotations". Returns
+ * false if the arena is full. */
 bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
                         struct tt_str value);
-/* Create or delete a pod and record an Event about its owner. */
+/* Adds the creation of a pod to the pass and records an Event about its owner. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
+/* Adds the deletion of a pod to the pass and records an Event about its owner. */
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. */

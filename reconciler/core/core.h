@@ -18,17 +18,20 @@ struct tt_controller *tt_definition_controller_new(void);
 /* The usual owners_max, which limits the indexed owners and the dependents per owner. Beyond it,
  * foreground deletion and orphaning scan every object. */
 enum { TT_GC_OWNERS_MAX = 1 << 20 };
+/* Creates the garbage collector, which deletes objects whose owners no longer exist. owners_max
+ * limits the size of its owner index. */
 struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
-struct tt_controller *tt_quota_controller_new(void); /* ResourceQuota usage */
+/* Creates the controller that computes the usage of each ResourceQuota. */
+struct tt_controller *tt_quota_controller_new(void);
 /* The CA bundle that verifies the servers' certificates. */
 enum { TT_CA_BUNDLE_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
 struct tt_ca_bundle {
     size_t size;                      /* of `text`; 0: unknown */
     char text[TT_CA_BUNDLE_SIZE_MAX]; /* concatenated PEM certificates */
 };
-/* Creates the controller of each namespace's default objects. Keeps ca_bundle, a cell of struct
- * tt_ca_bundle that other threads may write. */
+/* Creates the controller that maintains each namespace's default objects. Keeps `authority`, a cell
+ * that holds a struct tt_ca_bundle and that other threads may write. */
 struct tt_controller *tt_account_controller_new(struct tt_cell *authority);
 
 #endif

@@ -125,9 +125,10 @@ struct tt_controller *tt_controller_new(const struct tt_controller *declaration)
 void tt_controller_init(struct tt_controller *controller, const struct tt_controller *declaration);
 void tt_controller_free(struct tt_controller *controller); /* accepts NULL */
 
-/* The dispatch, called by the engine and by test harnesses. */
+/* ---- The dispatch, called by the engine and by test harnesses ---- */
 
-/* Returns whether the controller caches observations, so that it must not run during a listing. */
+/* Reports whether the controller keeps a cache built from store changes. Such a controller must not
+ * run while the engine is still listing all objects. */
 bool tt_controller_has_cache(const struct tt_controller *controller);
 void tt_controller_reset(struct tt_controller *controller);
 void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
@@ -135,35 +136,41 @@ void tt_controller_observe(struct tt_controller *controller, const struct tt_cha
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err) TT_MUST_USE;
 
-/* Helpers for controllers. */
+/* ---- Helpers for controllers ---- */
 
-/* Calls `each`, as tt_pass_each does but in no order, for the objects of the `adopts` resource that
- * `owner` controls and for the orphans in its namespace. */
+/* Calls each(ctx, view), in no order, for the objects that `owner` controls and for the orphans in
+ * its namespace, of the resource that the controller declares with `adopts`. A non-zero result ends
+ * the scan and is returned. */
 int tt_controller_each_owned(const struct tt_controller *controller, struct tt_pass *pass,
                              const struct tt_view *owner,
                              int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
                              void *ctx, struct tt_err *err) TT_MUST_USE;
-/* Add or remove a finalizer in `object`, the edited copy of `view`, and write its main part.
- * Removing the last finalizer of an object that is being deleted deletes the object. */
+/* Adds a finalizer to `object`, the edited copy of `view`, and adds the update of the object
+ * (without its status) to the pass. */
 int tt_pass_add_finalizer(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, const char *finalizer,
                           struct tt_err *err) TT_MUST_USE;
+/* Removes a finalizer from `object`, the edited copy of `view`, and adds the update to the pass.
+ * Removing the last finalizer of an object that is being deleted deletes the object. */
 int tt_pass_remove_finalizer(struct tt_pass *pass, const struct tt_view *view,
                              struct tt_object *object, const char *finalizer,
                              struct tt_err *err) TT_MUST_USE;
 
-/* Common predicates. */
+/* ---- Common predicates ---- */
 
-/* Accepts creations and updates. */
+/* Filters watched changes: returns true for a creation or update, and false for a deletion. */
 bool tt_predicate_exists(const struct tt_change *change, const struct tt_object_ref *ref,
                          struct tt_observer *observer);
-/* Accepts creations, which include every object of a listing. */
+/* Filters watched changes: returns true only for a creation. Every object counts as created when
+ * the engine lists all objects. */
 bool tt_predicate_created(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
-/* Accepts creations and updates of metadata.generation, so it ignores status-only changes. */
+/* Filters watched changes: returns true for a creation or a change of metadata.generation, so
+ * status-only changes are ignored. */
 bool tt_predicate_generation_changed(const struct tt_change *change,
                                      const struct tt_object_ref *ref, struct tt_observer *observer);
-/* Accepts nothing, for a controller whose `observe` enqueues the primary objects. */
+/* Filters out every watched change by returning false. It is for a controller whose `observe`
+ * callback enqueues the objects itself. */
 bool tt_predicate_never(const struct tt_change *change, const struct tt_object_ref *ref,
                         struct tt_observer *observer);
 

@@ -19,9 +19,10 @@ enum {
 };
 
 enum tt_drift_policy { TT_DRIFT_REPAIR, TT_DRIFT_REPORT, TT_DRIFT_IGNORE };
-/* Parses a drift policy. The default is TT_DRIFT_REPAIR. */
+/* Parses a drift policy: "Report" or "Ignore". Any other text yields TT_DRIFT_REPAIR. */
 enum tt_drift_policy tt_drift_policy_from(struct tt_str text);
-enum tt_drift_policy tt_drift_policy_of(yyjson_val *root); /* reads spec.driftPolicy */
+/* Returns the object's spec.driftPolicy, which defaults to TT_DRIFT_REPAIR. */
+enum tt_drift_policy tt_drift_policy_of(yyjson_val *root);
 
 /* Returns a short hash of the desired external state. It covers `with` (further inputs; may be
  * NULL) and the spec except driftPolicy and deletionPolicy, which do not affect the resource. */
@@ -30,9 +31,11 @@ struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *
 /* Reports whether the object's current desired state has already been applied, according to
  * status.appliedHash or, for objects that have no hash yet, status.appliedGeneration. */
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
-/* Record in `object` that the current desired state has been applied, or clear that record. */
+/* Records in the status of `object` that the current desired state (the spec and the optional
+ * further inputs `with`) has been applied. Returns false if the arena is full. */
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, yyjson_val *with) TT_MUST_USE;
+/* Removes the record of the last applied desired state from the status of `object`. */
 void tt_drift_clear_applied(struct tt_object *object);
 
 struct tt_drift_state {
@@ -56,21 +59,25 @@ struct tt_drift {
 };
 /* Formats a value for display: a string as it is, NULL as "", and anything else as JSON. */
 struct tt_str tt_drift_text(struct tt_pass *pass, yyjson_val *value);
-/* Adds a difference; "" means that a value is absent. Never pass a secret, because everyone who can
- * read the object can read its status. */
+/* Adds a field whose desired and actual (`found`) values differ to the drift report; "" means that
+ * a value is absent. Returns false if the arena is full. Never pass a secret, because everyone who
+ * can read the object can read its status. */
 bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str desired,
                   struct tt_str found) TT_MUST_USE;
-/* Writes status.drift with the time when the drift was first seen. If there are no differences,
- * removes status.drift and releases the repair slot. */
+/* Sets status.drift in `object` to the collected differences and the time when the drift was first
+ * seen. If there are none, removes status.drift and releases the object's slot among the concurrent
+ * repairs. Returns false if the arena is full. */
 bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                     const struct tt_drift *drift) TT_MUST_USE;
 
-/* Reports whether the object holds a repair slot that has not expired. */
+/* Reports whether the object holds one of the limited slots for concurrent drift repairs, and that
+ * slot has not expired. */
 bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms);
 #define TT_DRIFT_QUEUED_MESSAGE "waiting for other repairs to finish"
-/* Tries to acquire a repair slot. On success, sets *ret_acquired, sets status.repairTime in
- * `object` and records an Event that begins with `what`. The caller must commit `object` in the
- * same pass as the repair. If all slots are taken, requeues the key instead. */
+/* Tries to acquire one of the limited slots for concurrent drift repairs. On success, sets
+ * *ret_acquired, sets status.repairTime in `object` and records an Event that begins with `what`.
+ * The caller must commit `object` in the same pass as the repair. If all slots are taken, requeues
+ * the key instead. */
 int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, struct tt_str what, bool *ret_acquired,
                           struct tt_err *err) TT_MUST_USE;

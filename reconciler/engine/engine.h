@@ -26,12 +26,15 @@ struct tt_effects;
 struct tt_webhook_caller;
 struct tt_engine;
 
-/* Enqueues `key`, to be reconciled after delay_ms. */
+/* Adds `key` to the observing controller's work queue, to be reconciled after delay_ms. */
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms);
-/* Enqueues `key` for the Unix time wall_ms, or immediately if that time has passed. */
+/* Adds `key` to the observing controller's work queue, to be reconciled at the Unix time wall_ms,
+ * or immediately if that time has passed. */
 void tt_observe_add_at(struct tt_observer *observer, struct tt_str key, uint64_t wall_ms);
-/* Enqueue "<namespace>/<name>", the usual key of an object, now or for the Unix time wall_ms. */
+/* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled now. */
 void tt_observe_object(struct tt_observer *observer, struct tt_str ns, struct tt_str name);
+/* Adds the key "<ns>/<name>" to the observing controller's work queue, to be reconciled at the Unix
+ * time wall_ms. */
 void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct tt_str name,
                           uint64_t wall_ms);
 /* Reports whether the text of a stored object contains `word`, as a cheap test before parsing.
@@ -55,15 +58,18 @@ bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *
  * decrypted. The result is valid until observe returns. */
 struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item *item,
                               struct tt_str part, struct tt_str name);
-/* Returns the name of the node that a stored pod is bound to; see api/auth/pod_node.h for `before`.
- * The result is valid until observe returns. */
+/* Returns spec.nodeName of a stored pod, or "" if it has none. `before` is the pod's previous
+ * version or NULL; it only speeds up the lookup. The result is valid until the controller's observe
+ * callback returns. */
 struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item *pod,
                               const struct tt_item *before);
-/* Parses `item`, one side of the current change, once for all controllers. Returns false if item is
- * NULL, is not an object or cannot be decrypted. The view is valid until observe returns. */
+/* Parses `item`, the old or new object of the change being observed, into *ret_view; all
+ * controllers share the result. Returns false if item is NULL, is not an object or cannot be
+ * decrypted. The view is valid until the observe callback returns. */
 bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
                      struct tt_view *ret_view);
-/* Parses `item` and enqueues its controller owner, if that owner is of this kind. */
+/* Enqueues, for reconciliation, the object named in the controller owner reference of `item`, if
+ * that owner is of this kind. */
 void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, const char *kind);
 /* Splits "<namespace>/<name>". Returns false if key has no '/'. */
 bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str *ret_name);

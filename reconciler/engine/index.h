@@ -16,12 +16,16 @@ struct tt_index;
 struct tt_index *tt_index_new(const char *what, size_t count_max);
 void tt_index_free(struct tt_index *index); /* accepts NULL */
 bool tt_index_empty(const struct tt_index *index);
-/* Returns false once a key has been dropped, after which tt_index_each may be incomplete. */
+/* Reports whether the index holds every key that was added. Returns false once a key has been
+ * dropped at the size limit, after which tt_index_each may miss keys. */
 bool tt_index_is_complete(const struct tt_index *index);
-/* Add or remove a key under a term. Both are idempotent. An empty term never has keys. */
+/* Adds `key` to the set of keys indexed under `term`. Does nothing if it is already in the set or
+ * `term` is empty. */
 void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key);
+/* Removes `key` from the set of keys indexed under `term`, if it is in the set. */
 void tt_index_remove(struct tt_index *index, struct tt_str term, struct tt_str key);
-size_t tt_index_count(const struct tt_index *index, struct tt_str term); /* number of keys */
+/* Returns the number of keys indexed under `term`. */
+size_t tt_index_count(const struct tt_index *index, struct tt_str term);
 /* Calls each(ctx, key) for every key of the term, in no order. `each` must not change the index. */
 void tt_index_each(const struct tt_index *index, struct tt_str term,
                    void (*each)(void *ctx, struct tt_str key), void *ctx);

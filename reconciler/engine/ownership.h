@@ -10,13 +10,16 @@
 
 #include "reconciler/engine/engine.h"
 
-struct tt_ownership *tt_ownership_new(const char *kind); /* kind of the owners; static */
-void tt_ownership_free(struct tt_ownership *ownership);  /* accepts NULL */
+/* Creates an index from owners of this kind to the objects that they control. `kind` must be a
+ * static string. */
+struct tt_ownership *tt_ownership_new(const char *kind);
+void tt_ownership_free(struct tt_ownership *ownership); /* accepts NULL */
 /* Indexes a change of an owned object and enqueues its previous and current owner. Returns true if
  * the object has become adoptable: it is a new orphan, or an orphan with changed labels. */
 bool tt_ownership_observe(struct tt_ownership *ownership, const struct tt_change *change,
                           struct tt_observer *observer);
-/* Implements tt_controller_each_owned. */
+/* Calls each(ctx, view), in no order, for the indexed objects that `owner` controls and for the
+ * orphans in its namespace. Returns the first error of `each` or of parsing. */
 int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass,
                       const struct tt_view *owner,
                       int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),

@@ -104,7 +104,9 @@ struct tt_pass {
     struct tt_arena *event_arena; /* owned; NULL before the first event */
 };
 
-/* Creates a pass that holds references to `version` and `kinds`. */
+/* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and
+ * buffers its writes. Holds references to `version` and `kinds`; `seed` determines generated
+ * names. */
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
                             const struct tt_clock *clock, uint64_t seed);
 /* Restores the time and random state of an earlier pass. Call it before the reconcile function. */
@@ -115,10 +117,12 @@ void tt_pass_keep_events(struct tt_pass *pass);
 void tt_pass_free(struct tt_pass *pass);
 TT_DEFINE_AUTO(tt_pass)
 
-/* tt_pass_get reads an object by reference, and tt_pass_view parses a stored item. A missing object
- * yields TT_OK with ret_view->item NULL. */
+/* Reads the object `ref` from the pass's store snapshot into *ret_view. A missing object yields
+ * TT_OK with ret_view->item NULL. */
 int tt_pass_get(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt_view *ret_view,
                 struct tt_err *err) TT_MUST_USE;
+/* Parses a stored object (`item` must not be NULL) into a read-only view that is valid until the
+ * pass ends. ret_view->root is NULL if the object cannot be decrypted. */
 int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
 /* Parses `item` into a view that is valid only until the next peek, so a pass can scan any number
@@ -126,8 +130,8 @@ int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_vie
 int tt_pass_peek(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
 /* Calls each(ctx, view) in key order for the objects under a list prefix (prefix->ns may be empty).
- * A non-zero result ends the scan and is returned. The view is peeked: to keep more than its item,
- * call tt_pass_view. */
+ * A non-zero result ends the scan and is returned. The view is temporary: to keep more than its
+ * item, call tt_pass_view. */
 int tt_pass_each(struct tt_pass *pass, const struct tt_object_ref *prefix,
                  int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err), void *ctx,
                  struct tt_err *err) TT_MUST_USE;
@@ -141,10 +145,10 @@ struct tt_pass_search {
 };
 int tt_pass_search(struct tt_pass *pass, const struct tt_pass_search *search,
                    struct tt_err *err) TT_MUST_USE;
-/* Adds a compare, so that the commit fails if this object has changed or, for a view without an
- * item, has been created. */
+/* Makes the pass's commit conditional on an object that it only read: the commit fails if the
+ * object has changed or, for a view without an item, has been created. */
 int tt_pass_rely(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
-/* Returns a mutable copy of the viewed object. */
+/* Stores a mutable copy of the viewed object in *ret_object. */
 int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
                  struct tt_err *err) TT_MUST_USE;
 
@@ -154,25 +158,28 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
  * return the error: the engine does not retry the key. */
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err) TT_MUST_USE;
-/* Writes one part of an edited copy. Adds no write if the copy equals the stored object. */
+/* Adds an update of the object to the pass, taking `part` (the main part or the status) from the
+ * edited copy `object`. Adds no write if the copy equals the stored object. */
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
-/* Writes the main part of an edited copy on behalf of a user. The update goes through the same
- * admission as a client's, without a subject (api/admission). */
+/* Adds an update of the object, except its status, from the edited copy `object`. The update goes
+ * through the same admission as a client's, but without a user identity. */
 int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
                             struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Writes the status if it has changed. If it has not and the pass has other writes, relies on the
- * object instead, so a pass always commits against the current state of its own object. */
+/* Adds an update of the object's status from the edited copy `object`, if it has changed. If it has
+ * not and the pass has other writes, makes the commit conditional on the object being unchanged. */
 int tt_pass_update_status(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Update the status of a large object without copying the rest. tt_pass_edit_status returns an
- * object that has only `status`; tt_pass_put_status writes it like tt_pass_update_status. */
+/* Stores a mutable copy of only the object's `status` in *ret_object, for tt_pass_put_status. This
+ * avoids copying the rest of a large object. */
 int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
                         struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
+/* Writes the status in `object`, which comes from tt_pass_edit_status, if it has changed. If it has
+ * not and the pass has other writes, makes the commit conditional on the object being unchanged. */
 int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                        const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Writes the main part and the status together, without changing the generation. Only the control
- * plane may do this: binding a pod sets a spec field and a condition in one step. */
+/* Writes the whole edited copy, including its status, without changing the generation. Only the
+ * control plane may do this: binding a pod sets a spec field and a condition in one step. */
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Checks whether an object may be deleted on behalf of a user. Returns TT_ECONFLICT with the reason
@@ -187,46 +194,53 @@ int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t gra
  * have decided that this is safe. */
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view,
                    struct tt_err *err) TT_MUST_USE;
-/* Reads the internal row t/<table>/<id>. *ret_item is NULL if it does not exist. */
+/* Reads the internal (non-API) store record t/<table>/<id>. *ret_item is NULL if it does not
+ * exist. */
 int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                 const struct tt_item **ret_item, struct tt_err *err) TT_MUST_USE;
-/* Creates or replaces an internal row with JSON text. */
+/* Adds a write that creates or replaces the internal (non-API) store record t/<table>/<id> with the
+ * JSON text `json`. */
 int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                     const struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
-/* Succeeds if the row does not exist. */
+/* Adds the deletion of the internal (non-API) store record t/<table>/<id> to the pass. Succeeds if
+ * the record does not exist. */
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                        struct tt_err *err) TT_MUST_USE;
-/* Requeues the key after `ms`. The shortest requested delay wins; 0 has no effect. */
+/* Schedules the current key to be reconciled again after `ms` milliseconds. The shortest requested
+ * delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
-/* Records an Event about an object once the pass has committed. The events of a pass whose
- * reconcile function fails are recorded as well. */
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
+/* Records a Kubernetes Event about an object, with a printf-style message, once the pass has
+ * committed. The Events of a pass whose reconcile function fails are recorded as well. */
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
-/* Discards all writes after the first write_count, for a group of writes that must commit
- * together. */
+/* Discards the pass's buffered writes after the first write_count. Use it to undo an incomplete
+ * group of writes that must commit together. */
 void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
 /* Reports whether the pass already writes `key`. A second write must wait for the next pass. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
-/* Reports whether the next write could fail with TT_EBUSY. Use it where a pass must not end between
- * two writes. */
+/* Reports whether the pass's transaction is so close to its count or size limit that the next write
+ * could fail with TT_EBUSY. Use it where a pass must not end between two writes. */
 bool tt_pass_is_full(const struct tt_pass *pass);
 /* Returns the object name of the latest write, which may be a generated name. */
 struct tt_str tt_pass_written_name(const struct tt_pass *pass);
-/* Encodes the pass's transaction as one Command. `actor` is recorded for audit. */
+/* Encodes the pass's transaction as one Command for the Raft log and stores it in *ret_command.
+ * `actor` is the identity recorded for audit. */
 int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
                    struct tt_err *err) TT_MUST_USE;
 
-/* Helpers for reading objects. */
+/* ---- Helpers for reading objects ---- */
+
 const struct tt_kind *tt_pass_kind(const struct tt_pass *pass, const struct tt_object_ref *ref);
 struct tt_str tt_view_str(const struct tt_view *view, const char *dotted);
 int64_t tt_view_i64(const struct tt_view *view, const char *dotted, int64_t fallback);
-/* Reports whether the values at `dotted` are equal or both absent. */
+/* Reports whether two objects have equal values at the dotted field path, or both lack it. */
 bool tt_view_has_same(const struct tt_view *a, const struct tt_view *b, const char *dotted);
 bool tt_view_is_deleting(const struct tt_view *view);
 bool tt_view_has_finalizer(const struct tt_view *view, const char *finalizer);
 struct tt_str tt_view_uid(const struct tt_view *view);
-/* Returns the owner reference with `controller: true`, or false if there is none. */
+/* Stores the kind, name and uid of the object's owner reference with `controller: true`. Returns
+ * false if there is none. */
 bool tt_view_controller(const struct tt_view *view, struct tt_str *ret_kind,
                         struct tt_str *ret_name, struct tt_str *ret_uid);
 

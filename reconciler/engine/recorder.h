@@ -29,9 +29,12 @@ struct tt_recorder_config {
     uint64_t seed;       /* for Event names */
 };
 struct tt_recorder *tt_recorder_new(const struct tt_recorder_config *config);
-void tt_recorder_free(struct tt_recorder *recorder);  /* after the loop has ended; accepts NULL */
-void tt_recorder_start(struct tt_recorder *recorder); /* on the loop */
-void tt_recorder_stop(struct tt_recorder *recorder);  /* on the loop; closes the timer */
+/* Frees the Event recorder. Call it after its event loop has ended. Accepts NULL. */
+void tt_recorder_free(struct tt_recorder *recorder);
+/* Starts the writing of recorded Events to the store. Call it on the event loop. */
+void tt_recorder_start(struct tt_recorder *recorder);
+/* Stops the writing of Events and closes the recorder's timer. Call it on the event loop. */
+void tt_recorder_stop(struct tt_recorder *recorder);
 /* Copies the Events of a pass and schedules them for writing. */
 void tt_recorder_record(struct tt_recorder *recorder, const struct tt_pass *pass);
 struct tt_event_stats tt_recorder_stats(const struct tt_recorder *recorder);

@@ -19,7 +19,8 @@ struct balancer_state {
     bool is_applied;       /* the current desired state was applied before */
     enum tt_drift_policy drift;
 };
-/* Returns the drift action for a server. A server that is being removed has no drift. */
+/* Returns how to handle a difference between the desired and actual state of one load balancer
+ * server under the drift policy. A server that is being removed has no drift. */
 enum tt_drift_action balancer_drift_action(const struct balancer_state *state);
 
 enum balancer_action {
@@ -31,7 +32,8 @@ enum balancer_action {
     BALANCER_FORCE_REMOVE, /* close its connections and remove it */
 };
 enum balancer_action balancer_decide(const struct balancer_state *state);
-/* Returns the command name of an action, or NULL for BALANCER_NOTHING. */
+/* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
+ * "cut"), or NULL for BALANCER_NOTHING. */
 const char *balancer_command(enum balancer_action action);
 
 #endif

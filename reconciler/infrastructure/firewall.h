@@ -35,7 +35,8 @@ struct firewall {
     yyjson_val *observed;
     bool is_known; /* the provider reports its firewall: observed is valid */
 };
-/* Reports whether the desired rules equal those of the last apply, even a failed one. */
+/* Reports whether a Server's desired firewall rules equal those of the last apply, even a failed
+ * one. */
 bool firewall_is_applied(const struct firewall *fw);
 /* Copies the desired rules, to be recorded as applied. Omits drift policies, because the current
  * ones always apply. Returns NULL if fw->desired is NULL or the size limit is exceeded. */
@@ -50,8 +51,9 @@ struct firewall_diff {
     yyjson_mut_val *drift;    /* {rule, field, desired, actual} per difference */
     bool needs_repair;        /* a drifted rule has the policy Repair */
 };
-/* Compares the applied rules with the observed ones. Adds drift that belongs to no rule to `own`.
- * Returns false if the size limit is exceeded. */
+/* Compares a Server's applied firewall rules with the observed ones, and stores the enforced rules
+ * and the differences in *ret. Adds drift that belongs to no rule to `own`, the Server's drift
+ * report. Returns false if the size limit is exceeded. */
 bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
                       struct firewall_diff *ret) TT_MUST_USE;
 

@@ -12,13 +12,21 @@
 
 extern const struct tt_domain tt_infrastructure_domain; /* defined in domain.c */
 
-struct tt_controller *tt_record_controller_new(void);   /* DNSRecordSet */
-struct tt_controller *tt_server_controller_new(void);   /* Server */
-struct tt_controller *tt_stack_controller_new(void);    /* Stack */
-struct tt_controller *tt_software_controller_new(void); /* Software */
-struct tt_controller *tt_pool_controller_new(void);     /* ServerPool */
-struct tt_controller *tt_firewall_controller_new(void); /* FirewallRule */
-struct tt_controller *tt_balancer_controller_new(void); /* LoadBalancer and its backends */
-struct tt_controller *tt_bucket_controller_new(void);   /* S3Bucket */
+/* Creates the controller that syncs DNSRecordSets to their DNS providers. */
+struct tt_controller *tt_record_controller_new(void);
+/* Creates the controller that provisions and deletes the machines of Server objects. */
+struct tt_controller *tt_server_controller_new(void);
+/* Creates the controller that applies and prunes the resources of Stacks. */
+struct tt_controller *tt_stack_controller_new(void);
+/* Creates the controller that installs Software objects on their Servers. */
+struct tt_controller *tt_software_controller_new(void);
+/* Creates the controller that creates and replaces the Servers of ServerPools. */
+struct tt_controller *tt_pool_controller_new(void);
+/* Creates the controller that reconciles FirewallRule objects. */
+struct tt_controller *tt_firewall_controller_new(void);
+/* Creates the controller that reconciles LoadBalancers and their backends. */
+struct tt_controller *tt_balancer_controller_new(void);
+/* Creates the controller that manages the buckets of S3Bucket objects. */
+struct tt_controller *tt_bucket_controller_new(void);
 
 #endif

@@ -34,10 +34,11 @@ enum server_action {
 };
 enum server_action server_decide(const struct server_state *state);
 
-/* Reports whether a run that failed with `code` leaves the state of a previously running machine
- * unknown. A run that got no response, lacked permission, lacked its executable or was killed on
- * timeout does not show that the machine is lost. `is_certain` means that `code` is the provider's
- * own response: a run started by a previous leader ends with TT_ETIMEOUT whatever the cause. */
+/* Reports whether a provider operation that failed with `code` leaves the state of a previously
+ * running machine unknown. An operation that got no response, lacked permission, lacked its
+ * executable or was killed on timeout does not show that the machine is lost. `is_certain` means
+ * that `code` is the provider's own response: an operation started by a previous leader ends with
+ * TT_ETIMEOUT whatever the cause. */
 bool server_is_in_doubt(int code, bool is_certain);
 
 #endif

@@ -64,7 +64,8 @@ struct dns_response {
 };
 int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
                  struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
-/* Returns the set's values in canonical form and sorted, for comparison with a response. */
+/* Stores the record set's values in ret->values, in canonical form and sorted, for comparison with
+ * a name server's response. */
 int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_response *ret,
                struct tt_err *err) TT_MUST_USE;
 /* Writes the set's fully qualified name, with a trailing dot. */

@@ -24,8 +24,9 @@ struct guard_report {
     int32_t value;   /* depends on the outcome */
 };
 
-/* Runs the guard with the arguments DIR TIMEOUT_MS CPU_S MEMORY_SIZE PROGRAM [ARGUMENT...]. Returns
- * the exit code. */
+/* Runs the guard, a supervisor that starts PROGRAM with resource limits and kills its processes on
+ * timeout, cancellation or the server's death. The arguments are DIR TIMEOUT_MS CPU_S MEMORY_SIZE
+ * PROGRAM [ARGUMENT...]. Returns the guard's own exit code. */
 int tt_guard_run(int argc, char **argv);
 
 #endif

@@ -9,9 +9,10 @@
 #include "base/buf.h"
 #include "lib/json/json.h"
 
-/* Appends the query for a backend's servers. Returns false if the backend name is invalid. */
+/* Appends the HAProxy runtime API query for the state of a backend's servers. Returns false if the
+ * backend name is invalid. */
 bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
-/* Converts the response to JSON:
+/* Converts HAProxy's response to haproxy_write_query into JSON, appended to `json`:
  *
  *   {"servers": [{"name": ..., "address": "10.0.0.1:80", "weight": 100, "state": ...,
  *                 "check": ..., "busy": true}],
@@ -23,8 +24,8 @@ bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
  * Traffic counters are omitted, so equal output means that nothing has changed. */
 int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 
-/* Appends commands for a backend's servers as one line. Each command is an object with `do`, `name`
- * and these fields:
+/* Appends HAProxy runtime API commands for a backend's servers as one line. Each entry of
+ * `commands` is an object with `do`, `name` and these fields:
  *
  *   add    ip, port, weight, check {periodSeconds, failureThreshold, successThreshold}:
  *          adds a server, which receives traffic once its checks succeed
@@ -36,7 +37,7 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
  * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
 bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend,
                             yyjson_val *commands) TT_MUST_USE;
-/* Returns the first error in the response to commands, or an empty string. */
+/* Returns the first error in HAProxy's response to runtime API commands, or an empty string. */
 struct tt_str haproxy_first_error(struct tt_str response);
 
 #endif

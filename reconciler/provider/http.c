@@ -1,7 +1,7 @@
 /* The HTTP effector sends one request of a workflow task to a host that the operator allows.
  *
  * The request has the fields of Step Functions' `http:invoke`. Workflow authors choose the URL, so
- * the host is checked against a list that only the operator can change; web.h handles TLS and
+ * the host is checked against a list that only the operator can change; lib/curl handles TLS and
  * forbidden addresses. Credentials are read from a Secret in the workflow's namespace and are not
  * stored elsewhere. Functions use a separate effect class, because they may run for many minutes.
  */

@@ -12,8 +12,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-/* Returns the path of the executable `name` in `dir`, which is NULL if no directory is
- * configured. */
+/* Finds the provider executable `name` in `dir` (NULL if no directory is configured) and stores its
+ * path, allocated in the arena, in *ret_path. Returns TT_ENOTFOUND if it is missing, or
+ * TT_EFORBIDDEN if other users can modify it. */
 int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *arena,
                       const char **ret_path, struct tt_err *err) TT_MUST_USE;
 

@@ -1,5 +1,5 @@
 /* A single health probe: a TCP connection, or an HTTP GET that must return a status from 200 to
- * 399. The addresses that dial.h and web.h forbid are forbidden here too.
+ * 399. The addresses that lib/curl forbids are forbidden here too.
  *
  * Ownership: a probe frees itself.
  * Thread: the loop's.
@@ -22,6 +22,7 @@ struct tt_probe_request {
 };
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err) TT_MUST_USE;
-void tt_probe_cancel(struct tt_probe *probe); /* only before done, which still follows */
+/* Cancels a health probe whose `done` callback has not been called yet. `done` is still called. */
+void tt_probe_cancel(struct tt_probe *probe);
 
 #endif

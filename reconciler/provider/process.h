@@ -76,6 +76,8 @@ void tt_process_runner_close(struct tt_process_runner *runner);
 struct tt_process_call;
 int tt_process_start(struct tt_process_runner *runner, const struct tt_process_request *request,
                      struct tt_process_call **ret_call, struct tt_err *err) TT_MUST_USE;
-void tt_process_cancel(struct tt_process_call *call); /* SIGTERM, then SIGKILL after 5 s */
+/* Terminates the process with SIGTERM, then SIGKILL after 5 s. The request's `done` callback is
+ * still called. */
+void tt_process_cancel(struct tt_process_call *call);
 
 #endif

@@ -9,10 +9,11 @@
 #include "reconciler/engine/effects/effector.h"
 #include "reconciler/provider/dns_message.h"
 
-/* Reads the request's zone, name, type and ttl, and the list in the field named by `values`. */
+/* Reads a DNS record set from the effect's request into *ret: its zone, name, type and ttl, and its
+ * values from the field named by `values`. Returns TT_EINVALID for too many values. */
 int record_set_read(struct tt_effect_call *call, const char *values, struct dns_record_set *ret,
                     struct tt_err *err) TT_MUST_USE;
-/* Reports whether the observed records match the set. */
+/* Reports whether the observed DNS records have the same values and TTL as the desired `set`. */
 bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
                         struct tt_arena *arena);
 /* Writes the result of a refresh: {"values": [...], "rdata": [...], "ttl": 300, "wanted": [...],

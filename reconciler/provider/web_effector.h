@@ -17,8 +17,9 @@ struct tt_web_effector {
     struct tt_web_client *client; /* valid from open to close */
 };
 
-/* The `open` and `close` callbacks of `base`. */
+/* Creates the HTTP client of a struct tt_web_effector. Use it as the effector's `open` callback. */
 void tt_web_effector_open(struct tt_effector *base);
+/* Closes the HTTP client of a struct tt_web_effector. Use it as the effector's `close` callback. */
 void tt_web_effector_close(struct tt_effector *base);
 
 #endif

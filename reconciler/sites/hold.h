@@ -24,17 +24,20 @@ struct hold {
     char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
 };
-/* Reports whether updating a work's manifest from `before` to `now` would remove its last pods or a
- * resource of a Stack. */
+/* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
+ * would remove its last pods or a resource of a Stack. */
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
-/* Reports whether more than 10 works, and more than a quarter of all, are disrupted. */
+/* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
+ * replaces more than 10 of the namespace's objects at the site, and more than a quarter of them. */
 bool hold_is_mass(const struct hold *hold);
-/* Adds an item of the desired state to the checksum. The order matters. */
+/* Adds an item of a site's desired state to hold->checksum, with which a user confirms a mass
+ * change. The order of the items matters. */
 void hold_add(struct hold *hold, struct tt_str item);
-/* Adds the names of a Stack's resources to the checksum. The rest may be secret, and the checksum
- * is public. */
+/* Adds the names of a Stack's resources to hold->checksum, with which a user confirms a mass
+ * change. The rest of the Stack is omitted because it may be secret and the checksum is public. */
 void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
-/* Finishes the checksum, and sets is_held unless it equals `confirmed`. */
+/* Formats the checksum of a mass change in hold->code and sets hold->is_held, which blocks the
+ * change, unless the code equals `confirmed`, the code that the user confirmed. */
 void hold_evaluate(struct hold *hold, struct tt_str confirmed);
 
 #endif

@@ -19,11 +19,13 @@ struct named_visit {
     int (*each)(void *ctx, const char *resource, struct tt_str name);
     void *ctx;
 };
-/* Visits the dependencies of a Stack's manifest. A name may be visited more than once. */
+/* Calls visit->each for each ConfigMap or Secret that a Stack's manifest references but does not
+ * create. A name may be visited more than once. A non-zero result stops the visit and is
+ * returned. */
 int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit,
                    struct tt_err *err) TT_MUST_USE;
-/* Visits the dependencies of a StateMachine's manifest, possibly more than once. Sets
- * *ret_is_dynamic if some names are known only at run time. */
+/* Calls visit->each for each Secret and Function that a StateMachine's manifest names, possibly
+ * more than once. Sets *ret_is_dynamic if some names are known only at run time. */
 int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit,
                            bool *ret_is_dynamic) TT_MUST_USE;
 

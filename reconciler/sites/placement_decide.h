@@ -72,12 +72,13 @@ struct placement_bindings {
 };
 int placement_decide(const struct placement_input *input, struct placement_bindings *ret_bindings,
                      struct tt_err *err) TT_MUST_USE;
-/* Determines whether the Placement selects the site, by labels and name. */
+/* Sets *ret_selects to whether the Placement selects the Site, by labels and name. */
 int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
                            bool *ret_selects, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the Placement applies to this kind. */
+/* Reports whether the Placement applies to workloads of the kind that `placed` describes. */
 bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);
-/* Reports whether the site-controlled fields (spec.local) include spec.replicas. */
+/* Reports whether `local`, a list of the fields that a site controls (spec.local), includes
+ * "spec.replicas". */
 bool placement_has_local_replicas(yyjson_val *local);
 /* Returns the manifest to propagate for a stored object, without identity, status or history.
  * Returns NULL if the arena is full. */

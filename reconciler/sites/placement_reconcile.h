@@ -14,7 +14,8 @@ struct placement_cache {
     uint64_t since_ms;       /* Unix time of this leader's first pass; 0: none yet */
     struct settled *settled; /* owned by the controller */
 };
-/* Reconciles the namespace `key`. */
+/* Reconciles the Placements of the namespace `key` into Deliveries, the objects that carry each
+ * workload to a site. `cache` is the state that the leader keeps between passes. */
 int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, struct tt_str key,
                         struct tt_err *err);
 

@@ -19,15 +19,19 @@ enum settled_state {
 struct settled;
 struct settled *settled_new(void);
 void settled_free(struct settled *settled);
-/* Records the state observed in `version`. `delivery` is the Delivery's store key, here and
- * below. */
+/* Caches `state`, the progress of delivering an object to a site, as observed in the store snapshot
+ * `version`. `delivery` is the Delivery's store key. */
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
                     const struct tt_version *version);
-void settled_remove(struct settled *settled, struct tt_str delivery); /* the Delivery was deleted */
+/* Removes the cached state of a deleted Delivery, given its store key. */
+void settled_remove(struct settled *settled, struct tt_str delivery);
+/* Returns the cached state of the Delivery with this store key, or SETTLED_NOT if there is none or
+ * the Delivery or its source object has changed since it was cached. */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
                                  const struct tt_object_ref *source,
                                  const struct tt_version *version);
-/* Returns the cursor at which the namespace's last pass ran out of transaction space, or 0. */
+/* Returns the position at which the namespace's last reconciliation stopped because its transaction
+ * was full, or 0. */
 size_t settled_cursor(const struct settled *settled, struct tt_str ns);
 void settled_set_cursor(struct settled *settled, struct tt_str ns, size_t cursor);
 

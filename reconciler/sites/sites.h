@@ -11,7 +11,9 @@
 
 extern const struct tt_domain tt_sites_domain; /* defined in domain.c */
 
-struct tt_controller *tt_site_controller_new(void);      /* Site heartbeats */
-struct tt_controller *tt_placement_controller_new(void); /* Placements and Deliveries */
+/* Creates the controller that monitors the heartbeats of Sites. */
+struct tt_controller *tt_site_controller_new(void);
+/* Creates the controller that turns Placements into Deliveries of workloads to sites. */
+struct tt_controller *tt_placement_controller_new(void);
 
 #endif

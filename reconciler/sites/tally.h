@@ -41,22 +41,27 @@ struct tally_sites {
     struct tt_arena *arena; /* for messages */
     yyjson_mut_doc *doc;    /* for lists */
 };
-/* Allocates `count` empty tallies. Returns NULL if the arena is full. */
+/* Allocates `count` empty tallies, each of which accumulates the status of one Placement. Returns
+ * NULL if the arena is full. */
 struct tally *tally_begin(struct tt_arena *arena, size_t count);
-/* Adds a binding to the tally. Returns its state, which holds until the object or its Delivery
- * changes. */
+/* Adds the reported status of one object at one site to a Placement's totals. Returns the progress
+ * of its delivery, which may be cached until the object or its Delivery changes. */
 enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
                              const struct tally_report *report);
-/* Adds a dependency from its cached state, which must not be SETTLED_NOT. */
+/* Adds a dependency (such as a ConfigMap) at one site to a Placement's totals, using its cached
+ * delivery state, which must not be SETTLED_NOT. */
 void tally_add_known(struct tally *tally, struct tt_arena *arena,
                      const struct placement_binding *binding, enum settled_state state);
-/* Adds a binding whose site is lost, with or without a substitute. */
+/* Records a message for a Placement's status that the report's site has failed over, and whether
+ * other sites run its workloads. */
 void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report);
-/* Counts the Placement's sites, and finds unreachable sites and unknown site names. */
+/* Records in `tally` the number of sites that the Placement selects, the unreachable ones, and the
+ * site names that match no Site. */
 int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val *placement,
                 struct tt_err *err) TT_MUST_USE;
-/* Writes the Placement's status. After a failure, the previous counts are kept. `held` is the
- * message of a change that awaits confirmation, or NULL. */
+/* Writes the totals and messages in `tally` to the Placement's status. If tally->failure is set,
+ * the previous counts are kept. `held` is the message of a change that awaits confirmation, or
+ * NULL. */
 int tally_update_status(const struct tally *tally, struct tt_pass *pass,
                         const struct tt_view *placement, const char *held,
                         struct tt_err *err) TT_MUST_USE;

@@ -23,8 +23,9 @@ struct unreachable_clock {
  * is the time until that may change, or 0 if only an event can change it. */
 bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
                             const struct unreachable_clock *clock, uint64_t *ret_again_ms);
-/* Computes a workload's state at a site. `delivery` may be NULL. Returns the time until the state
- * may change, or 0. */
+/* Computes a workload's state at a site, including whether the site has failed over, into
+ * *ret_state. `delivery` is the workload's Delivery and may be NULL. Returns the milliseconds until
+ * the state may change, or 0 if only an event can change it. */
 uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
                               const struct unreachable_clock *clock,
                               struct placement_site_state *ret_state);

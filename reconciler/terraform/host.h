@@ -45,20 +45,24 @@ struct tf_member {
      * schema may still be available from tf_session_description. */
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
-/* Joins or starts the session. On failure, `ready` is not called and there is nothing to leave. */
+/* Attaches `member` to the Terraform provider process for this executable and configuration,
+ * starting one if necessary. member->ready is called once it is usable or has failed. If this
+ * function fails, `ready` is not called and tf_session_leave is not needed. */
 int tf_session_join(struct tf_host *host, const struct tf_session_config *desired,
                     struct tf_member *member, struct tt_err *err) TT_MUST_USE;
-/* Leaves the session. If `ready` has not been called yet, it never will be. */
+/* Detaches `member` from its shared provider process. If member->ready has not been called yet, it
+ * never will be. */
 void tf_session_leave(struct tf_member *member);
-/* Stops the process after a call ended without a response. `ready` is called again, with the
- * reason. */
+/* Stops the member's provider process after a call ended without a response. member->ready is
+ * called again, with the reason. */
 void tf_session_abort(struct tf_member *member);
-/* Retires the session after a call timed out. New members get a new process, and this one stops
- * with its last member. */
+/* Stops the reuse of a provider process after a call timed out. Later calls of tf_session_join get
+ * a new process, and this one stops when its last member leaves. */
 void tf_session_retire(struct tf_session *session);
 
 const struct tf_description *tf_session_description(const struct tf_session *session);
-/* Starts an RPC like tt_unary_start. The caller sets call->done and call->ctx. */
+/* Starts a unary gRPC call to the session's Terraform provider, like tt_unary_start. The caller
+ * sets call->done and call->ctx beforehand. */
 int tf_session_call(struct tf_session *session, enum tf_rpc rpc, const ProtobufCMessage *request,
                     struct tt_unary *call, struct tt_err *err) TT_MUST_USE;
 

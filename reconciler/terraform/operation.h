@@ -51,10 +51,12 @@ struct tf_operation {
     struct tt_str planned;         /* the planned state, as MessagePack */
     struct tt_str planned_private; /* the planned private state */
 };
-/* Starts the operation. On failure, `done` is not called. */
+/* Starts op->goal (refresh, apply, delete or data source read) through the Terraform provider.
+ * op->done is called once with the outcome, unless this function fails. */
 int tf_operation_start(struct tf_operation *op, struct tt_err *err) TT_MUST_USE;
 /* Reports whether `err` means that the provider rejected the arguments. */
 bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err);
-void tf_operation_cancel(struct tf_operation *op); /* `done` is still called */
+/* Cancels the operation's current provider call. op->done is still called. */
+void tf_operation_cancel(struct tf_operation *op);
 
 #endif

@@ -26,14 +26,18 @@ struct tf_plugin_config {
     void *ctx;                                          /* must outlive the plugin */
 };
 struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config);
-void tf_plugin_stop(struct tf_plugin *plugin); /* idempotent */
+/* Terminates the provider process; the `ended` callback follows. Repeated calls are harmless. */
+void tf_plugin_stop(struct tf_plugin *plugin);
 
-/* Returns the gRPC client. Valid only after `opened`. */
+/* Returns the gRPC client connected to the provider process. Valid only after the `opened`
+ * callback. */
 struct tt_http_client *tf_plugin_client(struct tf_plugin *plugin);
-unsigned tf_plugin_protocol(const struct tf_plugin *plugin); /* 5 or 6 */
+/* Returns the version of Terraform's plugin protocol that the provider uses: 5 or 6. */
+unsigned tf_plugin_protocol(const struct tf_plugin *plugin);
 
-/* Parses a handshake line such as "1|6|unix|/path/of/socket|grpc|...", without its newline.
- * *ret_path borrows from the line. */
+/* Parses a Terraform plugin's handshake line, such as "1|6|unix|/path/of/socket|grpc|...", without
+ * its newline. Stores the protocol version in *ret_protocol and the socket path, which borrows from
+ * the line, in *ret_path. */
 int tf_handshake_read(struct tt_str line, unsigned *ret_protocol, struct tt_str *ret_path,
                       struct tt_err *err) TT_MUST_USE;
 

@@ -32,18 +32,24 @@ struct resource_pass {
 bool resource_is_allowed(const struct resource_pass *res);
 /* Returns the name of the Provider that handles the object. */
 struct tt_str resource_provider_name(const struct resource_pass *res);
-/* Returns the `provider` part of a request. Returns NULL also if there is no such Provider. */
+/* Builds the `provider` member of an effect request from the object's Provider. If the Provider
+ * does not exist, returns that of the last request for an object being deleted, and otherwise NULL.
+ * Also returns NULL if the arena is full. */
 yyjson_mut_val *resource_provider(const struct resource_pass *res);
-/* Returns the import field ("spec.import" or "spec.importSecret"), or "" once the import is
- * done. */
+/* Returns the value of the object's `field` ("spec.import" or "spec.importSecret"), which
+ * identifies an existing resource to import, or "" once that import is done. */
 struct tt_str resource_import(const struct resource_pass *res, const char *field);
 struct tt_str resource_import_secret(const struct resource_pass *res);
-/* Returns the encrypted Terraform state, or "" if the resource does not exist. */
+/* Returns the encrypted Terraform state from `run`, the record of the last provider operation, or
+ * "" if the resource does not exist. */
 struct tt_str resource_state(const struct tt_effect_row *run);
-/* Builds the request, without `do`. */
+/* Builds the JSON request for the Terraform effector from the object's desired state and
+ * `provider`. The caller adds `do`, the operation. Returns NULL if the arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
 
-/* Implements the effector's preview callback (effector.h). */
+/* Builds, in *query, the request that asks a Terraform provider to plan the change to `subject`
+ * without applying it. Builds none for a data source or if the Provider cannot be used. Implements
+ * tt_effector.prepare_preview. */
 int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
                      struct tt_effect_preview_request *query, struct tt_err *err);
 

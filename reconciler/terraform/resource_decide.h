@@ -29,7 +29,8 @@ struct resource_state {
     bool is_applied;               /* the current spec was fully applied before */
     enum tt_drift_policy drift;    /* policy for external changes since then */
 };
-/* Classifies the pending action as a spec change or as drift, and applies the drift policy. */
+/* Classifies the provider's pending change as a spec change or as drift, and returns the action
+ * that follows under the drift policy. */
 enum tt_drift_action resource_drift_action(const struct resource_state *state);
 
 enum resource_action {

@@ -16,10 +16,12 @@ struct tf_description {
     struct tt_bytes *response; /* owned */
     bool plans_deletion;       /* the provider has the plan_destroy capability */
 };
-/* Creates a description from a copy of `response`. */
+/* Creates a description of a Terraform provider from a copy of `response`, its serialized
+ * GetProviderSchema response. */
 int tf_description_new(struct tt_str response, struct tf_description **ret_description,
                        struct tt_err *err) TT_MUST_USE;
-/* Returns a description that shares the same bytes. */
+/* Returns a new provider description that shares the schema bytes of `description`. The caller
+ * frees it. */
 struct tf_description *tf_description_copy(const struct tf_description *description);
 void tf_description_free(void *description); /* accepts NULL */
 
@@ -32,10 +34,11 @@ struct tf_schema {
 int tf_description_schema(const struct tf_description *description, struct tt_str name,
                           struct tt_arena *arena, struct tf_schema *ret_schema,
                           struct tt_err *err) TT_MUST_USE;
-/* Returns the number of resources and data sources. */
+/* Returns the number of resource and data source types in the provider's schema. */
 size_t tf_description_count(const struct tf_description *description);
 
-/* Returns the first error among the diagnostics, or TT_OK. */
+/* Converts the first error among a Terraform provider's diagnostics to TT_EINVALID with its text in
+ * `err`. Returns TT_OK if none is an error. */
 int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count,
                 struct tt_err *err) TT_MUST_USE;
 

@@ -9,12 +9,14 @@
 
 #include "reconciler/terraform/value.h"
 
-/* Builds the complete configuration value of a type. Fields missing from `given` (may be NULL)
- * become null or empty blocks. Strings, numbers and booleans are converted as in Terraform. */
+/* Builds the complete Terraform configuration value of `type` from the user's arguments `given`
+ * (may be NULL) into *ret_value. Missing fields become null or empty blocks. Strings, numbers and
+ * booleans are converted as in Terraform. */
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
-/* Derives arguments from `state`: adds each non-computed attribute that the object `given` lacks.
- * Sensitive values cannot be stored in a spec, so TT_EINVALID names one that `given` lacks. */
+/* Completes the user's arguments `given` from a resource's Terraform state: adds each non-computed
+ * attribute that `given` lacks. Returns TT_EINVALID, naming the attribute, if a missing one is
+ * sensitive, because a spec cannot store it. */
 int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
                        yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
 /* Returns the proposed new state: the configuration, with unset computed attributes taken from

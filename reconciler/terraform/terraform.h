@@ -28,14 +28,15 @@
 
 extern const struct tt_domain tt_terraform_domain; /* defined in domain.c */
 
-/* Runs the provider executables in env->providers_dir. */
+/* Creates the effector that executes Terraform operations by running the provider executables in
+ * env->providers_dir. */
 struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env);
 
 /* Creates the Provider controller, which reads a provider's schemas and maintains its
  * CustomResourceDefinitions. */
 struct tt_controller *tt_provider_controller_new(void);
-/* Creates the controller that creates, refreshes, repairs and deletes the external resources of
- * those kinds. */
+/* Creates the controller that creates, refreshes, repairs and deletes external resources through
+ * Terraform providers. */
 struct tt_controller *tt_resource_controller_new(void);
 
 #endif

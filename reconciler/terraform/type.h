@@ -44,7 +44,8 @@ struct tf_field {
     bool is_group;      /* a single block that is always present */
 };
 
-/* Builds the type of a resource, data source or provider configuration. */
+/* Converts the schema block of a Terraform resource, data source or provider configuration to a
+ * type tree in the arena, stored in *ret_type. */
 int tf_type_new(struct tt_arena *arena, const Tutti__Tfplugin__Block *block,
                 const struct tf_type **ret_type, struct tt_err *err) TT_MUST_USE;
 /* Parses a plain type from its JSON form, such as "string" or ["list", "string"]. */
@@ -53,6 +54,7 @@ int tf_type_parse(struct tt_arena *arena, yyjson_val *json, const struct tf_type
 /* Returns the block or nested attribute object that `type` is or contains as its element. Returns
  * NULL for a plain type. */
 const struct tf_type *tf_type_nested(const struct tf_type *type);
-const struct tf_field *tf_type_field(const struct tf_type *type, struct tt_str name); /* or NULL */
+/* Returns the field of an object type with this name, or NULL. */
+const struct tf_field *tf_type_field(const struct tf_type *type, struct tt_str name);
 
 #endif

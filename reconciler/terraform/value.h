@@ -14,20 +14,23 @@
 
 enum { TF_VALUE_SIZE_MAX = 4 << 20 };
 
-/* Creates an unknown value. Returns NULL if the arena is full. */
+/* Creates the marker for a Terraform value that is known only after apply. Returns NULL if the
+ * arena is full. */
 yyjson_mut_val *tf_unknown(yyjson_mut_doc *doc);
 bool tf_is_unknown(yyjson_mut_val *value);
 /* Replaces every string that a plan could not interpolate yet (model/stack/interpolate.h) with an
  * unknown value, recursively. */
 void tf_mark_unknown(yyjson_mut_val *value);
 
-/* Returns the set in canonical order, or NULL if the arena is full. */
+/* Returns a new array with the elements of the Terraform set `set`, sorted by their JSON text, or
+ * NULL if the arena is full. */
 yyjson_mut_val *tf_set_sorted(yyjson_mut_doc *doc, yyjson_mut_val *set);
 
+/* Decodes `bytes`, a Terraform MessagePack value of `type`, into a JSON value in `doc`. */
 int tf_value_read(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes,
                   yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
-/* Encodes a value from tf_value_read or tf_settings (settings.h). Marks the buffer as failed if the
- * value is too large or does not match the type. */
+/* Appends `value`, which comes from tf_value_read or tf_settings, to `buf` as Terraform
+ * MessagePack. Marks the buffer as failed if the value is too large or does not match the type. */
 void tf_value_write(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_val *value);
 
 #endif

@@ -19,10 +19,12 @@ struct function_task {
 };
 struct function_task function_task_of(const struct tt_view *task);
 
-/* Builds the HTTP effector's input. `endpoint` is a Function. */
+/* Builds the HTTP effector's input for invoking a Lambda function task. `endpoint` is the Function
+ * object that serves it. Returns NULL if the arena is full. */
 yyjson_mut_val *function_request(yyjson_mut_doc *doc, const struct function_task *function,
                                  const struct tt_view *task, const struct tt_view *endpoint);
-/* Builds the Task's status from the effector's result. */
+/* Converts `result`, the HTTP response to a function invocation, into the Task's status: its output
+ * or error, or Running if it awaits a task token. Returns NULL if the arena is full. */
 yyjson_mut_val *function_status(yyjson_mut_doc *doc, const struct function_task *function,
                                 yyjson_val *result);
 

@@ -31,36 +31,43 @@ struct execution_step {
     bool is_unfinished;        /* work remains for another pass */
 };
 
-/* Advances the execution by one signal. Ignores a signal that the execution no longer waits for. */
+/* Advances the workflow execution by passing one signal (such as a task's result) to the state
+ * machine interpreter. Ignores a signal that the execution no longer waits for. */
 int step_advance(struct execution_step *step, const struct tt_asl_signal *signal,
                  struct tt_err *err) TT_MUST_USE;
 
-/* Reports whether an Execution needs no pass before its wake time (see the journal). *ret_wake_ms
- * is that Unix time, or 0 if there is none. */
+/* Reports whether an Execution needs no reconciliation before status.wakeTime: it is not being
+ * deleted and its status is for the current generation. *ret_wake_ms is that Unix time, or 0 if
+ * there is none. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution. */
 bool step_may_start_child(const struct execution_step *step);
 /* Returns the name of the root execution, which is its own if it is not nested. */
 struct tt_str step_root_name(const struct tt_view *view);
-/* Deletes an expired Execution with all its rows, or marks it for deletion if it has other
- * finalizers. Uses only pass, view and object. */
+/* Deletes an expired Execution with all its internal records, or marks it for deletion if it has
+ * other finalizers. Uses only the members pass, view and object of `step`. */
 int step_expire(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
-/* Returns a string field of an object, or TT_STR_NONE if it is empty. */
+/* Returns the string at the dotted path `field` of an object, or TT_STR_NONE if it is absent or
+ * empty. */
 struct tt_str step_text(const struct tt_view *view, const char *field);
-/* Records the tasks that the last step scheduled and marks those that it cancelled. */
+/* Updates step->tasks, the execution's list of open tasks: adds those that the last interpreter
+ * step scheduled and marks those that it cancelled, or all if the execution has ended. */
 int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Reads the tasks' backing objects and takes one step per new event. */
+/* Reads the API objects that represent the execution's open tasks, and advances the execution once
+ * for each new event, such as a task's completion. */
 int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Creates and deletes backing objects, as many as fit in the pass. */
+/* Creates the API objects that represent the execution's new tasks and deletes those of tasks
+ * marked for removal. Sets step->is_unfinished if not all fit in the pass. */
 int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
-/* Builds the record of a new task, with its object's spec in `make`. Returns NULL if the arena is
- * full. */
+/* Builds the JSON entry of a newly scheduled task for the execution's list of open tasks. Its field
+ * `make` holds the spec of the API object to create. Returns NULL if the arena is full. */
 yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task);
-/* Serializes a value in the pass's arena. NULL yields "null". */
+/* Returns `val` as JSON text, allocated in the pass's arena. NULL yields "null". */
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
-/* Object tasks (object_task.c), which act on API objects directly and have no backing object. */
+/* Reports whether a workflow task is an object task: one that acts on an API object directly,
+ * without a separate object that represents the task. */
 bool executor_is_builtin(yyjson_mut_val *task);
 yyjson_mut_val *object_task_record(const struct execution_step *step,
                                    const struct tt_asl_task *task);
@@ -69,29 +76,36 @@ int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
                         struct tt_err *err) TT_MUST_USE;
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal);
-/* Implements tt_asl_run.has_resource: returns false for the ARN of an activity that does not exist.
- * `step` is a struct execution_step. */
+/* Returns false if `resource` is the ARN of an activity that does not exist, and true otherwise.
+ * Implements tt_asl_run.has_resource; `step` is a struct execution_step. */
 bool executor_has_activity(void *step, struct tt_str resource);
-/* Return the kind and the reference of a task's backing object. */
+/* Returns the kind of the API object that represents a workflow task. */
 const char *executor_kind(yyjson_mut_val *task);
+/* Returns the reference of the API object that represents a workflow task. */
 struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task);
-/* Fills `signal` with the task's next unprocessed event, or returns false if there is none.
- * view->item is NULL if the object does not exist. */
+/* Fills `signal` with the task's next unprocessed event, or returns false if there is none. `view`
+ * is the API object that represents the task; view->item is NULL if it does not exist. */
 bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
                    const struct tt_view *view, struct tt_asl_signal *signal);
-/* Cancels a task: deletes its backing object, or stops a synchronous child execution. */
+/* Cancels a workflow task: deletes `view`, the API object that represents it, or stops a
+ * synchronous child execution. */
 int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
-/* Returns the number of history rows. */
+/* Returns the number of stored records of the execution's event history. Each record holds the
+ * events of one pass. */
 size_t history_count(const struct execution_step *step);
-/* Computes history_size from the rows, for an execution that has not stored it. */
+/* Computes step->history_size, the bytes of the execution's event history, from the stored records.
+ * It is for an execution that has not stored that size. */
 int history_measure(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Adds this pass's events to history_size and removes the oldest rows beyond the limit. Call it
- * once per pass, before history_size is written. */
+/* Adds the size of this pass's events to step->history_size and deletes the oldest records of the
+ * execution's event history beyond the limit. Call it once per pass, before history_size is
+ * written. */
 int history_trim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Writes this pass's events if they fit. Call it after all other writes. */
+/* Writes this pass's events as a new record of the execution's history, or drops them if the
+ * transaction is full. Call it after all other writes. */
 int history_write(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Removes a batch of history rows. Sets *ret_is_done if none remain. */
+/* Deletes a batch of the records of the execution's event history. Sets *ret_is_done if none
+ * remain. */
 int history_remove(struct execution_step *step, bool *ret_is_done, struct tt_err *err) TT_MUST_USE;
 
 #endif

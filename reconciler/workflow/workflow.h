@@ -19,7 +19,8 @@ struct tt_executions_kept {
     uint64_t size; /* bytes of finished Execution objects */
 };
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
-/* Returns limits that use a quarter of the host's memory, with at most a million executions. */
+/* Returns the limits on retained workflow executions: a quarter of the host's memory, and at most a
+ * million executions. */
 struct tt_executions_kept tt_executions_kept_max(void);
 /* Creates the controller that removes unused state machine snapshots. */
 struct tt_controller *tt_state_machine_controller_new(void);

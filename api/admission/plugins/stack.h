@@ -10,8 +10,9 @@
 
 struct tt_stack_edit;
 
-/* Admits a create (old is NULL) or an update. The listed resources are checked even if they are
- * unchanged. Resources that are identical in `stack` and `old` may be omitted from both. */
+/* Admits the creation (`old` is NULL) or update of a Stack whose resource graph the caller has
+ * already parsed into `edit`. The listed resources are checked even if they are unchanged.
+ * Resources that are identical in `stack` and `old` may be omitted from both. */
 int admission_stack_edit(struct tt_admission *admission, struct tt_object *stack,
                          const struct tt_object *old, const struct tt_stack_edit *edit,
                          struct tt_err *err) TT_MUST_USE;

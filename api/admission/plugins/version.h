@@ -10,17 +10,20 @@
 
 enum { ADMISSION_ALIASES_MAX = 100 }; /* per StateMachine */
 
-/* Return the object that holds the spec of a version (0: the StateMachine itself), or the alias of
- * this name; NULL if it does not exist. */
+/* Returns the stored object that holds the spec of version `version` of the StateMachine `machine`
+ * (0: the StateMachine itself), or NULL if it does not exist. */
 const struct tt_item *admission_machine(const struct tt_admission *admission, struct tt_str ns,
                                         struct tt_str machine, int64_t version);
+/* Returns the stored alias `alias` of the StateMachine `machine`, or NULL if it does not exist. */
 const struct tt_item *admission_alias(const struct tt_admission *admission, struct tt_str ns,
                                       struct tt_str machine, struct tt_str alias);
-/* Adds compares for the StateMachine, version and alias that an Execution refers to, whether or not
- * they exist, because the lookup may have used a stale store version. */
+/* Makes the write of an Execution conditional on the StateMachine, version and alias that it refers
+ * to staying unchanged (or absent), because the lookup may have used a stale store version. */
 int admission_rely_on_machine(struct tt_admission *admission, const struct tt_object *execution,
                               struct tt_err *err) TT_MUST_USE;
-/* Reads the StateMachine that a version or alias belongs to, and adds a compare for its row. */
+/* Finds the StateMachine that the version or alias `object` belongs to, and makes the write
+ * conditional on it staying unchanged. Sets *ret_item to the stored item and *ret_machine to its
+ * parsed JSON. */
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
                            struct tt_err *err) TT_MUST_USE;
@@ -30,22 +33,25 @@ int admission_each_of_machine(const struct tt_admission *admission,
                               int (*each)(void *ctx, const struct tt_item *item,
                                           struct tt_err *err),
                               void *ctx, struct tt_err *err) TT_MUST_USE;
-/* Returns TT_ETOOLARGE if the StateMachine already has `max` versions or aliases, or if they have
- * reached the total size limit. */
+/* Checks that the StateMachine prefix->name may have another version or alias (prefix->resource).
+ * Returns TT_ETOOLARGE if it already has `max` of them, or if they have reached the total size
+ * limit. */
 int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                           size_t max, struct tt_err *err) TT_MUST_USE;
 /* Makes the StateMachine the owner of `object`, so that they are deleted together. Returns false if
  * the arena is full. */
 bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);
-/* Preserves the owner reference when a user replaces a version or alias with its original manifest,
- * which does not contain it. */
+/* Preserves the owner reference of `old` in `object` when a user replaces a StateMachine version or
+ * alias with its original manifest, which does not contain it. */
 int admission_keep_owner(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
-/* Returns the key of the row that every change of an alias route writes. */
+/* Sets *ret_key to the single store key that is written whenever the routing of any StateMachine
+ * alias changes, so that other writes can detect such a change. The key is allocated in the
+ * admission's arena. */
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
                             struct tt_err *err) TT_MUST_USE;
-/* Sets spec.version of an execution that is started through an alias (alias.c). Returns false if
- * the arena is full. */
+/* Chooses the StateMachine version for an Execution that is started through an alias, and writes it
+ * to the Execution's spec.version. Returns false if the arena is full. */
 bool admission_alias_choose(const struct tt_admission *admission,
                             const struct tt_object *execution);
 

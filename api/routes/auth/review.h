@@ -8,7 +8,8 @@
 
 #include "api/serve/request.h"
 
-/* Handles a TokenReview (token_review.c). */
+/* Handles the TokenReview `object`: waits for an up-to-date store version, authenticates spec.token
+ * and responds with the result. Returns TT_EBADREQUEST if the token is empty. */
 int api_review_token(struct api_request *rq, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 

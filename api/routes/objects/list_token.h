@@ -18,11 +18,13 @@ struct api_list_token {
     uint64_t remaining; /* objects from `key` on; 0 if unknown */
     struct tt_str key;  /* full key of the next object */
 };
-/* Encodes or decodes a token. `prefix` is the key prefix of the list's range, which the token
- * omits. */
+/* Encodes `token` as the opaque continue token of a paginated list. `prefix` is the key prefix of
+ * the list's range, which the text omits. */
 int api_list_token_encode(struct tt_arena *arena, const struct api_list_token *token,
                           struct tt_str prefix, struct tt_str *ret_text,
                           struct tt_err *err) TT_MUST_USE;
+/* Decodes a client's continue token into *ret_token. `prefix` is the key prefix of the list's
+ * range. Returns TT_EBADREQUEST if the token is invalid. */
 int api_list_token_decode(struct tt_arena *arena, struct tt_str text, struct tt_str prefix,
                           struct api_list_token *ret_token, struct tt_err *err) TT_MUST_USE;
 

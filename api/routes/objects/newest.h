@@ -14,12 +14,14 @@
 enum { API_NEWEST_MAX = 10000 /* objects */ };
 
 struct api_newest;
-/* Creates an iterator over `scan`, which must be unstarted and have `count` items. Omits objects
- * created after revision `until`, unless it is 0. */
+/* Creates an iterator that returns the objects of `scan` newest first, by creation. The scan must
+ * be unstarted and have `count` items. Omits objects created after revision `until`, unless it is
+ * 0. */
 struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t until);
-const struct tt_item *api_newest_next(struct api_newest *newest); /* NULL at the end */
-/* Reports whether the item returned last exceeds API_NEWEST_MAX. The next page must start with
- * it. */
+/* Returns the next stored object, in reverse order of creation, or NULL after the last. */
+const struct tt_item *api_newest_next(struct api_newest *newest);
+/* Reports whether the iterator has returned more than API_NEWEST_MAX items. The next page of the
+ * list must then start with the item returned last. */
 bool api_newest_is_over_limit(const struct api_newest *newest);
 void api_newest_free(struct api_newest *newest); /* accepts NULL */
 

@@ -80,41 +80,45 @@ int api_write_stored(struct api_request *rq, const struct tt_item *item,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Copies `text` into the request's arena. Returns "" if the arena is full. */
 struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
-/* Loads the stored object without its resourceVersion, sets op->old_revision and adds a compare for
- * its row. Returns TT_ENOTFOUND if it does not exist. */
+/* Loads the stored object that the request names into *ret_old, without its resourceVersion. Sets
+ * op->old_revision and makes the write conditional on the object staying unchanged. Returns
+ * TT_ENOTFOUND if it does not exist. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
                    struct tt_err *err) TT_MUST_USE;
-/* Encodes `object` into op->text. Does not change op->old_revision. */
+/* Encodes `object` into op->text as the JSON to be stored. Does not change op->old_revision. */
 int api_write_encode(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 /* Determines the patch type from the request's content type. */
 int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
                    struct tt_err *err) TT_MUST_USE;
-/* Authorizes the request for an additional verb, and adds compares for the granting rows. */
+/* Authorizes the request for an additional verb, and makes the write conditional on the granting
+ * roles and bindings staying unchanged. */
 int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_verb verb,
                         struct tt_err *err) TT_MUST_USE;
 /* Determines the field manager for metadata.managedFields: the fieldManager parameter, or else the
  * user's name. */
 int api_write_manager(const struct api_request *rq, const struct api_write *op,
                       struct tt_manager *ret_manager, struct tt_err *err) TT_MUST_USE;
-/* Admits a decoded object as a new row (write_new.c). `managed` is its managedFields, in the same
- * document, or NULL. Returns TT_EEXISTS if the name is taken. */
+/* Runs admission for a decoded new object and sets up `op` to store it. `managed` is its
+ * managedFields, in the same document, or NULL. Returns TT_EEXISTS if the name is taken. */
 int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          yyjson_mut_val *managed, struct tt_err *err) TT_MUST_USE;
-/* Enforces ?plannedAt=: fails if an object that the saved plan read has changed, and adds compares
- * for those objects (planned.c). */
+/* Checks that the saved plan named by ?plannedAt= is not stale: fails if an object that the plan
+ * read has changed, and makes the write conditional on those objects staying unchanged. */
 int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
                          struct tt_err *err) TT_MUST_USE;
 /* Generates a uid for an additional object of the same write. */
 void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
-/* Runs the webhooks, which cannot mutate it, on the body of a subresource with its own kind. `old`
- * is the state before an update, or "" for a create. */
+/* Runs the admission webhooks on the JSON `body` of a subresource that has its own kind, such as
+ * Scale. They can reject it but not mutate it. `old` is the state before an update, or "" for a
+ * create. */
 int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str body,
                      struct tt_str old, struct tt_err *err) TT_MUST_USE;
 /* Adds a warning if the object was placed here by a hub, which will revert the change or
  * deletion. */
 void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
-/* Returns a 409 with the conflict message of Kubernetes. */
+/* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
+ * and returns its error code. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);
 
 #endif

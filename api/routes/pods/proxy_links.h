@@ -22,12 +22,14 @@ struct proxy_links {
     uint8_t name_size;                /* bytes used in name */
     char name[PROXY_LINKS_NAME_SIZE]; /* current tag or attribute; truncated, lower case */
 };
-/* Initializes a rewriter with the prefix `path`. A path that could terminate a link or tag disables
- * rewriting. */
+/* Initializes a rewriter that prefixes the root-relative links of a proxied HTML page with `path`.
+ * A path that could terminate a link or tag disables rewriting. */
 void proxy_links_init(struct proxy_links *links, struct tt_str path);
-/* Rewrites the next bytes of the page and appends them to `out`. */
+/* Appends the next bytes of a proxied HTML page to `out`, adding the proxy prefix to root-relative
+ * links. */
 void proxy_links_write(struct proxy_links *links, struct tt_str bytes, struct tt_buf *out);
-/* Reports whether an address outside a page, such as a redirect target, needs the prefix. */
+/* Reports whether a URL outside an HTML page, such as a redirect target, needs the proxy path
+ * prefix. */
 bool proxy_links_needs_prefix(const struct proxy_links *links, struct tt_str address);
 
 #endif

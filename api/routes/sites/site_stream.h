@@ -25,31 +25,38 @@ struct site_stream_config {
     void (*left)(void *ctx, struct site_stream *stream); /* final callback: the client has left */
     void *ctx;                                           /* for left */
 };
-/* Creates a stream. The caller must hold at_client until it has called site_stream_attach there. */
+/* Creates a stream that relays a watch, log or session between a client and a site. The caller must
+ * keep the worker config->at_client from stopping (api_worker_hold) until it has called
+ * site_stream_attach there. */
 struct site_stream *site_stream_new(const struct site_stream_config *config);
 uint64_t site_stream_id(const struct site_stream *stream);
-const char *site_stream_user(const struct site_stream *stream); /* borrowed from the stream */
+/* Returns the user name of the stream's client, borrowed from the stream. */
+const char *site_stream_user(const struct site_stream *stream);
 /* The start of the site's response. */
 struct site_stream_start {
     const char *type;     /* content type */
     struct tt_str header; /* a session's headers; see tt_site_handshake_read */
     bool is_session;      /* the connection is upgraded */
 };
-/* Starts the response to the client. `rq` is NULL if the client has already left. */
+/* Starts the streaming response to the client's request `rq`, with the content type or upgrade
+ * headers that the site sent in `start`. `rq` is NULL if the client has already disconnected. */
 void site_stream_attach(struct site_stream *stream, struct api_request *rq,
                         const struct site_stream_start *start);
-/* Describes a chunk from the site. site_stream_push responds to the site's request once the client
- * has accepted the chunk. */
+/* Describes a chunk from the site. */
 struct site_stream_chunk {
     bool is_last;   /* no chunk follows */
     bool is_broken; /* the stream is incomplete */
 };
+/* Forwards the body of the site's request `rq` to the client as the next chunk, and responds to
+ * `rq` once the client has accepted it. Returns TT_ECONFLICT if the previous chunk is still in
+ * flight, or TT_ETOOLARGE. */
 int site_stream_push(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_chunk *chunk, struct tt_err *err) TT_MUST_USE;
 /* Holds the site's request `rq` and responds to it with the client's next data. */
 int site_stream_pull(struct site_stream *stream, struct api_request *rq,
                      struct tt_err *err) TT_MUST_USE;
-/* Aborts the client's response because the link was lost. `left` is no longer called. */
+/* Aborts the response to the client because the connection to the site was lost. The config's
+ * `left` callback is no longer called. */
 void site_stream_abort(struct site_stream *stream);
 
 #endif

@@ -14,13 +14,16 @@
 #define TERRAFORM_STATE    "terraformstates"
 #define TERRAFORM_REVISION "terraformstaterevisions"
 
-/* Handle a state write, a lock and an unlock. A write replaces the whole state with the body, and
- * requires the client to hold the lock if there is one. */
+/* Handles a request that replaces a whole Terraform state with the body. If the state is locked,
+ * the client must hold the lock. */
 int terraform_handle_write(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Handles a request to lock a Terraform state. */
 int terraform_handle_lock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Handles a request to unlock a Terraform state. */
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
-/* Builds, in the arena, the key of the revision `name` in the request's namespace. */
+/* Builds, in the arena, the store key of the TerraformStateRevision `name` in the request's
+ * namespace. */
 int terraform_revision_key(const struct api_request *rq, struct tt_arena *arena, struct tt_str name,
                            struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
 

@@ -22,14 +22,17 @@ struct terraform_usage {
     uint64_t stored;   /* bytes of all states, with their history */
     uint64_t reserved; /* bytes reserved for lock holders */
 };
-/* Computes the usage in the admission's version. */
+/* Computes the bytes that all Terraform states use and that their locks reserve, in the store
+ * snapshot admission->version. */
 int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
                          struct tt_err *err) TT_MUST_USE;
-/* Returns TT_ENOSPACE if a state may not grow by `growth` bytes. `is_new` means that it was never
- * written. */
+/* Checks the cluster-wide size limit of Terraform states. Returns TT_ENOSPACE if a state may not
+ * grow by `growth` bytes. `is_new` means that the state was never written, for which a lower limit
+ * applies. */
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
                           struct tt_err *err) TT_MUST_USE;
-/* Returns the number of revisions that a state may keep at this usage. */
+/* Returns the number of revisions that each Terraform state may keep, given the total space that
+ * states use. */
 size_t terraform_usage_revisions(const struct terraform_usage *usage);
 
 #endif

@@ -27,7 +27,8 @@ struct terraform_head {
 int terraform_head_read(struct tt_arena *arena, struct tt_str state,
                         struct terraform_head *ret_head, struct tt_err *err) TT_MUST_USE;
 
-/* Packs a state with zstd and then base64. terraform_unpack reverses it. */
+/* Compresses a Terraform state with zstd and encodes it as base64 for storage. terraform_unpack
+ * reverses it. */
 int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *ret_packed,
                    struct tt_err *err) TT_MUST_USE;
 int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str *ret_state,

@@ -63,13 +63,14 @@ struct tt_event_stats {
 };
 
 struct tt_event_aggregator;
-/* Creates an aggregator. host is the reporting host, or "" for none, and is copied. */
+/* Creates an aggregator that deduplicates and rate-limits Events. host is the reporting host, or ""
+ * for none, and is copied. Event names derive from seed. */
 struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed);
 void tt_event_aggregator_free(struct tt_event_aggregator *aggregator);
 TT_DEFINE_AUTO(tt_event_aggregator)
 void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
                                 const struct tt_event_occurrence *occurrence, uint64_t now_ms);
-/* An Event is queued. */
+/* Reports whether any Event is queued for writing. */
 bool tt_event_aggregator_has_pending(const struct tt_event_aggregator *aggregator);
 /* Dequeues the oldest queued Event, or returns NULL. The caller must pass each taken Event to
  * tt_event_aggregator_complete. */
@@ -84,10 +85,10 @@ void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator,
                                   const struct tt_event *event, enum tt_event_outcome outcome);
 struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator *aggregator);
 
-/* tt_event_write writes the whole Event as JSON. tt_event_write_patch writes the merge patch that
- * updates an existing Event. */
+/* Appends the aggregated event to `buf` as the JSON of a complete Kubernetes Event. */
 void tt_event_write(const struct tt_event_aggregator *aggregator, const struct tt_event *event,
                     struct tt_buf *buf);
+/* Appends to `buf` the JSON merge patch that updates the already stored Event to `event`. */
 void tt_event_write_patch(const struct tt_event *event, struct tt_buf *buf);
 
 #endif

@@ -11,13 +11,16 @@
 #include "lib/json/json.h"
 #include "model/schema/schema.h"
 
-/* Normalizes an object of this kind. root may be NULL, partial or unvalidated; malformed fields are
- * left for the server to reject. */
+/* Converts deprecated and shorthand fields of an object, such as a Secret's stringData, to their
+ * stored form in place. root may be NULL, partial or unvalidated; malformed fields are left for the
+ * server to reject. Returns false if the arena is full. */
 bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root);
 
-/* The normalizers of Secrets and Pods, for hooks.c. Secret defaulting also uses
- * kinds_normalize_secret. */
+/* Merges a Secret's stringData, base64-encoded, into its data and removes stringData. Secret
+ * defaulting also uses this. Returns false if the arena is full. */
 bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
+/* Converts a Pod's deprecated serviceAccount field to serviceAccountName. Returns false if the
+ * arena is full. */
 bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
 
 #endif

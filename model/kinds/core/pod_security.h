@@ -13,7 +13,8 @@
 
 enum tt_pod_security { TT_POD_PRIVILEGED, TT_POD_BASELINE, TT_POD_RESTRICTED };
 
-/* Parses a level name. "" means privileged. */
+/* Returns the Pod Security level with this name. "" means privileged, and an unknown name means
+ * restricted. */
 enum tt_pod_security tt_pod_security_level(struct tt_str name);
 const char *tt_pod_security_name(enum tt_pod_security level);
 /* Appends the pod's violations of the level to out, separated by ", ". Appends nothing if the pod

@@ -9,8 +9,9 @@
 #include "base/err.h"
 
 enum { TT_SERVER_HOSTS_SIZE = 1024 };
-/* Copies the comma-separated hosts (NULL for none) to ret_hosts and appends any missing names and
- * the address of the "kubernetes" Service. */
+/* Builds the comma-separated host list for an API server certificate in ret_hosts: `hosts` (NULL
+ * for none), followed by the DNS names and address of the "kubernetes" Service that it lacks.
+ * Returns TT_ETOOLARGE if the list does not fit. */
 int tt_server_hosts(const char *hosts, char ret_hosts[TT_SERVER_HOSTS_SIZE],
                     struct tt_err *err) TT_MUST_USE;
 

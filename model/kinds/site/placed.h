@@ -34,9 +34,11 @@ enum {
     TT_PLACED_SITES_MAX = 64,
 };
 extern const struct tt_placed tt_placed[TT_PLACED_COUNT];
-/* NULL: cannot be placed. */
+/* Returns the tt_placed entry for an apiVersion and kind, or NULL if a hub cannot place objects of
+ * that kind at sites. */
 const struct tt_placed *tt_placed_kind(struct tt_str api_version, struct tt_str kind);
-/* NULL: cannot be placed; plurals are unique. */
+/* Returns the tt_placed entry with this plural resource name (plurals are unique), or NULL if a hub
+ * cannot place such objects at sites. */
 const struct tt_placed *tt_placed_plural(struct tt_str plural);
 
 #endif

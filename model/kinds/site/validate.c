@@ -64,9 +64,7 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
-                       "spec.replicas cannot be the sites' own with spread: Divided and failover: "
-                       "they would not take the share of one that is lost. Leave out "
-                       "spec.replicas here, or failover, or use spread: Duplicated with a count");
+                       "spec.replicas cannot be site-local with spread: Divided and failover: the remaining sites would not take the replicas of a lost site. Remove spec.replicas here, remove failover, or use spread: Duplicated with a count");
         }
     }
 }
@@ -79,8 +77,7 @@ static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
                     tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided");
     if (tt_json_mut_get(val, "failover") != NULL && !can_move) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "failover",
-                   "needs spread: Divided, or a count of sites: else each site runs all replicas "
-                   "already");
+                   "requires spread: Divided or a site count; otherwise every site already runs all replicas");
     }
     if (tt_json_mut_get(val, "prefer") != NULL && tt_json_mut_get(val, "count") == NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "prefer",

@@ -21,8 +21,8 @@
 #define TT_VOLUME_CREATED "DirectoryMade"
 #define TT_VOLUME_REMOVED "DirectoryRemoved"
 
-/* Returns the node that spec.nodeAffinity selects, or "" if there is no affinity or it has an
- * unsupported form. */
+/* Returns the name of the node that a PersistentVolume's spec.nodeAffinity selects, or "" if there
+ * is no affinity or it has an unsupported form. */
 struct tt_str tt_volume_node(yyjson_val *spec);
 /* Reports whether tutti creates and removes the volume's directory: spec.local.path is volumes/NAME
  * with the volume's own name. */

@@ -18,24 +18,27 @@ enum { TT_HISTORY_SIZE_MAX = 4 << 20 /* bytes per execution; the oldest events a
 /* There is one region and one account. A client's namespace comes from its access key. */
 #define TT_ARN_PREFIX "arn:aws:states:us-east-1:111111111111:"
 
-/* Returns spec.title, or metadata.name if there is no title. */
+/* Returns the Step Functions name of a workflow object: its spec.title, or metadata.name if it has
+ * no title. */
 struct tt_str tt_workflow_title(yyjson_val *object);
 /* Returns the status of an Execution as DescribeExecution reports it, such as "SUCCEEDED". */
 const char *tt_workflow_status(yyjson_val *execution);
-/* Returns the object name for a title: the title itself if it is a valid name and salt is "", else
- * a name with a hash suffix. */
+/* Converts a Step Functions name (`title`) to a valid object name: the title itself if it is valid
+ * and salt is "", otherwise a name that ends in a hash of both. Returns "" if the arena is full. */
 struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str title,
                                       struct tt_str salt);
 enum { TT_FUNCTION_NAME_SIZE = 64 + 1 }; /* including the NUL */
 /* Converts a Lambda function name to the name of the Function object that implements it. Returns
  * false if the name is invalid. */
 bool tt_workflow_function(struct tt_str name, char ret_object[TT_FUNCTION_NAME_SIZE]);
-/* tt_workflow_arn returns an ARN of the kind "stateMachine" or "activity". tt_execution_arn returns
- * the ARN of an execution. */
+/* Returns the ARN of the state machine or activity named `title`, in the arena. `kind` is
+ * "stateMachine" or "activity". */
 struct tt_str tt_workflow_arn(struct tt_arena *arena, const char *kind, struct tt_str title);
+/* Returns the ARN of the execution named `title` of the state machine named `machine`, in the
+ * arena. */
 struct tt_str tt_execution_arn(struct tt_arena *arena, struct tt_str machine, struct tt_str title);
-/* Returns the execution name in an Execution's title. Express executions may share a name; all but
- * the first have a UUID suffix, as in "daily:<uuid>". */
+/* Returns the Step Functions execution name in an Execution's title, without any UUID suffix.
+ * Express executions may share a name; all but the first have a suffix, as in "daily:<uuid>". */
 struct tt_str tt_workflow_execution_name(struct tt_str title);
 
 /* A state machine with an optional qualifier, as it follows "stateMachine:" in an ARN: "Orders",
@@ -46,24 +49,25 @@ struct tt_workflow_target {
     struct tt_str alias; /* "": no alias */
 };
 struct tt_workflow_target tt_workflow_target(struct tt_str text);
-/* Reports whether text is a valid alias name. */
+/* Reports whether text is a valid name for a Step Functions state machine alias. */
 bool tt_workflow_is_alias(struct tt_str text);
-/* Return the object name of a version or an alias, given the object name of its StateMachine. */
+/* Returns the object name of a version of the StateMachine object named `machine`. */
 struct tt_str tt_workflow_version_name(struct tt_arena *arena, struct tt_str machine,
                                        int64_t version);
+/* Returns the object name of an alias of the StateMachine object named `machine`. */
 struct tt_str tt_workflow_alias_name(struct tt_arena *arena, struct tt_str machine,
                                      struct tt_str alias);
-/* Return the ARN of a version or an alias, given the title of its StateMachine. The result is ""
- * for version 0 or an empty alias. */
+/* Returns the ARN of a version of the state machine named `title`, or "" for version 0. */
 struct tt_str tt_workflow_version_arn(struct tt_arena *arena, struct tt_str title, int64_t version);
+/* Returns the ARN of an alias of the state machine named `title`, or "" for an empty alias. */
 struct tt_str tt_workflow_alias_arn(struct tt_arena *arena, struct tt_str title,
                                     struct tt_str alias);
 /* Returns a reference to the object that holds an Execution's definition: the StateMachine, or its
  * version if version > 0. */
 struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str ns,
                                          struct tt_str machine, int64_t version);
-/* Reports whether a version or alias belongs to this StateMachine, and not to an earlier one with
- * the same name. Both arguments are stored JSON. */
+/* Reports whether the version or alias `stored` belongs to the StateMachine `machine`, and not to
+ * an earlier one with the same name. Both arguments are stored JSON. */
 bool tt_workflow_is_owned_by(struct tt_str stored, struct tt_str machine);
 /* Returns the revision at which the StateMachine's current spec was written. revision is the
  * StateMachine's current revision. */

@@ -9,9 +9,9 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Creates the object from `root`, or copies the named `members` (the second may be NULL) into the
- * existing object. Adds no write if they are unchanged. A NULL root means that the arena was
- * full. */
+/* Creates the controller-computed object `ref` from `root` or, if it exists, copies the top-level
+ * fields named in `members` (the second may be NULL) into it. Adds no write if they are unchanged.
+ * A NULL root means that the arena was full and yields TT_ETOOLARGE. */
 int write_derived(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_mut_val *root,
                   const char *const members[2], struct tt_err *err) TT_MUST_USE;
 

@@ -32,9 +32,11 @@ struct policy_pod {
 };
 int network_policy_read(struct network_policy *policy, const struct tt_view *view,
                         struct address_pool *pool, struct tt_err *err) TT_MUST_USE;
-/* Sets the namespace, given by its labels, of the pods that are added next. */
+/* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
+ * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace. */
 void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
-/* Adds the pod to the rules that match it. Returns whether the policy selects the pod. */
+/* Adds the pod's address to the policy's rules that allow it as a peer. Returns whether the
+ * policy's podSelector selects the pod. */
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
                             struct address_pool *pool);
 

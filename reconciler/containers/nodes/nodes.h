@@ -34,15 +34,18 @@ enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
                                      const struct node_lease *lease, uint64_t now_ms,
                                      uint64_t *ret_left_ms);
 
-/* Record that the node has been unreachable or not ready since the wall time since_ms, or that it
- * is healthy. Until either is called, the node counts as neither. */
+/* Records that the node has been unreachable or not ready since the wall time since_ms. */
 void nodes_set_unhealthy(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
+/* Records that the node is healthy. Until this or nodes_set_unhealthy is called, the node counts as
+ * neither healthy nor unhealthy. */
 void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 struct nodes_count {
     size_t unhealthy; /* within ten minutes of this node, including it */
     size_t healthy;   /* among all nodes */
 };
-/* Reports whether more nodes failed together with this one than are healthy. */
+/* Reports whether a network partition is likely: more nodes failed within ten minutes of the node
+ * `name` than are healthy. Stores both counts in *ret_count, and records now_ms as the time of a
+ * detected partition. */
 bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
                            struct nodes_count *ret_count);
 /* Returns true on the first call after the node failed, so that the partition is reported once. */
@@ -51,11 +54,13 @@ bool nodes_should_report_partition(struct nodes *nodes, struct tt_str name);
 /* Returns the time since a partition was last detected, or UINT64_MAX if none was. */
 uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms);
 
-/* nodes_keep_taints forgets all taints except `ids`. nodes_taint_age_ms returns how long this
- * leader has observed a taint on the node. An id is a hash of the taint. */
+/* Discards the recorded ages of all the node's taints except those whose hashes are in `ids`. */
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count);
+/* Returns how long this leader has observed the taint with the hash `id` on the node. The first
+ * call starts the measurement and returns 0. */
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms);
-/* Returns how long the node has been missing from the store. */
+/* Records that the Node is missing from the store, and returns the time since the first such
+ * call. */
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 
 #endif

@@ -15,7 +15,8 @@ struct affinity {
     yyjson_val *required;  /* required node affinity */
     yyjson_val *preferred; /* preferred node affinity */
 };
-struct affinity affinity_of(const struct tt_view *pod); /* also accepts a pod template */
+/* Returns the nodeSelector and node affinity of a pod or pod template. */
+struct affinity affinity_of(const struct tt_view *pod);
 /* Reports whether a Node satisfies the nodeSelector and the required affinity. */
 bool affinity_allows(const struct affinity *affinity, yyjson_val *node);
 /* Returns the weighted fraction (0 to 1) of the preferred terms that the node matches. */

@@ -73,38 +73,45 @@ struct sched_cache {
 
 struct sched_cache *sched_cache_new(void);
 void sched_cache_free(struct sched_cache *cache); /* accepts NULL */
-/* Apply one change of a node, pod or namespace. Each returns whether pods are ready to be
+/* Applies a change of a Node to the scheduler cache. Returns whether pods are ready to be
  * scheduled. */
 bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name);
+/* Applies a change of a Pod to the scheduler cache. Returns whether pods are ready to be
+ * scheduled. */
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
                             const struct tt_change *change);
+/* Applies a change of a Namespace to the scheduler cache. Returns whether pods are ready to be
+ * scheduled. */
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
                                   const struct tt_change *change, struct tt_str name);
 /* Retries the unschedulable pods after a claim or StorageClass changed. Returns whether pods are
  * ready to be scheduled. */
 bool sched_cache_update_claim(struct sched_cache *cache);
 
-/* Returns a run without assumed pods, or run 0 if all have some. */
+/* Returns the index of a run (one of the concurrent scheduling batches) that has no pods awaiting a
+ * commit, or 0 if all runs have some. */
 size_t sched_cache_idle_run(const struct sched_cache *cache);
-/* Starts a pass of a run. Its previous commit has been observed or has failed, so any pods that it
- * still has assumed are queued again. */
+/* Starts a new pass of `run`, one of the concurrent scheduling batches. Its previous commit has
+ * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
-/* Removes and returns the next pod to schedule, or NULL. The caller then assumes, parks or retries
- * it. */
+/* Dequeues and returns the next pod to schedule, or NULL. The caller then passes it to
+ * sched_cache_assume, sched_cache_park or sched_cache_retry. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
-/* Acquires the selector counts for the pod's terms. Returns false if too few are left, which makes
- * the pod unschedulable. */
+/* Starts counting, per node, the pods that match this pod's inter-pod affinity and spread
+ * selectors. Returns false if the limit on counted selectors is reached, which makes the pod
+ * unschedulable. */
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
                              const struct tt_view *view);
-/* Records that the run writes the pod: it binds the pod and charges `node`, or, if node is NULL,
- * reports that the pod is unschedulable. */
+/* Records that the scheduling batch `run` has an uncommitted write for the pod: a binding to
+ * `node`, which is charged for the pod's requests, or, if node is NULL, an unschedulable status. */
 void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
                         struct node_info *node);
-/* Nominates the pod for a node, which reserves the resources that its victims free. NULL clears the
- * nomination. */
+/* Nominates a preempting pod for a node, which reserves the resources that its victims free. A NULL
+ * node clears the nomination. */
 void sched_cache_nominate(struct pod_info *pod, struct node_info *node);
-/* Marks a victim as being deleted by the preempting run, so that no other run selects it. */
+/* Marks a pod as a preemption victim whose deletion is not committed yet, so that no concurrent
+ * scheduling batch selects it again. */
 void sched_cache_preempt(struct pod_info *victim);
 /* Moves an unschedulable pod to a waiting list. */
 void sched_cache_park(struct sched_cache *cache, struct pod_info *pod);

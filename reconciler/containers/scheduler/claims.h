@@ -17,8 +17,8 @@ struct claims {
 };
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
-/* Records `node` as the selected node of the unprovisioned claims, and relies on the other
- * claims. */
+/* Records `node` as the selected node of a pod's unprovisioned PersistentVolumeClaims, and makes
+ * the commit conditional on its other claims being unchanged. */
 int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
                        struct tt_err *err) TT_MUST_USE;
 

@@ -37,8 +37,9 @@ struct pod_terms {
 void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms);
 void pod_terms_fini(struct pod_terms *terms);
 
-/* Acquires the selector counts for the pod's terms, at most POD_TERMS_MAX + 1. Returns false and
- * acquires none if too few are left for its required terms. */
+/* Acquires the per-node counters of matching pods for the pod's inter-pod affinity and spread
+ * terms, at most POD_TERMS_MAX + 1. Returns false and acquires none if too few counters are left
+ * for its required terms. */
 bool pod_terms_hold(struct counted_pod *counted, const struct selector_counts *counts,
                     const struct tt_view *pod);
 

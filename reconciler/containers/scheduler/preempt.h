@@ -28,7 +28,9 @@ struct preempt_guard {
     bool (*violates_budget)(void *ctx, const struct pod_info *pod);
     void *ctx;
 };
-/* Selects the node and the victims. Adds the number of pods and nodes examined to *work. */
+/* Selects a node and the lower-priority pods to evict from it so that the pod in `demand` fits.
+ * ret_choice->node is NULL if preemption would not help. `guard` checks disruption budgets. Adds
+ * the number of pods and nodes examined to *work. */
 void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice, size_t *work);
 /* Reports whether lower-priority pods are still terminating on the pod's nominated node, so that

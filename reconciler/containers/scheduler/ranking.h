@@ -68,18 +68,19 @@ struct ranking {
     tt_i128 memory_free;               /* the most free bytes on a node that lacks memory */
 };
 
-/* Reports whether the node passes every filter except resources. */
+/* Reports whether the node passes every scheduling filter for the pod in `demand`, except the check
+ * for free resources. */
 bool ranking_allows(const struct node_info *node, const struct demand *demand);
 
 struct rankings;
 struct rankings *rankings_new(void);
 void rankings_free(struct rankings *rankings); /* accepts NULL */
-/* Invalidates the rankings at the start of a pass, because resources may have been freed and nodes
- * deleted. */
+/* Invalidates the cached node rankings at the start of a scheduling pass, because resources may
+ * have been freed and nodes deleted. */
 void rankings_begin(struct rankings *rankings);
-/* Returns the best node for the pod; the caller must charge it before the next call. Returns NULL
- * if none fits, with the reasons in *ret_ranking, which is valid until the next call. Adds the
- * number of nodes examined to *work. */
+/* Returns the best node for the pod; the caller must charge the pod's requests to it before the
+ * next call. Returns NULL if none fits, with the reasons in *ret_ranking, which is valid until the
+ * next call. Adds the number of nodes examined to *work. */
 struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
                                   const struct demand *demand, const struct ranking **ret_ranking,
                                   size_t *work);

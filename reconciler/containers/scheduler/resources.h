@@ -24,11 +24,12 @@ struct resources {
 /* Computes a pod's requests: the sum over its containers or, if larger, the largest init container,
  * plus its overhead. Negative amounts count as 0. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-/* status.allocatable. */
+/* Reads a Node's status.allocatable into *ret_res. */
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
-void resources_fini(struct resources *res); /* leaves it empty and reusable */
+/* Frees the maps of `res`, leaving it empty and reusable. */
+void resources_fini(struct resources *res);
 void resources_add(struct resources *sum, const struct resources *part);
-/* `part` must have been added. */
+/* Subtracts the amounts in `part` from `sum`, to which they must have been added before. */
 void resources_subtract(struct resources *sum, const struct resources *part);
 
 enum resources_fit {
@@ -39,9 +40,9 @@ enum resources_fit {
     RESOURCES_NO_EXTRA,
     RESOURCES_NO_PORT
 };
-/* Returns the first resource of which `requests` exceeds `all` minus `used`. For
- * RESOURCES_NO_EXTRA, *ret_extra is the alphabetically first such name, borrowed from
- * `requests`. */
+/* Checks whether `requests` fits in the capacity `all` minus `used`. Returns RESOURCES_FIT or the
+ * first insufficient resource. For RESOURCES_NO_EXTRA, *ret_extra is the alphabetically first
+ * insufficient extended resource, borrowed from `requests`. */
 enum resources_fit resources_check(const struct resources *all, const struct resources *used,
                                    const struct resources *requests, struct tt_str *ret_extra);
 

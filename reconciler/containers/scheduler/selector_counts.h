@@ -67,19 +67,21 @@ struct counted_pod {
 };
 
 struct selector_counts *selector_counts_new(void);
-/* Requires that no pods remain; accepts NULL. */
+/* Frees the per-selector pod counts, from which all pods must have been removed. Accepts NULL. */
 void selector_counts_free(struct selector_counts *counts);
-/* Applies a Namespace's labels; root is NULL if it was deleted. Returns true if selectors may now
- * match different pods. */
+/* Updates the per-selector pod counts for the labels of the Namespace `root`, which is NULL if it
+ * was deleted. Returns true if selectors may now match different pods. */
 bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name,
                                       yyjson_val *root);
 
 void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts,
                      const struct tt_view *pod);
-void counted_pod_remove(struct counted_pod *counted); /* accepts an entry that was never added */
+/* Removes a pod from the per-selector pod counts. Accepts an entry that was never added. */
+void counted_pod_remove(struct counted_pod *counted);
 void counted_pod_move(struct counted_pod *counted, uint32_t slot);
 void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
-/* Acquires the selector count that `text` describes, until the pod is removed:
+/* Acquires a selector count (per-node counters of matching pods) until the pod is removed. `text`
+ * describes the selector:
  *
  *   {"key": K, "all": [{"in": [NAMESPACE, ...], "by": SELECTOR, "of": SELECTOR}, ...]}
  *
@@ -87,10 +89,12 @@ void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
  * the labels match "of". For a non-empty key, see selector_count.topology_key. Equal texts share
  * one count. Returns false if the limit is reached. */
 bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
-/* Returns how many new selector counts the pod may still create. */
+/* Returns how many more selector counts (per-node counters of matching pods) the pod may create
+ * within the global limit and its namespace's limit. */
 size_t counted_pod_quota_left(const struct counted_pod *counted);
 
-/* Returns the selector count with this text, or NULL if no pod holds it. */
+/* Returns the per-node counts of the pods that match the selector described by `text` (see
+ * counted_pod_hold), or NULL if no pod uses that selector. */
 const struct selector_count *selector_counts_find(const struct selector_counts *counts,
                                                   struct tt_str text);
 bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort);

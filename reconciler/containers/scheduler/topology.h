@@ -22,18 +22,24 @@ enum topology_result {
     TOPOLOGY_UNLABELLED,    /* the node lacks a spread constraint's topology key */
 };
 
-/* Reports whether any inter-pod term applies to the pod. The check is cheap and usually false. */
+/* Reports whether any inter-pod affinity, anti-affinity or topology spread term applies to the pod.
+ * The check is cheap and usually false. */
 bool topology_applies(const struct counted_pod *counted);
 struct topology;
-/* Builds the topology for the pods of one cohort that have the same terms. */
+/* Builds the state for evaluating the pod's inter-pod affinity and spread terms against nodes. Pods
+ * with the same namespace, labels and terms can share it. */
 struct topology *topology_new(const struct sched_cache *cache, const struct tt_view *pod,
                               const struct counted_pod *counted);
 void topology_free(struct topology *topology); /* accepts NULL */
-/* Updates the per-domain counts. Call it before evaluating nodes for the next pod. */
+/* Recounts the matching pods in each topology domain (such as a zone). Call it before evaluating
+ * nodes for the next pod. */
 void topology_count(struct topology *topology);
-/* Evaluates the required terms for the node with this index in cache->nodes. */
+/* Checks the pod's required inter-pod affinity and spread terms against the node with this index in
+ * cache->nodes. Returns TOPOLOGY_FITS or the kind of term that is violated. */
 enum topology_result topology_filter(const struct topology *topology, size_t node);
-/* Returns the node's score from the preferred terms, in thousandths of an even share. */
+/* Scores the node with this index in cache->nodes by the pod's preferred inter-pod terms; higher is
+ * better. Each term contributes its weight times the matching pods in the node's domain relative to
+ * an even share: positive for affinity, negative for anti-affinity and spreading. */
 double topology_score(const struct topology *topology, size_t node);
 /* Reports whether `other` matches the pod's required affinity, so that it must not be preempted. */
 bool topology_needs(const struct topology *topology, const struct counted_pod *other);

@@ -17,7 +17,7 @@ enum job_failure_action job_match_failure_policy(yyjson_val *spec, const struct 
 uint64_t job_pod_ended_ms(const struct tt_view *pod);
 /* Returns the delay after this many consecutive failures: 10 s, doubling up to 10 min. */
 uint64_t job_backoff_ms(size_t failures);
-/* Reports whether the succeeded indexes satisfy spec.successPolicy. */
+/* Reports whether `done`, the succeeded indexes of a Job, satisfies its spec.successPolicy. */
 bool job_has_succeeded(yyjson_val *spec, const struct indexes *done, struct tt_arena *arena);
 
 #endif

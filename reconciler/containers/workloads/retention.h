@@ -18,9 +18,11 @@ struct retention {
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
 };
 void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);
-/* Updates the owner references of all the set's claims to match the policy. */
+/* Updates the owner references of all of a StatefulSet's PersistentVolumeClaims to match its
+ * persistentVolumeClaimRetentionPolicy. */
 int retention_reconcile(struct retention *retention, struct tt_err *err) TT_MUST_USE;
-/* Sets the owner of a new claim if the policy requires one. Returns false if the arena is full. */
+/* Makes the StatefulSet the owner of a new PersistentVolumeClaim if its retention policy requires
+ * that. Returns false if the arena is full. */
 bool retention_init_claim(const struct retention *retention, yyjson_mut_doc *claim) TT_MUST_USE;
 
 #endif

@@ -26,8 +26,9 @@ struct revisions {
     size_t count;
     struct revision newest; /* matches the owner's current template */
 };
-/* Reads the owner's revisions and creates or renumbers the one for its current template. Deletes
- * the oldest beyond spec.revisionHistoryLimit, except those for which is_used returns true. */
+/* Reads the ControllerRevisions of a DaemonSet or StatefulSet into *ret, and creates or renumbers
+ * the one for its current template. Deletes the oldest beyond spec.revisionHistoryLimit, except
+ * those for which is_used returns true. */
 int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
                         bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                         struct revisions *ret, struct tt_err *err) TT_MUST_USE;

@@ -27,7 +27,8 @@ struct rollout_limits {
      * scaled proportionally before the rollout continues. */
     int64_t max_before;
 };
-/* Sets `next` in every set. sets[0] is the new set; the old sets follow, oldest first. */
+/* Computes the next replica count of each ReplicaSet in a Deployment's rollout and stores it in
+ * sets[i].next. sets[0] is the new ReplicaSet; the old ones follow, oldest first. */
 void rollout_next(const struct rollout_limits *limits, struct rollout_set *sets, size_t count);
 /* Resolves maxSurge (rounded up) and maxUnavailable (rounded down) against limits->desired. If both
  * are 0, unavailable_max becomes 1 so that the rollout can progress. Returns false if either is not

@@ -53,30 +53,34 @@ struct tt_effect_row {
     uint64_t ended_ms;     /* when done: the leader's wall clock at the end */
 };
 
-/* Reads the object's effect of this name. The state is TT_EFFECT_NONE if there is none. */
+/* Reads the stored record of the effect (external operation) `name` of the object `about` into
+ * *ret_row. Its state is TT_EFFECT_NONE if there is none. */
 int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_effect_row *ret_row, struct tt_err *err) TT_MUST_USE;
-/* Requests an effect, which runs after the pass commits. The object must not have an open effect of
- * the same name. */
+/* Requests an effect (an external operation) for the object `about`; it runs after the pass
+ * commits. The object must not have an unfinished effect of the same name. */
 int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;
 /* Returns the backoff after a failure: first_ms, doubled for each earlier failure, up to 32 times
  * first_ms. */
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms);
-/* Removes the effect's row, if it exists. An open effect is cancelled, but work that it has started
- * may still complete. */
+/* Deletes the stored record of the object's effect (external operation) `name`, if it exists. An
+ * unfinished effect is cancelled, but work that it has started may still complete. */
 int tt_effect_remove(struct tt_pass *pass, const struct tt_view *about, const char *name,
                      struct tt_err *err) TT_MUST_USE;
-/* Removes all effects of the deleted object with this uid. */
+/* Deletes the stored records of all effects (external operations) of the deleted object with this
+ * uid. */
 int tt_effect_remove_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err) TT_MUST_USE;
-/* Extracts the object's uid from the key of an effect row. Returns false for any other key. */
+/* Extracts the uid of the requesting object from the store key of an effect's record. Returns false
+ * for any other key. */
 bool tt_effect_key_uid(struct tt_str key, struct tt_str *ret_uid);
 
-/* Parses an item of the effects table in the arena. Returns false if it is unreadable. Used by the
- * engine and the effect dispatcher. */
+/* Parses the stored record of an effect (an external operation) into *ret_row, allocating in the
+ * arena. Returns false if it is unreadable. */
 bool tt_effect_read(struct tt_arena *arena, const struct tt_item *item,
                     struct tt_effect_row *ret_row);
-/* Appends the stored form of a row to `buf`. */
+/* Appends the record of an effect to `buf` as the JSON that tt_effect_read parses. `result` is the
+ * effector's JSON output; it may be empty and is written only if the effect is done. */
 void tt_effect_write(const struct tt_effect_row *row, struct tt_str result, struct tt_buf *buf);
 
 #endif

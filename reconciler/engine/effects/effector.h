@@ -70,8 +70,8 @@ struct tt_effect_end {
     struct tt_str message; /* human-readable; must not contain secrets */
 };
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
-/* Reads and decodes one key of a Secret into the call's arena. Returns TT_ENOTFOUND, naming the
- * missing Secret or key. */
+/* Reads the key `entry` of the Secret ns/name and stores its decoded value, allocated in the call's
+ * arena, in *ret_value. Returns TT_ENOTFOUND, naming the missing Secret or key. */
 int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
                      struct tt_str entry, struct tt_str *ret_value, struct tt_err *err) TT_MUST_USE;
 /* Encrypts sensitive effector state and encodes it as base64. The effector returns it in a result,

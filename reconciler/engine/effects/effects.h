@@ -36,12 +36,14 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
 void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
 /* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0. */
 void tt_effects_set_term(struct tt_effects *effects, uint64_t term);
-/* Notifies the dispatcher that an effect row changed in a published version. An open effect is
- * queued; the call of a deleted row is cancelled. */
+/* Notifies the dispatcher that the stored record of an effect (an external operation) at `key` has
+ * changed. An unfinished effect is queued for execution; if the record was deleted, its call is
+ * cancelled. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
-/* Returns the previewer that the API uses for plans. It works on followers too and writes no
- * rows. */
+/* Returns the interface through which the API previews changes to external resources for `tuttictl
+ * plan`. It works on followers too and writes nothing to the store. */
 struct tt_previewer *tt_effects_previewer(struct tt_effects *effects);
-size_t tt_effects_running(const struct tt_effects *effects); /* running calls, for metrics */
+/* Returns the number of effector calls in progress, for metrics. */
+size_t tt_effects_running(const struct tt_effects *effects);
 
 #endif

@@ -29,13 +29,20 @@ struct lane_entry {
 };
 
 void lane_init(struct lane *lane, size_t entries_max, uint32_t running_max, uint32_t share_max);
-void lane_fini(struct lane *lane); /* the lane must be empty */
+/* Frees the memory of a lane (a fair queue), which must be empty. */
+void lane_fini(struct lane *lane);
+/* Registers `entry` with the fair queue under the namespace `ns`, without queuing it yet. Returns
+ * false if the queue or the namespace has too many entries. */
 bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns);
-void lane_leave(struct lane_entry *entry);   /* in any state */
-void lane_enqueue(struct lane_entry *entry); /* queues it last in its namespace */
-/* Returns the next entry and marks it as running. Returns NULL if none is waiting or the limits are
- * reached. */
+/* Removes the entry from its fair queue, whether it is idle, waiting or running. */
+void lane_leave(struct lane_entry *entry);
+/* Queues a registered entry behind the other waiting entries of its namespace. */
+void lane_enqueue(struct lane_entry *entry);
+/* Dequeues the next waiting entry, serving namespaces round-robin, and marks it as running. Returns
+ * NULL if none is waiting or the concurrency limits are reached. */
 struct lane_entry *lane_take(struct lane *lane);
-void lane_release(struct lane_entry *entry); /* releases its slot */
+/* Marks a running entry as no longer running, which frees its concurrency slot. The entry stays
+ * registered with the queue. */
+void lane_release(struct lane_entry *entry);
 
 #endif

@@ -26,9 +26,12 @@ struct preview_runner {
 /* Initializes the runner. Call it before the previewer is used. */
 void preview_runner_init(struct preview_runner *runner, const struct tt_effects_config *config,
                          struct tt_loop *loop);
-void preview_runner_open(struct preview_runner *runner); /* on the running loop */
-void preview_runner_stop(struct preview_runner *runner); /* cancels all previews */
+/* Initializes the runner's timer. Call it on the running event loop. */
+void preview_runner_open(struct preview_runner *runner);
+/* Cancels all previews in progress and prevents new effector calls from starting. */
+void preview_runner_stop(struct preview_runner *runner);
 bool preview_runner_is_idle(const struct preview_runner *runner);
-void preview_runner_close(struct preview_runner *runner); /* requires preview_runner_is_idle */
+/* Closes the runner's timer. Requires that preview_runner_is_idle is true. */
+void preview_runner_close(struct preview_runner *runner);
 
 #endif

@@ -53,38 +53,48 @@ struct pool {
 };
 enum { POOL_NO_LOCATION = -1 };
 
-/* pool_members.c: Loads the members and determines the step of each. */
+/* Loads the pool's Servers and their dependent objects into pool->members, and determines the
+ * lifecycle step of each. */
 int pool_load_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
-bool pool_is_stale(const struct tt_view *view); /* the status is for an older spec */
-bool pool_has_ip(const struct member *member);  /* not a host name, and not empty */
-/* What a leaving member waits for. */
+/* Reports whether the object exists and its status.observedGeneration differs from its
+ * generation. */
+bool pool_is_stale(const struct tt_view *view);
+/* Reports whether the member's address is an IP address, rather than a host name or empty. */
+bool pool_has_ip(const struct member *member);
+/* Returns the status message of a pool member that is being removed: that its connections are
+ * draining, that its machine is being deleted, or the error that blocks either. */
 struct tt_str pool_leaving_message(const struct member *member);
-/* Formats a time with millisecond precision, because grace periods are measured from it. Returns ""
- * for 0. */
+/* Formats the Unix time `ms` as a timestamp in the pass's arena. Keeps the milliseconds, because
+ * grace periods are measured from it. Returns "" for 0. */
 struct tt_str pool_time(const struct pool *pool, uint64_t ms);
-extern const char *const pool_step_names[];                    /* status names, by enum pool_step */
-void pool_requeue(const struct pool *pool, uint64_t after_ms); /* keeps an earlier requeue */
+extern const char *const pool_step_names[]; /* status names, by enum pool_step */
+/* Schedules the pool to be reconciled again after after_ms, unless it is already due earlier. */
+void pool_requeue(const struct pool *pool, uint64_t after_ms);
 
-/* Returns a Server template: spec.server for index 0, then spec.additionalLocations, then NULL. */
+/* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
+ * spec.additionalLocations. Returns NULL past the last one. */
 yyjson_val *pool_location(const struct pool *pool, size_t index);
-/* Returns the template with the fewest Servers among those that can create machines, or NULL if all
- * have failed. */
+/* Returns the pool's Server template that has the fewest Servers among those that can create
+ * machines, or NULL if creation has failed for all. */
 yyjson_val *pool_best_location(const struct pool *pool);
 
-/* pool_check.c: pool_load_checks loads the results of a completed health check. pool_load_health
- * determines a member's health, given its last status entry `known`. pool_sync_checks keeps a check
- * running for the members that should respond. */
+/* Sets pool->checked to the per-server results of the last health check, or to NULL unless that
+ * check has completed successfully. */
 int pool_load_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
+/* Determines a pool member's health and stores it in `member`. `known` is the member's entry in the
+ * pool's last status. */
 int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
                      struct tt_err *err) TT_MUST_USE;
+/* Keeps a health check running for the pool's members that should respond. */
 int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
-/* pool_create.c: pool_create_server adds a Server. pool_advance creates or updates the objects for
- * a member's next step. pool_sync_records publishes the serving members in DNS, except the one at
- * index `excluded` (or POOL_NO_MEMBER). */
+/* Adds the creation of a new Server for the pool to the pass. */
 int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
+/* Creates or updates the objects that a pool member needs for its next lifecycle step. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
+/* Publishes the addresses of the pool's serving members in its DNSRecordSet, except that of the
+ * member at index `excluded` (POOL_NO_MEMBER excludes none). */
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err) TT_MUST_USE;
 bool pool_needs_records(const struct pool *pool);
 /* Reports whether DNS resolves to all serving members and no longer to the one at index

@@ -61,34 +61,37 @@ struct stack_pass {
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
 /* Formats a message that is valid until the end of the pass. */
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
-/* Checks that the pass can write another object and its rows. TT_EBUSY makes the engine commit and
- * reconcile again. */
+/* Checks that the pass's transaction can hold another object and its internal records. Otherwise
+ * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes an object with foreground propagation. Sets *ret_deleted if this pass removes it. If
  * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
-/* stack_up.c: Applies the graph's resources in dependency order. */
+/* Creates or updates the objects of the Stack's resources in dependency order, repairs drift, and
+ * records each resource's progress in stack->states. */
 int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* stack_down.c: Deletes inventory objects that are not in the graph, in reverse dependency order.
- * Sets *ret_left to the number that remain. */
+/* Deletes the objects that the Stack manages but that are no longer in its active spec, in reverse
+ * dependency order. Sets *ret_left to the number that remain. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
-/* stack_history.c: Selects the active spec and sets `generation`, `last_ready` and `failure`. */
+/* Selects the spec to apply (the Stack's own or, during a rollback, the last ready one) and sets
+ * `generation`, `last_ready` and `failure` in `stack`. */
 int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Saves a revision once the spec is fully ready, or starts a rollback if it has failed. */
+/* Saves a StackRevision once all of the Stack's resources are ready, or starts a rollback if one
+ * has failed and spec.failurePolicy is Rollback. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */
 int stack_delete_history(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Returns the resource's entry in the last status, or NULL. */
+/* Returns the entry of the resource `name` in the Stack's stored status, or NULL. */
 yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name);
 /* Returns the wall-clock time at which the resource entered its step or began to wait for its
  * current dependency, or 0 if that was in this pass. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
 /* Returns the wall-clock time at which work on this generation began. */
 uint64_t stack_start_time(const struct stack_pass *stack);
-/* stack_status.c: Writes the status. `idle` is the reason why nothing is reconciled (an invalid or
+/* Writes the Stack's status. `idle` is the reason why nothing is reconciled (an invalid or
  * suspended spec), or "". */
 int stack_write_status(struct stack_pass *stack, struct tt_str idle,
                        struct tt_err *err) TT_MUST_USE;

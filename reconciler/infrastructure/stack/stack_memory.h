@@ -13,9 +13,12 @@
 #include "base/map.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
-struct tt_map *stack_caches_new(void); /* by Stack key; owned by the caller */
-/* Sets stack->is_cached; call it after reading the graph. A cached resource can be skipped unless
- * this pass writes one of its dependencies. */
+/* Creates an empty map from a Stack's key to its cache of ready resources. The caller owns the
+ * map. */
+struct tt_map *stack_caches_new(void);
+/* Sets stack->is_cached, which marks the resources that were ready in the last pass and are
+ * unchanged since. They can be skipped unless this pass writes one of their dependencies. Call it
+ * after reading the Stack's graph. */
 void stack_load_cache(struct tt_map *caches, struct stack_pass *stack);
 
 #endif

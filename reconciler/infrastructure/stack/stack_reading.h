@@ -21,12 +21,15 @@ struct stack_parsed {
     yyjson_val *root;           /* the parsed Stack */
     struct tt_graph graph;
 };
-/* Loads the Stack into stack->view, and also its graph if it is cached. */
+/* Loads the Stack `ref` into stack->view, and also its dependency graph if `parsed` has cached
+ * it. */
 int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
                      const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
-/* Caches the Stack at the end of a pass that was cut short, and otherwise evicts it. */
+/* Caches the parsed Stack in `parsed` if a full transaction cut the pass short, except during
+ * deletion or rollback. Otherwise evicts that Stack from the cache. */
 void stack_parsed_end(struct stack_parsed *parsed, const struct stack_pass *stack,
                       bool is_cut_short);
-void stack_parsed_drop(struct stack_parsed *parsed); /* accepts an empty cache */
+/* Empties the cache of a parsed Stack and wipes its memory. Accepts an empty cache. */
+void stack_parsed_drop(struct stack_parsed *parsed);
 
 #endif

@@ -29,17 +29,25 @@ struct aws_response {
 typedef void (*aws_then)(struct aws_work *work, const struct aws_response *response);
 
 struct tt_effect_call *aws_call(const struct aws_work *work);
-yyjson_val *aws_input(const struct aws_work *work); /* the request's `input` */
-void **aws_state(struct aws_work *work);            /* the chain's state, in call->arena */
-/* Reports whether this attempt, or a previous leader's, may already have changed something. */
+/* Returns the `input` member of the effect request that `work` executes. */
+yyjson_val *aws_input(const struct aws_work *work);
+/* Returns the address of a pointer in which a chain of AWS requests keeps its own state between
+ * steps. Allocate that state in the call's arena. */
+void **aws_state(struct aws_work *work);
+/* Reports whether this attempt, or a previous leader's, may already have changed a resource in
+ * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
-/* aws_query starts a Query API request, aws_put adds a parameter, and aws_send sends it. `expected`
- * lists the errors that `then` handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or
- * is AWS_ANY_ERROR. Other errors, and authentication or permission errors, end the work. */
-#define AWS_ANY_ERROR "*"
+#define AWS_ANY_ERROR "*" /* for `expected`: `then` handles every error */
+
+/* Begins an AWS Query API request for `action` of `service`. Add parameters with aws_put and send
+ * it with aws_send. */
 void aws_query(struct aws_work *work, const char *service, const char *action);
+/* Adds a parameter to the request begun by aws_query. `name` is a printf format for its name. */
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...) TT_PRINTF(3, 4);
+/* Sends the request begun by aws_query and passes the response to `then`. `expected` lists the
+ * errors that `then` handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or is
+ * AWS_ANY_ERROR. Other errors, and authentication or permission errors, end the work. */
 void aws_send(struct aws_work *work, const char *expected, aws_then then);
 /* A REST request. `path` includes the query, with sorted names and escaped values. `body` may be
  * "". */
@@ -53,25 +61,31 @@ struct aws_rest {
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
                    aws_then then);
 
-/* Calls `next` after an exponential backoff. After too many waits, the work fails with the message
- * `what`, and the next effect checks again. */
+/* Calls `next` after an exponential backoff, to poll AWS again. After too many waits, the work
+ * fails with TT_ETIMEOUT and the printf-style message `what`, and the next effect checks again. */
 void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
     TT_PRINTF(3, 4);
 
 /* Calls `next` after `ms` milliseconds. The number of calls is not limited. */
 void aws_sleep(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work));
 
-void aws_done(struct aws_work *work, struct tt_str result); /* result is JSON */
+/* Completes the effect successfully with a copy of the JSON text `result`, and ends `work`. */
+void aws_done(struct aws_work *work, struct tt_str result);
 void aws_fail(struct aws_work *work, int code, const char *why, ...) TT_PRINTF(3, 4);
 
-/* The chains, selected by the request's `do`; see provider.h. */
+/* ---- The request chains, selected by the effect request's `do` (provider.h) ---- */
+
 void aws_server_apply(struct aws_work *work);
 void aws_server_refresh(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
 void aws_bucket_refresh(struct aws_work *work);
 void aws_bucket_delete(struct aws_work *work);
-void aws_records(struct aws_work *work); /* refresh, write or remove */
-void aws_targets(struct aws_work *work); /* watch or write */
+/* Starts the AWS requests that read, write or remove a Route 53 record set, according to the `do`
+ * member of the effect request. */
+void aws_records(struct aws_work *work);
+/* Starts the AWS requests that watch or change the targets of a load balancer's target group,
+ * according to the `do` member of the effect request. */
+void aws_targets(struct aws_work *work);
 
 #endif

@@ -30,7 +30,8 @@ struct aws_instances {
     size_t count;             /* live instances */
     size_t terminating;       /* terminating instances */
 };
-/* Parses a DescribeInstances response. */
+/* Summarizes an EC2 DescribeInstances response in *ret: the oldest live instance, the newest
+ * terminated one, any surplus instance, and their counts. */
 void aws_instances_read(const struct xml_node *root, struct aws_instances *ret);
 
 /* One ingress permission of a security group: a port range and one source. */
@@ -46,17 +47,19 @@ struct aws_rules {
     size_t count;
     bool is_full; /* the list is truncated */
 };
-/* Parses one group of a DescribeSecurityGroups response. */
+/* Parses the ingress permissions of one security group of a DescribeSecurityGroups response into
+ * *ret. */
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
-/* Expands the `firewall` of a Server's input into permissions. New strings are allocated in the
- * arena. */
+/* Expands the `firewall` rules of a Server's input into security group ingress permissions in *ret.
+ * New strings are allocated in the arena. */
 void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
 /* Removes the permissions in `removed` from `rules`. */
 void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
 
-/* aws_group_apply reconciles the Server's security group with its FirewallRules and passes its ID
- * to `then`. aws_group_remove deletes the group and ends the work. */
+/* Reconciles the Server's EC2 security group with its FirewallRules and passes the group's ID to
+ * `then`. */
 void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
+/* Deletes the Server's EC2 security group and completes the effect. */
 void aws_group_remove(struct aws_work *work);
 /* Reads the security group and passes its rules to `then`, in a provider's JSON format. */
 void aws_group_refresh(struct aws_work *work,

@@ -130,7 +130,7 @@ static void run_case(yyjson_val *golden)
     }
     char text[128];
     struct tt_event_stats stats = tt_event_aggregator_stats(aggregator);
-    (void)snprintf(text, sizeof text, "written %llu dropped %llu quieted %llu",
+    (void)snprintf(text, sizeof text, "written %llu dropped %llu throttled %llu",
                    (unsigned long long)stats.written, (unsigned long long)stats.dropped,
                    (unsigned long long)stats.throttled);
     assert_string_equal(text, yyjson_get_str(yyjson_obj_get(golden, "stats")));
