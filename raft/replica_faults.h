@@ -11,9 +11,9 @@
 
 #ifdef TT_SIM
 struct replica_faults {
-    bool pin_late;      /* pin a snapshot's version only when writing it */
-    bool staged_begin;  /* report a staged chunk's start offset, not its end */
-    bool loss_unreported;   /* do not notify listeners of lost leadership */
+    bool pin_late;            /* pin a snapshot's version only when writing it */
+    bool staged_begin;        /* report a staged chunk's start offset, not its end */
+    bool loss_unreported;     /* do not notify listeners of lost leadership */
     bool stale_leader_status; /* keep the old leader in the status until its next update */
 };
 #define REPLICA_FAULT(core, name) ((core)->faults.name)

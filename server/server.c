@@ -254,7 +254,8 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     } counters[] = {
         {"written", "Events written by this server's controllers.", stats.written},
         {"dropped", "Events from this server's controllers that were dropped.", stats.dropped},
-        {"throttled", "Repeated Events that were only counted because of the per-object rate limit.",
+        {"throttled",
+         "Repeated Events that were only counted because of the per-object rate limit.",
          stats.throttled},
     };
     for (size_t i = 0; i < sizeof counters / sizeof counters[0]; i++) {

@@ -373,8 +373,7 @@ static void on_turn(void *ctx)
 {
     struct tt_transport *transport = ctx;
     while (!tt_list_empty(&transport->dirty)) {
-        tt_transport_link_flush(
-            TT_CONTAINER_OF(transport->dirty.next, struct link, dirty_node));
+        tt_transport_link_flush(TT_CONTAINER_OF(transport->dirty.next, struct link, dirty_node));
     }
 }
 

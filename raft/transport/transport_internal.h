@@ -72,18 +72,18 @@ struct intake {
 };
 
 struct peer {
-    struct tt_list node;                    /* in transport.peers until removed */
-    struct tt_transport *transport;         /* borrowed */
-    uint64_t id;                            /* member ID; never 0 or this server's */
-    char name[TT_NAME_SIZE];                /* required certificate name */
-    char address[TT_ADDRESS_SIZE];          /* host:port */
-    char host[TT_ADDRESS_SIZE];             /* parsed from `address` */
-    uint16_t port;                          /* parsed from `address` */
-    enum tt_member_role role;               /* from the newest peer table */
-    struct link links[CHANNEL_COUNT]; /* indexed by channel */
-    struct intake intakes[CHANNEL_COUNT];   /* indexed by channel */
-    uint32_t pending;                       /* open streams and timers; freed at 0 once removed */
-    bool removed;                           /* closing permanently; not in any list */
+    struct tt_list node;                  /* in transport.peers until removed */
+    struct tt_transport *transport;       /* borrowed */
+    uint64_t id;                          /* member ID; never 0 or this server's */
+    char name[TT_NAME_SIZE];              /* required certificate name */
+    char address[TT_ADDRESS_SIZE];        /* host:port */
+    char host[TT_ADDRESS_SIZE];           /* parsed from `address` */
+    uint16_t port;                        /* parsed from `address` */
+    enum tt_member_role role;             /* from the newest peer table */
+    struct link links[CHANNEL_COUNT];     /* indexed by channel */
+    struct intake intakes[CHANNEL_COUNT]; /* indexed by channel */
+    uint32_t pending;                     /* open streams and timers; freed at 0 once removed */
+    bool removed;                         /* closing permanently; not in any list */
 };
 
 /* An accepted connection, used only for receiving. */

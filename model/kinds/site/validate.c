@@ -63,8 +63,11 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
                        "must name fields under spec, such as spec.replicas");
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
-            rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
-                       "spec.replicas cannot be site-local with spread: Divided and failover: the remaining sites would not take the replicas of a lost site. Remove spec.replicas here, remove failover, or use spread: Duplicated with a count");
+            rule_cause(
+                ctx, TT_ISSUE_INVALID, path, "local",
+                "spec.replicas cannot be site-local with spread: Divided and failover: the "
+                "remaining sites would not take the replicas of a lost site. Remove spec.replicas "
+                "here, remove failover, or use spread: Duplicated with a count");
         }
     }
 }
@@ -77,7 +80,8 @@ static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
                     tt_str_eq_c(tt_json_mut_get_str(val, "spread"), "Divided");
     if (tt_json_mut_get(val, "failover") != NULL && !can_move) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "failover",
-                   "requires spread: Divided or a site count; otherwise every site already runs all replicas");
+                   "requires spread: Divided or a site count; otherwise every site already runs "
+                   "all replicas");
     }
     if (tt_json_mut_get(val, "prefer") != NULL && tt_json_mut_get(val, "count") == NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "prefer",
