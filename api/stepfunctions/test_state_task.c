@@ -68,7 +68,7 @@ static void on_create(struct states_call *call)
     }
 }
 
-void test_state_run_task(struct test_state *test, void (*done)(struct test_state *trial))
+void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test))
 {
     struct states_call *call = test->call;
     yyjson_mut_val *variables = test_state_object_arg(call, "variables");

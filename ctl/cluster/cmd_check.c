@@ -28,7 +28,7 @@ struct check {
     uint64_t wait_s;     /* how long to retry */
 };
 /* The state of one check attempt. */
-struct look {
+struct check_attempt {
     const struct check *check;
     yyjson_val *status; /* cluster status from the leader */
     uint64_t voters;
@@ -38,7 +38,7 @@ struct look {
 };
 
 static void TT_PRINTF(2, 3)
-add_problem(struct look *attempt, const char *fmt, ...)
+add_problem(struct check_attempt *attempt, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -58,7 +58,7 @@ static bool is_api_ready(const struct check *check, struct tt_str address)
            ctl_send(session, &request, &response, NULL) == TT_OK;
 }
 
-static void check_voter(struct look *attempt, yyjson_val *member)
+static void check_voter(struct check_attempt *attempt, yyjson_val *member)
 {
     struct tt_str name = tt_json_get_str(member, "name");
     struct tt_str address = tt_json_get_str(member, "apiAddress");
@@ -76,7 +76,7 @@ static void check_voter(struct look *attempt, yyjson_val *member)
     }
 }
 
-static void check_voters(struct look *attempt)
+static void check_voters(struct check_attempt *attempt)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(attempt->status, "members"));
     yyjson_val *member;
@@ -92,7 +92,7 @@ static void check_voters(struct look *attempt)
     }
 }
 
-static int report_result(struct look *attempt, struct tt_err *err)
+static int report_result(struct check_attempt *attempt, struct tt_err *err)
 {
     const char *without = attempt->check->without;
     if (without != NULL && !attempt->is_member) {
@@ -125,7 +125,7 @@ static int check_once(const struct check *check, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    struct look attempt = {.check = check, .status = yyjson_doc_get_root(response.doc)};
+    struct check_attempt attempt = {.check = check, .status = yyjson_doc_get_root(response.doc)};
     struct tt_str leader = tt_json_get_str(attempt.status, "leader");
     if (leader.len == 0) {
         return TT_FAIL(

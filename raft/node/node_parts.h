@@ -134,7 +134,7 @@ void node_announce_turn(struct tt_node *node);
 
 void node_receive(struct tt_node *node, struct node_peer *peer, const Tt__Peer__Message *message,
                   struct peer_attachment *attachment);
-void node_send_info(struct tt_node *node, uint64_t peer_id, bool reply_wanted);
+void node_send_info(struct tt_node *node, uint64_t peer_id, bool needs_reply);
 /* ---- node_apply.c ---- */
 
 void node_apply(struct tt_node *node);

@@ -276,7 +276,7 @@ static bool receive_raft(struct tt_node *node, struct node_peer *peer,
     }
 }
 
-void node_send_info(struct tt_node *node, uint64_t peer_id, bool reply_wanted)
+void node_send_info(struct tt_node *node, uint64_t peer_id, bool needs_reply)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__MemberInfo info = TT__PEER__MEMBER_INFO__INIT;
@@ -285,7 +285,7 @@ void node_send_info(struct tt_node *node, uint64_t peer_id, bool reply_wanted)
     info.term = raft_current_term(&node->raft);
     info.last_index = node->last_index;
     info.applied_index = node->applied_index;
-    info.reply_wanted = reply_wanted;
+    info.needs_reply = needs_reply;
     info.feature_level = node->config.feature_level;
     struct tt_bytes *known = node_members_fill_info(node, peer_id, &info);
     message.body_case = TT__PEER__MESSAGE__BODY_MEMBER_INFO;
@@ -302,7 +302,7 @@ static void receive_info(struct tt_node *node, struct node_peer *peer,
     peer->feature_level = info->feature_level;
     memcpy(peer->api_address, info->api_address, strlen(info->api_address) + 1);
     node_members_read_info(node, peer, info);
-    if (info->reply_wanted) {
+    if (info->needs_reply) {
         node_send_info(node, peer->id, false);
     }
 }

@@ -1,7 +1,7 @@
 /* The DNS effector reads and writes record sets over TCP (RFC 7766), with one connection and one or
  * two messages per call.
  *
- *   DIALLING → ASKING ──response──▶ CLOSING → done
+ *   DIALLING → REQUESTING ──response──▶ CLOSING → done
  *                ▲  └─ query first, then write ─┘
  *
  * A write lists the expected records as prerequisites, so the server itself prevents overwriting
@@ -18,7 +18,7 @@
 
 enum { RUNNING_MAX = 64, SHARE_MAX = 16, STARTS_PER_S = 500, READ_SIZE = 4096, DNS_PORT = 53 };
 enum { PREFIX_SIZE = 2 }; /* length prefix of a message over TCP */
-enum state { DIALLING, ASKING, CLOSING };
+enum state { DIALLING, REQUESTING, CLOSING };
 
 struct work {
     struct tt_effect_call *call;    /* the dispatcher's, until tt_effect_done */
@@ -43,11 +43,11 @@ struct work {
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct work *work = TT_CONTAINER_OF(sm, const struct work, sm);
-    return state != ASKING || work->request.size > 0;
+    return state != REQUESTING || work->request.size > 0;
 }
 static const struct tt_sm_state states[] = {
-    [DIALLING] = {"dialling", TT_SM_BIT(ASKING) | TT_SM_BIT(CLOSING), false},
-    [ASKING] = {"asking", TT_SM_BIT(ASKING) | TT_SM_BIT(CLOSING), false},
+    [DIALLING] = {"dialling", TT_SM_BIT(REQUESTING) | TT_SM_BIT(CLOSING), false},
+    [REQUESTING] = {"requesting", TT_SM_BIT(REQUESTING) | TT_SM_BIT(CLOSING), false},
     [CLOSING] = {"closing", 0, true},
 };
 static const struct tt_sm_def machine = {"dns", states, 3, is_sane};
@@ -154,7 +154,7 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     (void)buf;
     if (size < 0) {
         finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server closed the connection"));
-    } else if (size > 0 && tt_sm_state(&work->sm) == ASKING) {
+    } else if (size > 0 && tt_sm_state(&work->sm) == REQUESTING) {
         work->received.len += (size_t)size;
         read_response(work);
     }
@@ -180,7 +180,7 @@ static void send_message(struct work *work, bool is_query)
     }
     work->is_query = is_query;
     work->is_written = !is_query;
-    tt_sm_move(&work->sm, ASKING);
+    tt_sm_move(&work->sm, REQUESTING);
     work->prefix[0] = (uint8_t)(work->request.size >> 8);
     work->prefix[1] = (uint8_t)work->request.size;
     uv_buf_t parts[2] = {uv_buf_init((char *)work->prefix, PREFIX_SIZE),

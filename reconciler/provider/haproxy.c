@@ -1,8 +1,8 @@
 /* The HAProxy effector uses the runtime API, which accepts one line per connection and closes it
  * after the response.
  *
- *   write   DIALLING → TALKING → HANGING_UP → done
- *   watch   DIALLING → TALKING → HANGING_UP ─▶ unchanged: RESTING ─▶ DIALLING ...
+ *   write   DIALLING → EXCHANGING → DISCONNECTING → done
+ *   watch   DIALLING → EXCHANGING → DISCONNECTING ─▶ unchanged: PAUSED ─▶ DIALLING ...
  *                                          └─▶ changed → done
  *
  * A watch is read-only and polls until something changes or it times out, so a failed server is
@@ -26,7 +26,7 @@ enum {
     RESPONSE_SIZE_MAX = 2 << 20,
     LINE_SIZE_MAX = 15 << 10, /* HAProxy's maximum line length */
 };
-enum state { DIALLING, TALKING, HANGING_UP, RESTING, ENDING };
+enum state { DIALLING, EXCHANGING, DISCONNECTING, PAUSED, ENDING };
 
 struct work {
     struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
@@ -36,7 +36,7 @@ struct work {
     bool is_cancelled;           /* completes with the current state */
     struct tt_timer timer;       /* poll interval and exchange timeout; always open */
     struct tt_dial *dial;        /* while DIALLING */
-    uv_tcp_t socket;             /* open from DIALLING to HANGING_UP */
+    uv_tcp_t socket;             /* open from DIALLING to DISCONNECTING */
     uv_write_t write;
     struct tt_buf line;     /* the commands to send */
     struct tt_buf response; /* received so far */
@@ -48,14 +48,14 @@ struct work {
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct work *work = TT_CONTAINER_OF(sm, const struct work, sm);
-    return (state == DIALLING || work->dial == NULL) && (state != RESTING || work->is_watch);
+    return (state == DIALLING || work->dial == NULL) && (state != PAUSED || work->is_watch);
 }
 #define TO(state) TT_SM_BIT(state)
 static const struct tt_sm_state states[] = {
-    [DIALLING] = {"dialling", TO(TALKING) | TO(HANGING_UP), false},
-    [TALKING] = {"talking", TO(HANGING_UP), false},
-    [HANGING_UP] = {"hanging up", TO(RESTING) | TO(ENDING), false},
-    [RESTING] = {"resting", TO(DIALLING) | TO(ENDING), false},
+    [DIALLING] = {"dialling", TO(EXCHANGING) | TO(DISCONNECTING), false},
+    [EXCHANGING] = {"exchanging", TO(DISCONNECTING), false},
+    [DISCONNECTING] = {"disconnecting", TO(PAUSED) | TO(ENDING), false},
+    [PAUSED] = {"paused", TO(DIALLING) | TO(ENDING), false},
     [ENDING] = {"ending", 0, true},
 };
 static const struct tt_sm_def machine = {"haproxy", states, 5, is_sane};
@@ -120,7 +120,7 @@ static void handle_response(struct work *work)
         finish(work, r);
         return;
     }
-    tt_sm_move(&work->sm, RESTING);
+    tt_sm_move(&work->sm, PAUSED);
     tt_timer_start(&work->timer, POLL_MS, 0);
 }
 
@@ -136,7 +136,7 @@ static void hung_up(uv_handle_t *handle)
 
 static void hang_up(struct work *work, int code)
 {
-    if (tt_sm_state(&work->sm) == HANGING_UP) {
+    if (tt_sm_state(&work->sm) == DISCONNECTING) {
         return; /* the first outcome wins */
     }
     if (work->dial != NULL) {
@@ -145,7 +145,7 @@ static void hang_up(struct work *work, int code)
     }
     work->code = code;
     tt_timer_stop(&work->timer);
-    tt_sm_move(&work->sm, HANGING_UP);
+    tt_sm_move(&work->sm, DISCONNECTING);
     uv_close((uv_handle_t *)&work->socket, hung_up);
 }
 
@@ -188,7 +188,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
                 TT_FAIL(&work->err, code, "cannot reach the load balancer: %s", tt_err_cause(err)));
         return;
     }
-    tt_sm_move(&work->sm, TALKING);
+    tt_sm_move(&work->sm, EXCHANGING);
     work->write.data = work;
     int r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
     if (r == 0) {
@@ -219,7 +219,7 @@ static void begin(struct work *work)
 static void fired(struct tt_timer *timer)
 {
     struct work *work = TT_CONTAINER_OF(timer, struct work, timer);
-    if (tt_sm_state(&work->sm) == RESTING) {
+    if (tt_sm_state(&work->sm) == PAUSED) {
         tt_sm_move(&work->sm, DIALLING);
         begin(work);
     } else {
@@ -254,7 +254,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
         tt_sm_init(&work->sm, &machine, DIALLING);
         begin(work);
     } else {
-        tt_sm_init(&work->sm, &machine, HANGING_UP);
+        tt_sm_init(&work->sm, &machine, DISCONNECTING);
         finish(work, TT_FAIL(&work->err, TT_EINVALID, "invalid command for the load balancer"));
     }
 }
@@ -265,7 +265,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     struct work *work = call->work;
     (void)self;
     work->is_cancelled = true;
-    if (tt_sm_state(&work->sm) == RESTING) {
+    if (tt_sm_state(&work->sm) == PAUSED) {
         finish(work, TT_OK);
     } else if (!work->is_watch && tt_sm_state(&work->sm) != ENDING) {
         hang_up(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the load balancer does not respond"));

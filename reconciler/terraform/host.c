@@ -1,7 +1,7 @@
 /* The states of a session:
  *
  *   OPENING ──▶ DESCRIBING ──▶ CHECKING ──▶ CONFIGURING ──▶ READY
- *      └────────────┴─────────────┴──────────────┴───────────┴──▶ GONE (process exited)
+ *      └────────────┴─────────────┴──────────────┴───────────┴──▶ EXITED (process exited)
  *
  * DESCRIBING is skipped if the schema for that checksum is cached. A failed session is withdrawn:
  * it stops with its last member, and new members get a new session. */
@@ -31,7 +31,7 @@ enum {
 #define TERRAFORM_VERSION "1.11.4"
 #define WORK_DIR          "/dev/shm" /* in memory; parent of the providers' directories */
 
-enum state { OPENING, DESCRIBING, CHECKING, CONFIGURING, READY, GONE };
+enum state { OPENING, DESCRIBING, CHECKING, CONFIGURING, READY, EXITED };
 
 struct tf_host {
     struct tt_loop *loop;             /* borrowed */
@@ -48,7 +48,7 @@ struct tf_session {
     char fingerprint[DIGEST_SIZE]; /* key in host->sessions */
     char *sha256;                  /* owned; of the executable */
     struct tt_secret *settings;    /* owned; freed once ready */
-    struct tf_plugin *plugin;      /* NULL in state GONE */
+    struct tf_plugin *plugin;      /* NULL in state EXITED */
     struct tt_list waiting;        /* members waiting for `ready` */
     size_t member_count;           /* including waiting ones */
     struct tt_grpc_call describe;  /* in state DESCRIBING */
@@ -89,17 +89,17 @@ static const struct {
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct tf_session *session = TT_CONTAINER_OF(sm, const struct tf_session, sm);
-    return (session->plugin == NULL) == (state == GONE) &&
+    return (session->plugin == NULL) == (state == EXITED) &&
            (state != READY || session->settings == NULL);
 }
 #define TO(state) TT_SM_BIT(state)
 static const struct tt_sm_state states[] = {
-    [OPENING] = {"opening", TO(DESCRIBING) | TO(CHECKING) | TO(GONE), false},
-    [DESCRIBING] = {"describing", TO(CHECKING) | TO(GONE), false},
-    [CHECKING] = {"checking", TO(CONFIGURING) | TO(GONE), false},
-    [CONFIGURING] = {"configuring", TO(READY) | TO(GONE), false},
-    [READY] = {"ready", TO(GONE), false},
-    [GONE] = {"gone", 0, true},
+    [OPENING] = {"opening", TO(DESCRIBING) | TO(CHECKING) | TO(EXITED), false},
+    [DESCRIBING] = {"describing", TO(CHECKING) | TO(EXITED), false},
+    [CHECKING] = {"checking", TO(CONFIGURING) | TO(EXITED), false},
+    [CONFIGURING] = {"configuring", TO(READY) | TO(EXITED), false},
+    [READY] = {"ready", TO(EXITED), false},
+    [EXITED] = {"exited", 0, true},
 };
 static const struct tt_sm_def machine = {"session", states, 6, is_sane};
 
@@ -143,7 +143,7 @@ static void release(struct tf_session *session)
     if (tt_sm_state(&session->sm) == READY) {
         session->since_ms = tt_loop_now_ms(session->host->loop);
     }
-    if (tt_sm_state(&session->sm) == GONE) {
+    if (tt_sm_state(&session->sm) == EXITED) {
         session_free(session);
     } else if (session->err.code != TT_OK) {
         tf_plugin_stop(session->plugin);
@@ -185,7 +185,7 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
                           err != NULL ? tt_err_cause(err) : "the provider was stopped"));
     }
     session->plugin = NULL;
-    tt_sm_move(&session->sm, GONE);
+    tt_sm_move(&session->sm, EXITED);
     notify_members(session);
 }
 

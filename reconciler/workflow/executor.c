@@ -163,7 +163,7 @@ static yyjson_mut_val *execution_spec(const struct execution_step *step,
 }
 
 /* Whether a name is unused, taken by another execution, or taken by the one with this title. */
-enum name_use { FREE, ANOTHERS, SAME };
+enum name_use { FREE, OTHER_OWNER, SAME };
 static enum name_use look_up(const struct execution_step *step, struct tt_str name,
                              struct tt_str machine, struct tt_str title)
 {
@@ -178,7 +178,7 @@ static enum name_use look_up(const struct execution_step *step, struct tt_str na
     return tt_str_eq(tt_view_str(&view, "spec.stateMachine"), machine) &&
                    tt_str_eq(tt_workflow_title(view.root), title)
                ? SAME
-               : ANOTHERS;
+               : OTHER_OWNER;
 }
 
 /* Returns the object name for an execution title by the same rule as the API, so that an existing
@@ -190,8 +190,9 @@ static struct tt_str name_for_title(const struct execution_step *step, struct tt
     struct tt_str name = tt_workflow_object_name(arena, title, TT_STR("")),
                   other = tt_workflow_object_name(arena, title, machine);
     enum name_use use = look_up(step, name, machine, title);
-    return use == ANOTHERS || (use == FREE && look_up(step, other, machine, title) == SAME) ? other
-                                                                                            : name;
+    return use == OTHER_OWNER || (use == FREE && look_up(step, other, machine, title) == SAME)
+               ? other
+               : name;
 }
 
 static const char *name_of(const struct execution_step *step, const struct tt_asl_task *task,

@@ -1,6 +1,6 @@
 /* The AWS effector sends requests that libcurl signs with SigV4.
  *
- *   READY ─▶ ASKING ─▶ READY ─▶ WAITING ─▶ READY ... ─▶ CLOSING ─▶ done
+ *   READY ─▶ REQUESTING ─▶ READY ─▶ WAITING ─▶ READY ... ─▶ CLOSING ─▶ done
  *
  * A throttled request is retried a few times with backoff. A mutating request without a complete
  * response may have been executed, so the chain restarts, which reads the state first. Work that
@@ -32,7 +32,7 @@ enum {
     THROTTLES_MAX = 4, /* retries of a throttled request */
     REASON_MAX = 400,  /* of AWS's error message */
 };
-enum state { READY, ASKING, WAITING, CLOSING };
+enum state { READY, REQUESTING, WAITING, CLOSING };
 
 struct account {
     struct tt_str region;   /* "eu-central-1" */
@@ -47,7 +47,7 @@ struct aws_work {
     struct tt_effect_call *call;                /* the dispatcher's, until tt_effect_done */
     struct tt_sm sm;                            /* enum state */
     struct account account;                     /* in the call's arena */
-    struct tt_web_call *web;                    /* while ASKING */
+    struct tt_web_call *web;                    /* while REQUESTING */
     struct tt_timer timer;                      /* open until tt_effect_done */
     struct tt_arena *tree;                      /* holds the parsed response */
     struct tt_buf url, body;                    /* of the request */
@@ -71,11 +71,11 @@ struct aws_work {
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct aws_work *work = TT_CONTAINER_OF(sm, const struct aws_work, sm);
-    return (state == ASKING) == (work->web != NULL);
+    return (state == REQUESTING) == (work->web != NULL);
 }
 static const struct tt_sm_state states[] = {
-    [READY] = {"ready", TT_SM_BIT(ASKING) | TT_SM_BIT(WAITING) | TT_SM_BIT(CLOSING), false},
-    [ASKING] = {"asking", TT_SM_BIT(READY), false},
+    [READY] = {"ready", TT_SM_BIT(REQUESTING) | TT_SM_BIT(WAITING) | TT_SM_BIT(CLOSING), false},
+    [REQUESTING] = {"requesting", TT_SM_BIT(READY), false},
     [WAITING] = {"waiting", TT_SM_BIT(READY), false},
     [CLOSING] = {"closing", 0, true},
 };
@@ -367,7 +367,7 @@ static void send_request(struct aws_work *work)
         finish(work, work->is_changed ? TT_ETIMEOUT : r);
         return;
     }
-    tt_sm_move(&work->sm, ASKING);
+    tt_sm_move(&work->sm, REQUESTING);
 }
 
 static void begin(struct aws_work *work, const char *service, const char *method,
@@ -537,7 +537,7 @@ static void cancel(struct tt_effector *base, struct tt_effect_call *call)
     struct aws_work *work = call->work;
     (void)base;
     work->is_cancelled = true;
-    if (tt_sm_state(&work->sm) == ASKING) {
+    if (tt_sm_state(&work->sm) == REQUESTING) {
         tt_web_cancel(work->web); /* `done` is still called */
     } else if (tt_sm_state(&work->sm) == WAITING) {
         tt_timer_stop(&work->timer);
