@@ -46,8 +46,9 @@ void identity_init(struct identity *identity, const struct identity_files *files
                    struct tt_api_client *client);
 /* Rereads the certificate and reschedules renewal after the files have been replaced. */
 void identity_replaced(struct identity *identity);
-/* Starts renewing the certificate if that is due. Call about once a second. The caller must reload
- * its TLS contexts to pick up the renewed certificate. */
+/* Starts renewing the certificate if that is due, and retries a failed renewal after a delay. An
+ * expired certificate is not renewed; the function logs that a new join is required. Call about
+ * once a second. The caller must reload its TLS contexts to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 void identity_fini(struct identity *identity);
 

@@ -44,8 +44,9 @@ static inline void tt_buf_char(struct tt_buf *buf, char c)
 void tt_buf_u64(struct tt_buf *buf, uint64_t value);
 void tt_buf_printf(struct tt_buf *buf, const char *fmt, ...) TT_PRINTF(2, 3);
 void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args) TT_PRINTF(2, 0);
-/* Reserves at least `size` more bytes and returns where to write them, or NULL if they exceed the
- * limit. The caller adds the number of bytes written to `len`. */
+/* Reserves at least `size` more bytes and returns where to write them. The caller adds the number
+ * of bytes written to `len`. Returns NULL and sets `failed` if they exceed the limit or the buffer
+ * has already failed. */
 char *tt_buf_reserve(struct tt_buf *buf, size_t size);
 /* Removes the first `size` bytes and moves the rest to the front. */
 void tt_buf_consume(struct tt_buf *buf, size_t size);

@@ -28,7 +28,8 @@ struct tt_cold *tt_cold_new(const struct tt_cold_config *config);
 void tt_cold_free(struct tt_cold *cold); /* accepts NULL */
 /* Copies `bytes` into file-backed storage for rarely read data, and returns a pointer to the copy.
  * The copy is valid until *ret_extent (the block that holds it) is passed to tt_cold_drop. Returns
- * NULL if there is no space; the caller must then store the bytes elsewhere. */
+ * NULL if `bytes` is empty or larger than a block, or if the storage has no space or is backing
+ * off; the caller must then store the bytes elsewhere. */
 const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent);
 void tt_cold_drop(struct tt_cold_extent *extent);

@@ -9,7 +9,8 @@
 
 #include "base/buf.h"
 
-/* Reads a whole file. Initializes `ret_buf` with `size_max`; the caller must call tt_buf_fini. */
+/* Reads a whole file. Returns TT_ETOOLARGE if it exceeds `size_max` bytes. Initializes `ret_buf`
+ * with `size_max`; the caller must call tt_buf_fini, even on failure. */
 int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf,
                  struct tt_err *err) TT_MUST_USE;
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,

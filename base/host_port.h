@@ -9,7 +9,8 @@
 #include "base/buf.h"
 
 /* Splits "host:port" or "[v6]:port" and writes the host, without brackets, to `ret_host`. Validates
- * only enough for a listen address: the port may be 0 and the host any text. */
+ * only enough for a listen address: the port may be 0 and the host any non-empty text shorter than
+ * `host_size`. Returns TT_EBADREQUEST otherwise. */
 int tt_host_port(const char *text, char *ret_host, size_t host_size, uint16_t *ret_port,
                  struct tt_err *err) TT_MUST_USE;
 /* Checks that `text` is syntactically an address that clients can connect to: a nonzero port and a

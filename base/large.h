@@ -18,9 +18,11 @@
 enum { TT_LARGE_SIZE_MIN = 12 << 10, TT_LARGE_ALIGN = 4 << 10 };
 
 void tt_large_start(void);
-/* Allocates an uninitialized block aligned to TT_LARGE_ALIGN, or returns NULL. */
+/* Allocates an uninitialized block aligned to TT_LARGE_ALIGN. Returns NULL if `size` is below
+ * TT_LARGE_SIZE_MIN, or if the allocator is not started or is exhausted. */
 void *tt_large_alloc(size_t size);
-/* Allocates a zeroed block without touching fresh pages, or returns NULL. */
+/* Allocates a zeroed block without touching fresh pages. Returns NULL if `size` is below
+ * TT_LARGE_SIZE_MIN, or if the allocator is not started or is exhausted. */
 void *tt_large_alloc_zeroed(size_t size);
 /* Reports whether `p` came from the large-block allocator (tt_large_alloc). Returns false for
  * NULL. */

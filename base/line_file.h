@@ -13,7 +13,8 @@
 #include "base/str.h"
 
 struct tt_line_file;
-/* Creates a writer for `path` that rotates the file at `size_max` bytes. */
+/* Creates a writer that appends to `path` on its own thread. Before the file would exceed
+ * `size_max` bytes, the writer renames it to "<path>.1", replacing the previous one. */
 struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
 /* Flushes the pending lines and frees the writer. Accepts NULL. */
 void tt_line_file_free(struct tt_line_file *file);

@@ -18,8 +18,9 @@ void *tt_map_get(const struct tt_map *map, struct tt_str key);
 /* Returns the map's own copy of `key`, valid while the entry exists, or TT_STR_NONE if the key is
  * absent. */
 struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key);
-/* Inserts or replaces the value for `key`. `value` must not be NULL. Returns TT_EBUSY if the key is
- * new and the map is full. */
+/* Inserts or replaces the value for `key`, which is copied. A replaced value is passed to the map's
+ * free function, if any. `value` must not be NULL. Returns TT_EBUSY if the key is new and the map
+ * is full. */
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err) TT_MUST_USE;
 bool tt_map_remove(struct tt_map *map, struct tt_str key);
 size_t tt_map_count(const struct tt_map *map);

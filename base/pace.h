@@ -27,12 +27,12 @@ void tt_pace_set_share(struct tt_pace *pace, unsigned share_percent);
  * tt_pace_sleep return false from then on. */
 void tt_pace_cancel(struct tt_pace *pace);
 /* Throttles a background worker: after `worked_ns` of work, sleeps long enough to keep the worker
- * within its configured share of the time. Returns false if the throttle was cancelled; the worker
- * should then abort. */
+ * within its configured share of the time, but at most TT_PACE_PAUSE_MS_MAX. Returns false if the
+ * throttle was cancelled; the worker should then abort. */
 bool tt_pace_sleep(struct tt_pace *pace, uint64_t worked_ns) TT_MUST_USE;
 
 /* Returns how many nanoseconds a worker must sleep after `worked_ns` of work in order to work only
- * `share_percent` of the time. Pure. */
+ * `share_percent` of the time, capped at TT_PACE_PAUSE_MS_MAX milliseconds. Pure. */
 uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent);
 
 #endif

@@ -71,7 +71,8 @@ int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 /* Queues the response `msg` for the mailbox's consumer, even if the mailbox is full, because
  * responses are bounded by the requests in flight. Returns TT_ECLOSED if the mailbox is closed. */
 int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
-/* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup. */
+/* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup, even if the
+ * mailbox is full. Returns TT_ECLOSED if the mailbox is closed. */
 int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first,
                               struct tt_msg *last) TT_MUST_USE;
 /* Runs the messages that were queued at the time of the call and returns their number. */
@@ -85,7 +86,7 @@ size_t tt_mailbox_drain_awake(struct tt_mailbox *box);
 bool tt_mailbox_sleep(struct tt_mailbox *box);
 /* Closes the mailbox, so that later posts fail with TT_ECLOSED. */
 void tt_mailbox_close(struct tt_mailbox *box);
-/* Returns the current number of queued messages, for metrics. */
+/* Returns the current number of queued messages, excluding responses, for metrics. */
 size_t tt_mailbox_count(struct tt_mailbox *box);
 
 #endif

@@ -59,8 +59,9 @@ struct tt_store *tt_replica_store(struct tt_replica *replica);
 struct tt_proposer *tt_replica_proposer(struct tt_replica *replica);
 struct tt_cluster *tt_replica_cluster(struct tt_replica *replica);
 uint64_t tt_replica_member_id(const struct tt_replica *replica);
-/* Sets the peers to accept until a member replicates a newer configuration (tt_node_introduce), as
- * reported by another server. Copies `members`. Callable from any thread. */
+/* Adds peers to accept until a member replicates a newer configuration (tt_node_introduce), as
+ * reported by another server. Copies `members`. Has no effect if the replica is stopping or its
+ * mailbox is full. Callable from any thread. */
 void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
                           const struct tt_member *members, size_t count);
 /* Returns the percentage of a core that taking a snapshot may use. `log_size` is the bytes logged

@@ -135,8 +135,9 @@ void replica_core_start(struct replica_core *core);
 /* Lets the Raft node process its queued work, then delivers the responses of completed requests.
  * Call it after each batch of inputs. */
 void replica_core_turn(struct replica_core *core);
-/* Checks disk space, proposes a due compaction and updates the status for other threads. Call it
- * about every 100 ms. A leader change is published earlier, by the turn that observes it. */
+/* Checks disk space, proposes a due compaction, paces and resumes snapshot jobs, persists the
+ * peers' watermarks and updates the status for other threads. Call it about every 100 ms. A leader
+ * change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
 /* Completes pending ops and rejects new ones. Jobs may still be in flight; each calls env.idle when
  * it completes. */
@@ -144,14 +145,14 @@ void replica_core_stop(struct replica_core *core);
 /* Reports whether all of the replica's background jobs have completed. */
 bool replica_core_idle(const struct replica_core *core);
 
-/* Opens the replica's data directory, or initialises a new one. Returns TT_ECORRUPT if the data was
- * damaged and has been moved into quarantine. */
+/* Opens the replica's data directory, or initialises a new one, and removes old snapshots. Returns
+ * TT_ECORRUPT if the data is damaged, after attempting to move it into quarantine. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
 /* Checks free disk space and transfers leadership if it is low (replica_space.c). Part of
  * housekeeping. */
 void replica_space_check(struct replica_core *core);
-/* Starts a background write of each peer's highest reported term, vote and commit index, if they
- * have changed. Called periodically. */
+/* Starts a background write of each peer's highest reported term, vote and commit index if they
+ * have changed, at most once a second and one write at a time. Called periodically. */
 void replica_marks_write(struct replica_core *core);
 /* Returns the callbacks through which the Raft node writes, reads and installs snapshots. */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);

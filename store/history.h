@@ -43,8 +43,9 @@ struct store_history {
     uint64_t revision;                 /* newest change; equals `compacted` if empty */
 };
 
-/* Records a change to one key as revision history->revision + 1. `item` is the new item and `prev`
- * the one that it replaced in the tree; the history takes ownership of `prev`. */
+/* Records a change to one key as revision history->revision + 1. `item` is the new item (NULL for a
+ * delete) and `prev` the one that it replaced in the tree (NULL for a create); the history takes
+ * ownership of `prev`. */
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
 /* Drops the changes up to and including `revision`, where compacted < revision <=
@@ -62,7 +63,7 @@ const struct store_change *store_history_get(const struct store_history *history
  * compacted. */
 struct store_chunk *store_history_chunk(const struct store_history *history, uint64_t revision);
 /* Returns how many bytes a change counts towards the history's size limit: the memory that only the
- * history retains. `prev` is the item that the change replaced. */
+ * history retains. `prev` is the item that the change replaced, or NULL for a create. */
 uint64_t store_history_bytes(const struct store_item *prev);
 /* Adds all of the history's memory (its chunks of changes and their directory) to `list`, to be
  * freed later. */

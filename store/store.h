@@ -62,7 +62,10 @@ void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_st
  * Listeners stay registered but are not called. */
 void tt_store_clear(struct tt_store *store);
 /* Applies one encoded Command from the Raft log to the store and writes its outcome to *ret. The
- * log index `index` must be strictly increasing. Readers see the result after tt_store_publish. */
+ * log index `index` must be strictly increasing. Readers see the result after tt_store_publish. A
+ * rejected transaction, such as a failed compare, is reported in *ret and returns 0. Returns
+ * TT_ECORRUPT, changing nothing, if the command is invalid or needs an unsupported feature
+ * level. */
 int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command,
                    struct tt_apply_result *ret, struct tt_err *err) TT_MUST_USE;
 /* Validates a command from another server before it enters the log. Returns TT_ECORRUPT if
@@ -81,11 +84,13 @@ enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
 uint32_t tt_store_feature_level(const struct tt_store *store);
 /* Encodes a store command that discards the change history up to and including `revision`. */
 struct tt_bytes *tt_command_compact(uint64_t revision);
-/* Encodes a store command that sets the cluster's feature level, which determines the command
- * features that may be used. */
+/* Encodes a store command that raises the cluster's feature level, which determines the command
+ * features that may be used. Applying it has no effect if `level` is not above the current
+ * level. */
 struct tt_bytes *tt_command_feature_level(uint32_t level);
-/* Encodes a store command that jumps the revision forward and discards the history. Recovery and
- * restore use it to force clients that saw a lost revision to relist. */
+/* Encodes a store command that deletes the keys with leap->delete_prefix (empty: none), jumps the
+ * revision forward and discards the history. Recovery and restore use it to force clients that saw
+ * a lost revision to relist. */
 struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
 /* Writes the leader's time into a command just before it is appended; apply makes the time
  * monotonic. The fixed-width field is overwritten in place, so the bytes must not be shared yet. */
@@ -114,7 +119,8 @@ TT_DEFINE_AUTO(tt_snapshot_writer)
 struct tt_snapshot_reader;
 /* Creates a reader that restores a snapshot into `empty_store`, which it borrows. */
 struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store);
-/* Restores the next bytes of the stream, which may be split anywhere. */
+/* Restores the next bytes of the stream, which may be split anywhere. If the stream is invalid,
+ * empties the store and returns TT_ECORRUPT, as do all later calls. */
 int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str bytes,
                             struct tt_err *err) TT_MUST_USE;
 /* Verifies that the snapshot is complete and that its hash matches, then publishes the state. */

@@ -51,7 +51,9 @@ struct tt_txn {
 /* Converts a put into an edit that carries only the changed bytes, which shrinks the log and
  * replication traffic because most writes change a small part of a large object. The transaction
  * must contain `compare`, for the put's key, and no earlier operation on that key. Leaves the put
- * unchanged if the saving is small or the cluster's feature level does not allow edits. */
+ * unchanged if the saving is small, either value is not JSON, `version` does not hold the key at
+ * the compared revision, the splice offset or the bytes before it change, or the cluster's feature
+ * level does not allow edits. */
 void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
 /* Encodes `txn` as a protobuf Command in *ret_command, ready to be proposed to Raft. Operations

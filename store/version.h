@@ -89,14 +89,16 @@ const struct tt_item *tt_version_get(const struct tt_version *version, struct tt
  * future. */
 struct tt_scan;
 /* Creates an iterator over the keys in [from, to) as they were at `at_revision` (0: the version's
- * own). The scan takes a reference on the version and copies `from` and `to`. */
+ * own). An empty `to` means no upper bound. The scan takes a reference on the version and does not
+ * borrow `from` or `to`. */
 int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to,
                 uint64_t at_revision, struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
 /* Returns the next item, borrowed until the scan is freed, or NULL at the end. */
 const struct tt_item *tt_scan_next(struct tt_scan *scan);
 void tt_scan_free(struct tt_scan *scan);
 TT_DEFINE_AUTO(tt_scan)
-/* Returns the exact number of keys in [from, to) at the version's own revision, in O(log n). */
+/* Returns the exact number of keys in [from, to) at the version's own revision, in O(log n). An
+ * empty `to` means no upper bound. */
 uint64_t tt_version_count_range(const struct tt_version *version, struct tt_str from,
                                 struct tt_str to);
 /* Writes the smallest key that is greater than every key with `prefix`, for use as `to`. If there

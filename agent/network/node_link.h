@@ -13,8 +13,8 @@ enum { NODE_LINK_MTU_MIN = 1280 };
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. */
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
-/* Returns the pod MTU: the MTU of the interface that has `node_address`, minus the VXLAN
- * overhead. */
+/* Returns the pod MTU: the MTU of the non-loopback interface that has `node_address` (a default MTU
+ * if there is none), minus the VXLAN overhead, but at least NODE_LINK_MTU_MIN. */
 uint32_t node_link_mtu(uint32_t node_address);
 
 #endif

@@ -19,7 +19,8 @@ struct overlay_node {
     struct tt_cidr range; /* pod CIDR */
     uint32_t address;     /* node address (tunnel endpoint) */
 };
-/* Creates the VXLAN interface, replacing an existing one that has a different local address. */
+/* Creates the VXLAN interface, replacing an existing one that has a different local address. An
+ * existing one with the same address is left unchanged, including its MTU. */
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err) TT_MUST_USE;
 /* Adds the route to `node`'s pods. `gateway` is the source address for this node's own packets. */
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err) TT_MUST_USE;

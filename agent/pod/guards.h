@@ -22,8 +22,9 @@ struct guards {
 /* Checks that this node can enforce the pod-level security settings, and returns TT_EBADREQUEST if
  * not. Call before creating the sandbox. */
 int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err *err) TT_MUST_USE;
-/* Checks that this node can enforce a container's security settings with its resolved `image`, and
- * sets config->seccomp_profile. Returns TT_EBADREQUEST if it cannot. */
+/* Checks that this node can enforce a container's security settings and that the container, with
+ * its resolved `image`, satisfies runAsNonRoot. Sets config->seccomp_profile. Returns
+ * TT_EBADREQUEST if a check fails. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

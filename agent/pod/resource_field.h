@@ -11,7 +11,8 @@
 
 #include "agent/pod/env.h"
 
-/* Resolves the resourceFieldRef `reference` to a container's request or limit, as a decimal string.
+/* Resolves the resourceFieldRef `reference` to a container's request or limit, divided by the
+ * divisor and rounded up, as a decimal string. An unset limit yields the node's allocatable amount.
  * `own` is the default container; it is NULL for volumes, where containerName is required. */
 int resource_field(const struct env_context *context, const struct pod_container *own,
                    yyjson_val *reference, struct tt_arena *arena, const char **ret_value,

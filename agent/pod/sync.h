@@ -55,16 +55,19 @@ void sync_pod_changed(struct sync *sync, struct tt_str json);
 /* Sets a pod's desired state from the on-disk cache. It applies until sync_pods_complete. */
 void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
-/* Signals that the list of desired pods is complete, so any other pod in the runtime is an
- * orphan. */
+/* Signals that the list of desired pods is complete, so any other pod in the runtime is an orphan.
+ * Drops the pods known only from the on-disk cache and requeues all pods; later calls also resend
+ * the pod statuses. Does nothing if a pod from the servers failed to parse. */
 void sync_pods_complete(struct sync *sync);
 /* Makes the sync loop list the container runtime's sandboxes and containers again, because the
  * runtime reported a change. */
 void sync_runtime_changed(struct sync *sync);
 /* Schedules all pods to be synced because an object that pods reference, such as a ConfigMap or
- * Secret, changed. */
+ * Secret, changed. Also marks their volumes for a refresh and clears the backoff of configuration
+ * and mount failures. */
 void sync_refs_changed(struct sync *sync);
-/* Requeues a pod because one of its service account tokens changed. */
+/* Requeues a pod because one of its service account tokens changed. Also marks its volumes for a
+ * refresh and clears the backoff of its configuration and mount failures. */
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid);
 
 /* The location of a container instance's log, as returned by sync_find_log. */

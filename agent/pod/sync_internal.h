@@ -131,7 +131,8 @@ uint64_t sync_mono_ms(const struct sync *sync);
 struct env_context sync_env_context(const struct sync_pod *sp);
 
 /* Records in `slot` that its container or sandbox failed to start, and returns the retry delay in
- * milliseconds. */
+ * milliseconds. TT_EBUSY and TT_EEXISTS do not count as failures and get a fixed delay;
+ * TT_ETOOLARGE marks the failure as permanent. */
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);
@@ -139,10 +140,14 @@ void sync_slot_succeed(struct sync_slot *slot);
  * Kubernetes Event. Call before sync_slot_fail. */
 bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err,
                            uint64_t mono_ms);
-/* Starts executing `action` (such as starting or stopping a container) asynchronously, unless it
- * loads the runtime and SYNC_HEAVY_MAX such actions are already running. */
+/* Starts executing `action` (such as starting or stopping a container) asynchronously. Skips it,
+ * for a later pass to plan again, if its container or sandbox has an action running or is backing
+ * off from a failed stop or removal, or if it loads the runtime and either SYNC_HEAVY_MAX such
+ * actions are running or the pass is over budget. */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
-/* Runs the postStart hook of a container whose start a previous agent did not complete. */
+/* Runs the postStart hook of a container whose start a previous agent did not complete. Does
+ * nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are running; a later pass
+ * retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels running httpGet and sleep hooks. */
 void sync_hooks_cancel(struct sync *sync);
@@ -150,7 +155,8 @@ void sync_hooks_cancel(struct sync *sync);
  * stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
 /* Updates the content of the pod's volumes on the thread pool. `sp` is not freed until that is
- * done. */
+ * done. Defers the update during a retry backoff or if the pass is over budget. A failure to
+ * compute the content is logged and not retried. */
 void sync_refresh_volumes(struct sync_pod *sp);
 /* Computes the desired content of the pod's volumes (volumes_plan), and counts the cost towards the
  * work limit of the current sync pass. */
@@ -166,8 +172,8 @@ bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
 /* Checks that a container may start with the Service environment variables in `request`. Returns
- * TT_EBUSY (retry later) if Services are not synced yet, or TT_ECANCELED if the agent is
- * stopping. */
+ * TT_EBUSY (retry later) if Services are not synced yet, unless the pod comes from the on-disk
+ * cache, or TT_ECANCELED if the agent is stopping. */
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
                         struct tt_err *err) TT_MUST_USE;
 /* Calls `done` once no Service routes to the pod, or after a few seconds. Returns false, without
@@ -175,16 +181,21 @@ int sync_check_services(const struct sync_pod *sp, const struct network_request 
 bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
-/* Starts the probes that are due for the pod's running containers (sync_check.c). */
+/* Starts the probes that are due for the pod's running containers, and resumes postStart hooks that
+ * a previous agent did not complete. Starts neither for a pod that is being deleted
+ * (sync_check.c). */
 void sync_check_pod(struct sync_pod *sp);
 /* Records that the postStart hook of the instance `id` succeeded. */
 void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
 void sync_checks_cancel(struct sync *sync);
 /* Rotates container logs that exceed the size limit (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
-/* Writes the pod's status to the API server if it changed. */
+/* Writes the pod's status to the API server if it changed. Does nothing during another request for
+ * the pod or a retry backoff, or if the pod is finished or being deleted and has no sandbox or
+ * container left. */
 void sync_report(struct sync_pod *sp);
-/* Deletes the Pod object from the API server. */
+/* Starts deleting the Pod object from the API server, with no grace period and its UID as a
+ * precondition. Does nothing during another request for the pod or a retry backoff. */
 void sync_delete_object(struct sync_pod *sp);
 
 #endif

@@ -51,8 +51,10 @@ struct rt_pod {
     size_t container_count;                /* counts instances, not names */
 };
 
-/* Creates a snapshot of the container runtime with room for the given numbers of sandboxes and
- * containers. Fill its arrays, allocating strings in its arena, then call rt_snapshot_sort. */
+/* Creates an empty snapshot of the container runtime with capacity for the given numbers of
+ * sandboxes and containers. Fill its arrays and counts, allocating strings in its arena, then call
+ * rt_snapshot_sort. Returns NULL with TT_ETOOLARGE in `err` if either number exceeds
+ * RT_SNAPSHOT_COUNT_MAX. */
 struct rt_snapshot *rt_snapshot_new(size_t sandbox_count, size_t container_count,
                                     struct tt_err *err);
 void rt_snapshot_sort(struct rt_snapshot *snapshot);

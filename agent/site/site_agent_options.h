@@ -31,7 +31,8 @@ struct site_options {
     bool help;                    /* if set, nothing else is validated */
 };
 
-/* Parses and validates the options. *ret points into itself and must not be moved. */
+/* Parses and validates the options. With --help, sets ret->help and skips validation. *ret points
+ * into itself and must not be moved. */
 int site_options_parse(int argc, char **argv, struct site_options *ret,
                        struct tt_err *err) TT_MUST_USE;
 /* Frees what the options own, and `options` itself. */

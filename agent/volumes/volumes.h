@@ -37,7 +37,8 @@ int volumes_plan(const char *root, const struct env_context *context, struct vol
 /* Wipes the secrets in `plan` and frees it. Accepts NULL. */
 void volumes_free(struct volumes *plan);
 TT_DEFINE_AUTO(volumes)
-/* Creates missing volumes and updates their content. Idempotent. */
+/* Creates the pod's directory, missing volumes and log directories, and updates the volumes'
+ * content. Idempotent. */
 int volumes_apply(const struct volumes *plan, struct tt_err *err) TT_MUST_USE;
 /* Removes a pod's files, logs and mounts. Succeeds if there are none. */
 int volumes_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;

@@ -26,8 +26,9 @@ int admission_read(struct tt_admission *admission, const struct tt_item *item,
  * exist. */
 int admission_find(struct tt_admission *admission, const struct tt_object_ref *ref,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_name to the name of the default class (such as a StorageClass): the object in the
- * collection `classes` whose `annotation` is "true". Sets it to "" if there is none. */
+/* Sets *ret_name to the name of the default class (such as a StorageClass): the newest object in
+ * the collection `classes` whose `annotation` is "true", or "" if there is none. Makes the write
+ * being admitted conditional on the annotated classes staying unchanged. */
 int admission_default_class(struct tt_admission *admission, const struct tt_object_ref *classes,
                             const char *annotation, struct tt_str *ret_name,
                             struct tt_err *err) TT_MUST_USE;

@@ -46,12 +46,14 @@ struct tt_review_filter {
     const struct tt_label_selector *objects;    /* never NULL */
 };
 /* Parses the criteria by which a webhook or policy selects requests into *ret_filter. `from` is an
- * object with selectors, matchPolicy and a list of rules under the key `rules`. A NULL `from`
- * places no restriction on requests. */
+ * object with selectors, matchPolicy, excludeResourceRules and a list of rules under the key
+ * `rules`. A NULL `from` yields a filter without rules, which matches no request unless the caller
+ * then sets matches_by_default. */
 int tt_filter_read(struct tt_arena *arena, yyjson_val *from, const char *rules,
                    struct tt_review_filter *ret_filter, struct tt_err *err) TT_MUST_USE;
 /* Matches a request against the filter. Sets *ret_as to the version of the kind that the matching
- * rule names, or to NULL if the request does not match. */
+ * rule names, or to NULL if the request does not match. Requests for the API group TT_REVIEW_GROUP
+ * never match, so that a webhook cannot block its own removal. */
 int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *admission,
                     const struct tt_review *review, const struct tt_kind **ret_as,
                     struct tt_err *err) TT_MUST_USE;

@@ -42,10 +42,11 @@ struct tt_admission {
 };
 
 /* Admits a new object. Every create, by a client or by the control plane, goes through this
- * function. It applies defaults and server-set fields, runs the plugins (plugin.h), validates the
- * schema, and checks the Namespace and the authorizer's constraints (admission->grant). Modifies
- * the decoded `object` in place. The caller must make the write conditional on the key being
- * unused. */
+ * function. It applies defaults and server-set fields, runs the mutating webhooks and the plugins
+ * (plugin.h), validates the schema, checks the Namespace and the authorizer's constraints
+ * (admission->grant), runs the validating policies and webhooks, and charges the ResourceQuotas.
+ * Modifies the decoded `object` in place. The caller must make the write conditional on the key
+ * being unused. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err) TT_MUST_USE;
 /* Runs the first admission stage of an update from `old` to `object`: tt_object_prepare_update,
@@ -58,12 +59,14 @@ int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
 int tt_admit_validate(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part,
                       struct tt_err *err) TT_MUST_USE;
-/* Admits an update of the main resource: runs the plugins, rejects new finalizers on an object that
- * is being deleted, and stops a node agent from changing Events that it does not control. */
+/* Admits an update of the main resource: runs the plugins, stops a node agent from changing Events
+ * that it does not control, checks and charges the ResourceQuotas, and rejects new finalizers on an
+ * object that is being deleted. */
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Runs the admission plugins for a client's update of the status subresource. They may modify
- * `object` or reject the update with an error. */
+ * `object` or reject the update with an error. Returns TT_ETOOLARGE if a site agent's status
+ * exceeds the size limit. */
 int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
@@ -73,8 +76,9 @@ int tt_admit_quota(struct tt_admission *admission, const struct tt_object *objec
                    const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
 /* ---- individual steps ---- */
-/* Checks that the Namespace `ns` of a new object exists and is not terminating, and makes the write
- * conditional on the Namespace staying unchanged. */
+/* Checks that the Namespace `ns` of a new object exists (else TT_ENOTFOUND) and is not terminating
+ * (else TT_EFORBIDDEN), and makes the write conditional on the Namespace staying unchanged. Does
+ * nothing if `ns` is empty, as for a cluster-scoped object. */
 int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *object,
                        struct tt_str ns, struct tt_err *err) TT_MUST_USE;
 /* Checks `object` against the constraints that the authorizer attached to the request
@@ -83,8 +87,8 @@ int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *o
 int tt_admit_grant(const struct tt_admission *admission, const struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
 /* Checks that an Event written by a node agent is about the agent's Node (in "default") or about
- * one of its pods (in the pod's namespace), and has no finalizers or owners. Called by
- * tt_admit_grant. */
+ * one of its pods (in the pod's namespace), has no finalizers or owners, and is at most 8 KiB.
+ * Called by tt_admit_grant. */
 int tt_admit_own_event(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err) TT_MUST_USE;
 /* Rejects a node agent's update of the existing Event `old` if that Event has finalizers or owners.
@@ -92,19 +96,24 @@ int tt_admit_own_event(const struct tt_admission *admission, const struct tt_obj
 int tt_admit_own_event_update(const struct tt_admission *admission, const struct tt_object *old,
                               struct tt_err *err) TT_MUST_USE;
 /* Checks that a node agent's new Event is named after the involved object and does not exceed the
- * per-object limit. */
+ * per-object limit. Also adds a write of a per-node key to the transaction, which serializes the
+ * node's Event creates. */
 int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_object *event,
                               struct tt_err *err) TT_MUST_USE;
 /* Reports whether the caller is authorized for `request`, and makes the write being admitted
  * conditional on the granting roles and bindings staying unchanged. */
 bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_request *request);
 
-/* Returns the Pod Security level above which the object's pods cause a warning (pod_security.c). */
+/* Returns the Pod Security level whose violation by the object's pods causes a warning: the
+ * stricter of the Namespace's warn and audit levels. Returns TT_POD_PRIVILEGED (no warnings) if the
+ * object has no pods or the Namespace cannot be read (pod_security.c). */
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                              const struct tt_object *object);
 
 /* Checks that the pod's PodDisruptionBudget allows an eviction, charges the budget and adds the
- * DisruptionTarget condition to the pod (eviction.c). Call it before tt_admit_delete. */
+ * DisruptionTarget condition to the pod (eviction.c). Does nothing for a pod that is pending,
+ * finished or being deleted; an unready pod that the budget's unhealthyPodEvictionPolicy allows is
+ * not charged. Fails if several budgets select the pod. Call it before tt_admit_delete. */
 int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod,
                       struct tt_err *err) TT_MUST_USE;
 
@@ -121,10 +130,10 @@ struct tt_delete_options {
  * defaults. */
 int tt_delete_options_read(yyjson_mut_val *root, struct tt_delete_options *ret_options,
                            struct tt_err *err) TT_MUST_USE;
-/* Admits a deletion: checks preconditions and protected Namespaces, then calls
- * tt_object_prepare_delete, which sets *ret_outcome to how the deletion proceeds. `object` is a
- * copy of the object stored at `mod_revision`, and is modified in place if it is marked for
- * deletion. */
+/* Admits a deletion: checks preconditions and protected Namespaces, runs the admission plugins,
+ * which may reject it, then calls tt_object_prepare_delete, which sets *ret_outcome to how the
+ * deletion proceeds. `object` is a copy of the object stored at `mod_revision`, and is modified in
+ * place if it is marked for deletion. */
 int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, uint64_t mod_revision,
                     const struct tt_delete_options *options, enum tt_deletion *ret_outcome,
                     struct tt_err *err) TT_MUST_USE;
@@ -134,8 +143,8 @@ int tt_admit_removal(struct tt_admission *admission, const struct tt_object_ref 
                      struct tt_err *err) TT_MUST_USE;
 
 /* Makes the write being admitted conditional on the store key `key` still being at `mod_revision`
- * (0 means absent). Repeated keys are recorded once. Returns TT_ETOOLARGE beyond
- * TT_ADMISSION_COMPARES_MAX conditions. */
+ * (0 means absent). Repeated keys are recorded once; repeating a key with a different revision
+ * returns TT_ECONFLICT. Returns TT_ETOOLARGE beyond TT_ADMISSION_COMPARES_MAX conditions. */
 int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint64_t mod_revision,
                          struct tt_err *err) TT_MUST_USE;
 /* Adds a write of another store key to the transaction being admitted, conditional on that key

@@ -34,7 +34,7 @@ struct tt_reviews {
     uint64_t budget;                    /* CEL steps remaining in this attempt */
 };
 /* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
- * never sent. */
+ * never sent, and resets the expression budget and the rejection message. Keeps completed calls. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
 /* Removes one unsent webhook call from `reviews` and returns it; the caller then owns it. Returns
  * NULL if there is none. */
@@ -46,7 +46,8 @@ void tt_reviews_clear(struct tt_reviews *reviews);
 void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call);
 void tt_reviews_fini(struct tt_reviews *reviews); /* accepts a zeroed struct */
 
-/* Returns the completed call that has the same webhook and request body as `probe`, or NULL. */
+/* Returns the completed call that has the same webhook and request body (ignoring the uid) as
+ * `probe`, or NULL. Skips calls that failed with TT_EBUSY, so that they are retried. */
 const struct tt_webhook_call *tt_reviews_find(const struct tt_reviews *reviews,
                                               const struct tt_webhook_call *probe);
 struct tt_webhook_options {
@@ -64,17 +65,20 @@ int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call 
 /* Sets call->endpoint from a clientConfig. Returns false if the call's arena is full. */
 bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client) TT_MUST_USE;
 
-/* Runs the mutating webhooks in order, setting review->object and review->doc from `object`. Sets
- * *ret_changed if the object was patched: it then has the shape of its kind, but must be defaulted
- * and validated again. Like tt_review_validate and tt_review_readonly, does nothing if
- * admission->reviews is NULL. */
+/* Runs the mutating webhooks in order, and again those that allow reinvocation if the object
+ * changed after them. Sets review->object and review->doc from `object`. Sets *ret_changed if the
+ * object was patched: it then has the shape of its kind, but must be defaulted and validated again.
+ * Returns TT_EPENDING if a webhook must be called first. Like tt_review_validate and
+ * tt_review_readonly, does nothing if admission->reviews is NULL. */
 int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
                      struct tt_object *object, bool *ret_changed, struct tt_err *err) TT_MUST_USE;
-/* Runs the policies and then the validating webhooks, in parallel, on the object to be written. */
+/* Evaluates the policies on the object to be written, then runs the validating webhooks in
+ * parallel. Returns TT_EPENDING if webhooks must be called first. */
 int tt_review_validate(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
-/* Runs the mutating and validating webhooks for a request without a mutable object: a deletion, a
- * CONNECT, or a subresource with its own body type. */
+/* Runs the mutating webhooks, the policies and the validating webhooks for a request without a
+ * mutable object: a deletion, a CONNECT, or a subresource with its own body type. Returns
+ * TT_EPENDING if webhooks must be called first. */
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 

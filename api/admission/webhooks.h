@@ -45,7 +45,8 @@ static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 }
 
 /* Matches a request against a webhook. Sets *ret_as to the version of the kind that the webhook
- * expects, or to NULL if the request does not match. */
+ * expects, or to NULL if the request does not match. If the matchConditions cannot be evaluated, an
+ * optional webhook does not match, and any other fails with TT_EFORBIDDEN. */
 int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admission,
                      const struct tt_review *review, const struct tt_kind **ret_as,
                      struct tt_err *err) TT_MUST_USE;

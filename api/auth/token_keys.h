@@ -57,7 +57,8 @@ const struct tt_token_key *tt_token_keys_at(const struct tt_token_keys *keys, si
 const struct tt_token_key *tt_token_keys_find(const struct tt_token_keys *keys, struct tt_str id);
 /* Reports whether tokens signed by the key can still be valid at `wall_ms`. */
 bool tt_token_key_is_live(const struct tt_token_key *key, uint64_t wall_ms);
-/* Appends the public keys as a JWK Set (RFC 7517). */
+/* Appends the public keys that are live at `wall_ms` (tt_token_key_is_live) as a JWK Set (RFC
+ * 7517). */
 void tt_token_keys_jwks(const struct tt_token_keys *keys, uint64_t wall_ms, struct tt_buf *buf);
 
 #endif

@@ -88,7 +88,8 @@ void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx)
  * client. */
 int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context **ret_tls,
                       struct tt_err *err) TT_MUST_USE;
-/* Returns the index of the kubeconfig endpoint in use, which is the last one that responded. */
+/* Returns the index of the kubeconfig endpoint that the next call tries first: the last one that
+ * responded with success, or the next one after a failure. */
 uint32_t tt_api_client_endpoint(const struct tt_api_client *client);
 int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call,
                       struct tt_err *err) TT_MUST_USE;

@@ -42,7 +42,7 @@ struct tt_kubeconfig {
 int tt_kubeconfig_load(const char *path, const char *context, struct tt_kubeconfig **ret_config,
                        struct tt_err *err) TT_MUST_USE;
 /* Parses kubeconfig text. Relative file names are resolved against `base_dir`, or the working
- * directory if it is NULL. */
+ * directory if it is NULL. A NULL `context` selects current-context. */
 int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *context,
                         struct tt_kubeconfig **ret_config, struct tt_err *err) TT_MUST_USE;
 void tt_kubeconfig_free(struct tt_kubeconfig *config);

@@ -42,7 +42,8 @@ void api_bearers_fini(struct api_bearers *bearers);
  * stale, and the caller must retry with an up-to-date one (api_barrier). */
 int api_bearer_identify(struct api_request *rq, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
-/* Reports whether this cluster signed the request's token, for any audience. Uses the newest local
+/* Reports whether this cluster signed the request's token, for any audience, and the token is
+ * within its validity period. Does not check the objects that it is bound to. Uses the newest local
  * version. */
 bool api_bearer_is_ours(struct api_request *rq);
 /* Releases the request's reference to its bearer token. Call it when the request ends. Does nothing

@@ -32,15 +32,17 @@ struct api_rbac_cache {
     struct tt_work work;       /* runs on the pool */
 };
 
-/* Builds the server's first RBAC index. Call it before the store's first change and before creating
- * workers. */
+/* Builds the server's first RBAC index, loads the CustomResourceDefinitions, and makes the store
+ * track changes to RBAC objects, definitions and webhooks. Call it before the store's first change
+ * and before creating workers. */
 void api_rbac_init(struct tt_api *api);
 /* Waits for a running build of the RBAC index and prevents new ones, so that none wakes a freed
  * worker. Call it before freeing the first worker. It is idempotent. */
 void api_rbac_close(struct tt_api *api);
 void api_rbac_fini(struct tt_api *api);
-/* Starts rebuilding the RBAC index in the background if roles, bindings or
- * CustomResourceDefinitions have changed in the newest store version. Callable from any thread. */
+/* Starts rebuilding the RBAC index and the registry of kinds in the background if roles, bindings
+ * or CustomResourceDefinitions have changed in the newest store version. Does nothing during a
+ * build or after api_rbac_close. Callable from any thread. */
 void api_rbac_refresh(struct tt_api *api);
 /* Returns true if an index built at `revision` includes every RBAC change of the version. */
 bool api_rbac_covers(const struct tt_version *version, uint64_t revision);
@@ -50,9 +52,9 @@ bool api_rbac_is_current(struct tt_api *api);
 /* Returns the newest RBAC index (compiled roles and bindings), borrowed until the worker handles
  * its next request. */
 const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
-/* Suspends the request and returns true if the RBAC index is older than the store snapshot
- * `version`; `resume` later continues with the same version. Returns false if the request can
- * proceed. Must be called before a request uses a version. */
+/* Suspends the request and returns true if it uses RBAC and the RBAC index lacks a change of the
+ * store snapshot `version`; `resume` later continues with the same version. Returns false if the
+ * request can proceed. Must be called before a request uses a version. */
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                    int (*resume)(struct api_request *rq, struct tt_version *version,
                                  struct tt_err *err));
@@ -69,8 +71,9 @@ enum { API_RBAC_ROWS_MAX = 19 }; /* 3 for the permission, 16 for impersonation *
  * call to `ret_rows`, and returns their number. A write is conditional on them, so that it fails if
  * the permission is revoked concurrently. The keys are borrowed until the loop's next request. */
 size_t api_rbac_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RBAC_ROWS_MAX]);
-/* Resumes the requests that wait for the RBAC index or the registry of kinds, if that has caught up
- * or their deadline has passed. Runs on each tick and for each new index. */
+/* Resumes the requests that wait for the RBAC index or the registry of kinds, if that has caught
+ * up, and fails the others with TT_ETIMEOUT once their deadline has passed. Runs on each tick and
+ * for each new index. */
 void api_rbac_resume(struct tt_api_worker *worker);
 
 #endif

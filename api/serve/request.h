@@ -99,7 +99,8 @@ void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
 /* Calls `resume` with a version that satisfies the request's resourceVersion: the newest local one
- * for "0", at least N for N, or a linearizable one if it is absent. */
+ * for "0", at least N for N, or a linearizable one if it is absent (or "0" while the local store is
+ * empty). Fails the request if N is not reached within API_READ_WAIT_MS. */
 void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err));
@@ -118,14 +119,16 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
  * client. */
 void api_settle(struct api_request *rq, int code, struct tt_err *err);
 
-/* Responds with `err` as a Kubernetes Status and ends the request. */
+/* Responds with `err` as a Kubernetes Status and ends the request. If the response is already
+ * streaming, aborts it instead. For an internal request (api_subrequest), passes the Status to the
+ * dialect instead. */
 void api_fail(struct api_request *rq, const struct tt_err *err);
 /* Responds with a JSON body and ends the request. */
 void api_respond_json(struct api_request *rq, int http_status, struct tt_str body);
 /* Responds with a body of the given content type and ends the request. */
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
                        struct tt_str body);
-/* Responds with the concatenation of `parts` as the body and ends the request. */
+/* Responds with the concatenation of `parts` as the JSON body and ends the request. */
 void api_respond_parts(struct api_request *rq, int http_status, const struct tt_http_part *parts,
                        size_t part_count);
 /* One object, to be rendered in the requested format. */
@@ -201,12 +204,14 @@ int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *
 /* Sets *ret_rows to the store keys and revisions of the roles and bindings that granted the
  * impersonation, and returns their number. They are borrowed until the loop's next request. */
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows);
-/* Authorizes the request against `version`, which may be NULL. Every request is authorized through
- * this function. */
+/* Authorizes the request, including any impersonation, with the newest RBAC index, and sets
+ * rq->grant. If `version` is NULL, agent permissions that depend on stored objects are denied.
+ * Every request is authorized through this function. */
 int api_authorize(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
-/* Suspends the request and returns true if this server is still loading CustomResourceDefinitions.
- * A handler that lists kinds must then return TT_OK, and is called again later. */
+/* Suspends the request and returns true if this server is still loading CustomResourceDefinitions
+ * or RBAC changes, at most once per request. A handler that lists kinds must then return TT_OK, and
+ * is called again later. */
 bool api_kinds_defer(struct api_request *rq);
 
 #endif

@@ -29,11 +29,12 @@ struct api_reviews {
 };
 
 /* Sets *ret_reviews to the request's webhook call state, prepared for an admission attempt on
- * `version`, or to NULL if no webhook, policy or conversion applies. */
+ * `version`. Sets it to NULL if no webhook, policy or conversion is configured, or if the request
+ * is exempt: it comes from an agent, server or site, or is for the group TT_REVIEW_GROUP. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
 /* Sends the request's pending admission webhook calls. When all have completed, calls `resume` with
- * the newest local store version. */
+ * the newest local store version, or fails the request if a call was rejected as busy. */
 int api_reviews_send(struct api_request *rq,
                      int (*resume)(struct api_request *rq, struct tt_version *version,
                                    struct tt_err *err),
@@ -54,8 +55,9 @@ void api_reviews_free(struct api_reviews *reviews);
  * and no call can return any more. */
 void api_reviews_fini(struct tt_api_worker *worker);
 
-/* Runs the admission webhooks for a CONNECT request (such as exec), which writes nothing. Returns
- * TT_EPENDING if webhooks must be called first; the caller then calls api_reviews_send. */
+/* Runs the admission webhooks and policies for a CONNECT request (such as exec), which writes
+ * nothing. Returns TT_EPENDING if webhooks must be called first; the caller then calls
+ * api_reviews_send. */
 int api_reviews_connect(struct api_request *rq, struct tt_version *version,
                         struct tt_review *review, struct tt_err *err) TT_MUST_USE;
 

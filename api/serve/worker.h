@@ -148,8 +148,9 @@ int api_serve(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Creates the API request for an HTTP exchange, in the exchange's arena. Returns NULL if the arena
  * is full. */
 struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_http_exchange *ex);
-/* Unlinks a request and records its metrics, after the response is sent or the client
- * disconnects. */
+/* Ends a request: records its metrics, calls rq->cleanup, unlinks it and releases its references.
+ * Call it just before the response is completed, or when the client disconnects. `http_status` is 0
+ * for a disconnect or an aborted stream. */
 void api_request_end(struct api_request *rq, int http_status);
 
 /* Requests one Raft read index for all requests that wait for a linearizable read
@@ -170,7 +171,8 @@ bool api_guard_needed(const struct api_request *rq);
 
 /* Ends the streaming responses whose clients are no longer authorized in `version`. */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
-/* Ends the streams whose bearer token is no longer valid. */
+/* Ends the streams whose bearer token is no longer valid. Checks at most once every
+ * API_BEARER_RECHECK_MS. */
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
 /* Reserves one of the limited connections to node agents until the request ends. Returns TT_EBUSY

@@ -122,12 +122,13 @@ struct tt_str states_object_name(const struct states_call *call, struct tt_str t
  * call->object and call->name set. */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
-/* Waits up to 5 minutes for the execution call->name to end, then calls found with call->object
- * set. */
+/* Waits up to 5 minutes for the execution call->name to end, then calls `found` with call->object
+ * set. On timeout (ServiceUnavailable) or a failed read, responds with an error instead. */
 void states_await_end(struct states_call *call, void (*found)(struct states_call *call));
-/* Publishes a version of the state machine call->machine with this description, if it is still at
- * call->generation. Then calls `found` with the state machine in call->object and the version in
- * call->published. */
+/* Publishes a version of the state machine call->machine with this description, or reuses the
+ * latest version if it has the same generation. Then calls `found` with the state machine in
+ * call->object and the version in call->published. Responds with ConflictException instead if the
+ * request's revisionId (if any) or call->generation (unless 0) is no longer current. */
 void states_publish(struct states_call *call, struct tt_str description,
                     void (*found)(struct states_call *call));
 /* Returns the ARN of the state machine version that this call published, or "" if it published
@@ -140,9 +141,9 @@ bool states_check_description(struct states_call *call, struct tt_str descriptio
 /* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
  * with the same name. */
 bool states_is_owned(const struct states_call *call, yyjson_val *version);
-/* If the object just read belongs to an earlier state machine with the same name, waits for its
- * removal, calls retry and returns true. Returns false if it belongs to call->object or the wait
- * has timed out. */
+/* Waits for the removal of the object just read if it belongs to an earlier state machine with the
+ * same name: returns true, and calls `retry` after the removal or the timeout. Returns false if the
+ * read failed, the object belongs to call->object, or the wait has already timed out. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
 /* Sends an internal GET request for the version or alias of call->machine that the ARN named, with
  * the URL suffix `suffix` (may be NULL). `next` handles the response. */
@@ -163,8 +164,8 @@ bool states_check_logging(struct states_call *call);
 /* Adds the request's loggingConfiguration, if any, to a StateMachine spec. Returns the spec, or
  * NULL if out of memory. */
 yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec);
-/* Makes spec, a merge patch, remove the log destinations that the request omits. Returns false if
- * out of memory. */
+/* Makes spec, a merge patch, remove the existing log destinations if its logging configuration
+ * lists none. Does nothing if spec has no logging configuration. Returns false if out of memory. */
 bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec);
 /* Reports whether the logging configuration of the StateMachine `machine` equals the request's
  * loggingConfiguration, which includes both being absent. */

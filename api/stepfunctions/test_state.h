@@ -39,11 +39,13 @@ bool test_state_is_fanout(const struct test_state *test);
 /* Parses and returns the result of the tested state's task, or NULL if there is none or it is not
  * valid JSON. */
 yyjson_mut_val *test_state_result(const struct test_state *test);
-/* Executes the task of the state under test for up to 5 minutes, then calls `done` with
- * test->result or test->error set. */
+/* Executes the task of the state under test in a new Execution for up to 5 minutes, then calls
+ * `done` with test->result or test->error set. If the Execution cannot be created, responds with an
+ * error and does not call `done`. */
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test_state));
 /* Adds the request and response of an executed HTTP task to data at inspection level TRACE, without
- * anything that credentials add. Returns false if out of memory. */
+ * anything that credentials add. Adds nothing at other levels, or for other or mocked tasks.
+ * Returns false if out of memory. */
 bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
                          yyjson_mut_val *parameters);
 /* Serializes `value` as JSON text in the call's arena. Returns "" if out of memory. */

@@ -81,8 +81,8 @@ void tt_watch_drained(struct tt_watch *watch);
 /* Stops and frees the watch without calling its sink's `ended` callback. */
 void tt_watch_cancel(struct tt_watch *watch);
 
-/* Advances the watches that are listing or catching up by one bounded step each. Returns true if
- * work remains; call again soon, from the loop's idle phase. */
+/* Advances the watches that are listing or catching up by at most 16 bounded steps in total, round
+ * robin. Returns true if work remains; call again soon, from the loop's idle phase. */
 bool tt_broadcaster_work(struct tt_broadcaster *broadcaster);
 bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
 void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);

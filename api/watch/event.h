@@ -68,8 +68,8 @@ struct watch_form {
 struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_event event,
                                     const struct watch_form *form);
 
-/* Returns the JSON line of a BOOKMARK watch event at `revision`. `initial_end` marks it as the end
- * of the initial events. */
+/* Returns the JSON line of a BOOKMARK watch event at `revision`, or NULL if it exceeds 4 KiB.
+ * `initial_end` marks it as the end of the initial events, except in the Table format. */
 struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_form form,
                                      uint64_t revision, bool initial_end);
 /* Returns the JSON line of an ERROR watch event (410 Expired), for a watch at `revision` whose

@@ -88,7 +88,8 @@ struct ctl_command {
 };
 
 /* Parses the arguments that follow the command's name, opens a session if needed, and runs the
- * command or prints its help. Returns the exit code, or a negative error code. */
+ * command or prints its help. Returns the exit code, or a negative error code, which is always
+ * TT_EINTERNAL if the command has has_detailed_exit_code. */
 int ctl_command_run(const struct ctl_command *command, int argc, char **argv,
                     struct tt_err *err) TT_MUST_USE;
 /* Writes printf-style formatted text to standard output. */

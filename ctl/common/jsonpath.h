@@ -13,8 +13,9 @@
 #include "base/buf.h"
 
 /* Evaluates the JSONPath `path` against `root` and appends the single selected value to `buf`;
- * strings are written without quotes. Sets *ret_exists to false if nothing matches. If `root` is
- * NULL, only validates the path. */
+ * strings are written without quotes. Sets *ret_exists to false if nothing matches. Returns
+ * TT_EBADREQUEST if the path is empty or could match several values. If `root` is NULL, only
+ * validates the path. */
 int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_exists,
                  struct tt_err *err) TT_MUST_USE;
 /* Renders the template `text` against `root` as kubectl's -o jsonpath does: multiple matches are

@@ -39,7 +39,8 @@ void ctl_manifest_init(struct ctl_manifest *manifest);
 void ctl_manifest_fini(struct ctl_manifest *manifest);
 /* Reads the manifests in `sources`, which are paths or "-" for standard input. For a directory,
  * reads its *.yaml, *.yml and *.json files in name order, and with `recursive` also its
- * subdirectories. */
+ * subdirectories. Then moves Namespaces to the front and Stacks to the end. Returns TT_EBADREQUEST
+ * if there are no objects. */
 int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_values *sources,
                       bool recursive, struct tt_err *err) TT_MUST_USE;
 /* Parses `text` as YAML or JSON and adds its objects to the manifest. `source` is the file name for

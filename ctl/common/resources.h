@@ -36,8 +36,9 @@ int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name
 int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_version,
                        struct tt_str kind, const struct ctl_resource **ret,
                        struct tt_err *err) TT_MUST_USE;
-/* Appends the API path "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME" of an object or collection
- * to `buf`. `ns` and `name` may be empty. */
+/* Appends the API path "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME" ("/api/VERSION/..." for the
+ * core group) to `buf`. Omits the namespace if `ns` is empty or the resource is cluster-scoped. An
+ * empty `name` yields the collection's path. */
 void ctl_resource_path(const struct ctl_resource *resource, struct tt_str ns, struct tt_str name,
                        struct tt_buf *buf);
 /* Appends the name under which kubectl shows an object, such as "deployment.apps/NAME". */

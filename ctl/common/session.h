@@ -46,8 +46,9 @@ static inline void ctl_response_auto_(struct ctl_response *response)
     ctl_response_fini(response);
 }
 #define CTL_AUTO_RESPONSE __attribute__((cleanup(ctl_response_auto_)))
-/* Sends the request to the API server and stores the status and unparsed body in `ret`. A non-2xx
- * status is returned as an error. */
+/* Sends the request to the API server and stores the status and unparsed body in `ret`, which must
+ * be initialized; its previous contents are freed. A non-2xx status is returned as an error.
+ * Returns TT_OK if request->data stops the stream. */
 int ctl_send(struct ctl_session *session, const struct ctl_request *request,
              struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 /* Sends the request to the API server and parses the 2xx response body as JSON into ret->doc, which

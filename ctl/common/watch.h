@@ -55,8 +55,8 @@ struct ctl_follow {
     ctl_check check;      /* called initially and after each change */
     void *ctx;
 };
-/* Watches one named object until follow->check returns true. Returns TT_ETIMEOUT at the
- * deadline. */
+/* Watches one named object until follow->check returns true, and retries after a backoff if the
+ * watch ends or fails transiently. Returns TT_ETIMEOUT at the deadline. */
 int ctl_follow(struct ctl_session *session, const struct ctl_target *target,
                const struct ctl_follow *follow, struct tt_err *err) TT_MUST_USE;
 

@@ -20,8 +20,9 @@ void ctl_workload_free(struct ctl_workload *workload);
  * "deployment/web", into workload->targets. */
 int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args,
                       struct tt_err *err) TT_MUST_USE;
-/* Calls `act` with `ctx` for each object in workload->targets. Stops at the first error and returns
- * it. */
+/* Calls `act` with `ctx` for each object in workload->targets, after setting workload->label to the
+ * object's label. Stops at the first error and returns it; a target without a name is
+ * TT_EBADREQUEST. */
 int ctl_workload_each(struct ctl_workload *workload, void *ctx,
                       int (*act)(void *ctx, const struct ctl_target *target, struct tt_err *err),
                       struct tt_err *err) TT_MUST_USE;

@@ -28,7 +28,8 @@ void ctl_page_open(struct ctl_page *page, struct tt_str label, struct tt_str val
 void ctl_page_close(struct ctl_page *page);
 /* Adds each line of `text` without a label. */
 void ctl_page_lines(struct ctl_page *page, struct tt_str text);
-/* Appends the formatted page to `buf`. The page is not modified. */
+/* Appends the formatted page to `buf`. If the page exceeded its size limit, appends nothing and
+ * sets buf->failed. The page is not modified. */
 void ctl_page_write(const struct ctl_page *page, struct tt_buf *buf);
 
 #endif

@@ -29,7 +29,8 @@ void ctl_cause_fini(struct ctl_cause *cause);
  * or is NULL if they are unknown. */
 void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
 /* Stores in `cause` why the object `id` is not ready, according to the status of the Stack that
- * manages it. The object need not exist. Returns false if the Stack does not list it. */
+ * manages it: the object that it waits for, and a message unless its step is Ready or Progressing.
+ * The object need not exist. Returns false if the Stack does not list it. */
 bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
                           struct ctl_cause *cause);
 

@@ -35,7 +35,8 @@ struct ctl_plan_sources {
     struct tt_option_values files; /* paths */
     bool recursive;                /* -R */
 };
-/* Saves the plan to `path`, with the paths and hash of its manifests. Defined in plan_file.c. */
+/* Saves the plan to `path`, with the paths and hash of its manifests. Returns TT_EBADREQUEST if a
+ * manifest came from standard input. Defined in plan_file.c. */
 int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
                   const struct ctl_manifest *manifest, yyjson_val *plan,
                   struct tt_err *err) TT_MUST_USE;
@@ -51,8 +52,9 @@ void ctl_saved_plan_fini(struct ctl_saved_plan *saved); /* accepts a zeroed stru
 int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
                    struct ctl_session *session, uint64_t *ret_revision,
                    struct tt_err *err) TT_MUST_USE;
-/* Verifies that the saved changes of one manifest object are still valid, regardless of the other
- * objects. *ret_revision receives the revision at which this was true. */
+/* Verifies that the saved changes of one manifest object are still valid, by planning it with the
+ * objects that precede it and comparing only its own changes. *ret_revision receives the revision
+ * at which this was true. Returns TT_ECONFLICT if they are stale. */
 int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
                           const struct ctl_object *object, struct ctl_session *session,
                           uint64_t *ret_revision, struct tt_err *err) TT_MUST_USE;

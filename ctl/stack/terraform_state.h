@@ -36,8 +36,9 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
                 struct tt_err *err) TT_MUST_USE;
 
 /* Converts the attributes of a Terraform state resource to a JSON object in `doc`. Keeps the
- * non-sensitive attributes that the OpenAPI `schema` defines, with "${" escaped so that a Stack
- * does not interpolate it. Returns NULL if the arena is full. */
+ * non-empty attributes that the OpenAPI `schema` defines, with "${" escaped so that a Stack does
+ * not interpolate it. Omits `id`, `timeouts` and top-level sensitive attributes, but keeps nested
+ * sensitive values. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resource *resource,
                                  yyjson_val *schema) TT_MUST_USE;
 /* Returns a deep copy of `value` in `doc` with every "${" in its strings escaped, so that a Stack

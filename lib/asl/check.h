@@ -43,7 +43,7 @@ void asl_report_strict(struct asl_check *c, const struct asl_location *loc, cons
 void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
                             const char *message);
 /* Adds a diagnostic for each duplicate JSON object member in the definition. Returns true if it
- * found any. */
+ * added any. Does nothing if the definition is too large or is not valid JSON. */
 bool asl_report_duplicates(struct asl_check *c);
 /* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
 size_t asl_syntax_error_line(struct tt_str text);

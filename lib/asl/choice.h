@@ -28,7 +28,8 @@ struct asl_operator {
  * operator. */
 bool asl_operator_parse(struct tt_str name, struct asl_operator *ret);
 /* Parses a timestamp such as "2016-03-14T01:59:00Z", optionally with a fraction or an offset, into
- * Unix milliseconds. Returns false if `val` is not such a string. */
+ * Unix milliseconds. Returns false if `val` is not such a string, has a lowercase T or Z, or
+ * precedes 1970. */
 bool asl_timestamp(yyjson_mut_val *val, uint64_t *ret_ms);
 
 bool asl_rule_holds(struct asl_eval *e, yyjson_mut_val *rule);

@@ -61,7 +61,8 @@ size_t asl_count(yyjson_mut_val *val, size_t count_max);
 /* Estimates the size of `val` as JSON, ignoring escapes. Returns more than `size_max` if the value
  * is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);
-/* Returns `val` as JSON for use in a message, truncated to `size_max` bytes. */
+/* Returns `val` as JSON for use in a message, truncated before the first chunk of text that would
+ * exceed `size_max` bytes. Returns "" if the arena is full. */
 struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t size_max);
 
 #endif

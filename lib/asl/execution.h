@@ -143,12 +143,13 @@ struct asl_thread *asl_take_ready(struct asl_execution *x);
 yyjson_mut_val *asl_details(struct asl_execution *x);
 void asl_put(struct asl_execution *x, yyjson_mut_val *details, const char *key,
              yyjson_mut_val *val);
-/* Adds a string member to `details`, unless text.ptr is NULL. */
+/* Adds a string member to `details`, unless text.ptr is NULL. `text` is not copied and must outlive
+ * `details`. */
 void asl_put_str(struct asl_execution *x, yyjson_mut_val *details, const char *key,
                  struct tt_str text);
 void asl_put_u64(struct asl_execution *x, yyjson_mut_val *details, const char *key, uint64_t value);
-/* Appends a history event. `type` must be static or allocated in the arena. `details_key` and
- * `details` may be NULL. */
+/* Appends a history event, unless `t` runs in a distributed Map (is_quiet). `type` must be static
+ * or allocated in the arena. `details_key` and `details` may be NULL. */
 void asl_event(struct asl_execution *x, struct asl_thread *t, const char *type,
                const char *details_key, yyjson_mut_val *details);
 /* Appends a history event whose type is the current state's type (such as "Pass") followed by
@@ -163,7 +164,8 @@ void asl_eval_item(struct asl_execution *x, struct asl_eval *e, size_t index, yy
 
 /* ---- save.c ---- */
 
-/* Parses the execution's input into x->input. */
+/* Parses the execution's input into x->input, which is NULL on error. An empty input is read as
+ * {}. */
 int asl_read_input(struct asl_execution *x, struct tt_err *err) TT_MUST_USE;
 int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err) TT_MUST_USE;
 int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err) TT_MUST_USE;

@@ -27,7 +27,8 @@ yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
 /* Evaluates a JSONPath or intrinsic function call like asl_evaluate, but returns NULL without
  * recording an error if a single-value path matches nothing. */
 yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text);
-/* Returns a payload template with its expressions replaced by their values. */
+/* Returns a payload template with its expressions replaced by their values and the ".$" suffix
+ * removed from member names, or NULL with the error in `e`. */
 yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template);
 
 /* Reports whether a template member's name ends in ".$", and sets *ret_name to the name without

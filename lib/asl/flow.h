@@ -15,8 +15,8 @@ yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread 
  * *ret_is_present distinguishes. */
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
                 bool *ret_is_present);
-/* Reports whether `val` is within the size and depth limits of a payload. Records
- * States.DataLimitExceeded otherwise. */
+/* Reports whether `val` (may be NULL) is within the size and depth limits of a payload. Records
+ * States.DataLimitExceeded otherwise. Also returns false if `e` already holds an error. */
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
 /* Evaluates `assign` (may be NULL) and returns the thread's updated variables in *ret_variables.
  * They take effect in the next state, so the rest of this state still sees the old values. Returns
@@ -25,7 +25,8 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables);
 
 /* Applies ResultSelector, Assign, ResultPath and OutputPath to `result`, then moves to the next
- * state. */
+ * state, or ends the thread if there is none. If a step fails, the output is too large or `result`
+ * is NULL, fails the state with the error in `e` instead. */
 void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                yyjson_mut_val *result);
 /* Exits the state with `output` unchanged and moves to `next`. Ends the thread if next.ptr is
@@ -42,7 +43,7 @@ void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
 /* Fails the current state with the evaluation error recorded in `e`, applying its Retry and Catch
- * rules. */
+ * rules. States.Runtime is never retried or caught. */
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e);
 
 /* Ends the whole execution with `status` and emits the corresponding event. */

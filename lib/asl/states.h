@@ -35,7 +35,8 @@ void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t);
 void asl_run_map(struct asl_execution *x, struct asl_thread *t);
 /* Advances a Parallel or Map state: collects the finished branches, starts more Map items and
- * completes the state once all are done. */
+ * completes the state once all are done. Fails the state if a branch has failed, unless a
+ * distributed Map tolerates the failure. */
 void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */

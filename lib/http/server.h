@@ -159,7 +159,8 @@ const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex)
 /* Returns the identity in the client's certificate, or NULL if the client presented none. */
 const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
 /* Records that the request was authenticated without a certificate, for example by a token. The
- * connection is accounted to `identity` from then on. Cheap if it is already authenticated. */
+ * connection is accounted to `identity` from then on. Does nothing if the connection is already
+ * authenticated, even as another identity. */
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity);
 /* Raises the request's body size limit to that of authenticated clients, for a request that can
  * only be authenticated once it is complete. The body still counts against the memory limit of
@@ -186,19 +187,23 @@ void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_ht
 void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *content_type,
                           struct tt_str body);
 
-/* Responds with a Kubernetes Status failure. A NULL `reason` is derived from the HTTP status. */
+/* Responds with a Kubernetes Status failure, with `message` truncated to 2048 bytes. A NULL
+ * `reason` is derived from the HTTP status. Adds "Retry-After: 1" for 429 and 503. */
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
-/* Starts a streamed response, for watches, chunked lists and logs. */
+/* Starts a streamed response, for watches, chunked lists and logs. `on_drain` (may be NULL) runs
+ * when a write that returned TT_EBUSY can be retried. */
 void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           const struct tt_http_header *headers, size_t header_count,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
-/* Queues `parts` as the next bytes of a streamed response and takes ownership of them. If too much
- * is unsent, returns TT_EBUSY and takes nothing; wait for on_drain before retrying. */
+/* Queues `parts` as the next bytes of a streamed response and takes ownership of them; parts
+ * without an owner are copied. Discards them for a HEAD request. If too much is unsent, returns
+ * TT_EBUSY and takes nothing; wait for on_drain before retrying. */
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
-/* Returns the number of response bytes not yet written to the kernel. */
+/* Returns the number of bytes not yet written to the kernel: the response's queued output plus the
+ * connection's TLS write queue, which may include other responses. */
 size_t tt_http_stream_backlog(const struct tt_http_exchange *ex);
 void tt_http_stream_end(struct tt_http_exchange *ex);
 /* Aborts the response by sending RST_STREAM (HTTP/2) or closing the connection (HTTP/1.1). */

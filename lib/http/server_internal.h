@@ -187,7 +187,9 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
  * connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-/* Reports whether the client is below its limit of concurrent requests and may start another. */
+/* Reports whether the connection may start another request under the concurrency limit that all
+ * unauthenticated clients share. Always returns true for an authenticated connection; per-client
+ * limits are checked separately. */
 bool http_conn_may_begin(const struct http_conn *conn);
 /* Rate-limits a connection: increments `counter`, one of its counters that reset every second.
  * Returns false if the count exceeds `max`. */
@@ -207,7 +209,8 @@ void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
 struct tt_str http_exchange_front(const struct tt_http_exchange *ex);
 /* Removes `size` bytes from the front of the response's queued output. */
 void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
-/* Calls on_drain if a write was rejected and the backlog has since drained. */
+/* Calls on_drain if a write was rejected and the backlog has since fallen to half of
+ * response_backlog_max or less. */
 void http_exchange_drained(struct tt_http_exchange *ex);
 void http_exchange_drop_output(struct tt_http_exchange *ex);
 
@@ -217,9 +220,12 @@ void http_request_target(struct tt_http_exchange *ex, struct tt_str target);
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value);
 enum tt_http_method http_request_method(struct tt_str text);
 void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes);
-/* Rejects the request early if its headers already make it unacceptable. */
+/* Rejects the request early if its headers already make it unacceptable. First calls the server's
+ * `preauth` callback if an unauthenticated request has an Authorization header and its body may
+ * exceed the size limit. */
 void http_request_headers_done(struct tt_http_exchange *ex);
-/* Passes the fully received request to the handler. */
+/* Passes the fully received request to the handler, unless it was already rejected. Responds with
+ * 429 instead if the client has too many requests in flight or too much unread response data. */
 void http_request_complete(struct tt_http_exchange *ex);
 void http_request_reject(struct tt_http_exchange *ex, int status, const char *message);
 

@@ -52,7 +52,8 @@ int tt_query_u64(const struct tt_query *query, const char *name, uint64_t *ret_v
                  struct tt_err *err) TT_MUST_USE;
 
 /* Splits `path`, which must start with '/', into decoded segments. Segments without escapes point
- * into the input. */
+ * into the input. Returns TT_EBADREQUEST for a segment that is empty, is "." or "..", or contains
+ * an escaped slash. A trailing slash only sets ret_path->trailing_slash. */
 int tt_uri_path_split(struct tt_str path, struct tt_arena *arena, struct tt_uri_path *ret_path,
                       struct tt_err *err) TT_MUST_USE;
 

@@ -53,7 +53,8 @@ struct tt_issues {
 };
 void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
 /* Adds a validation error of `kind` for the field path `field`, which is copied. Formats the
- * message into the list's arena. */
+ * message into the list's arena. Only increments issues->dropped if the list already has
+ * TT_ISSUES_MAX entries or the arena is exhausted. */
 void tt_issues_add(struct tt_issues *issues, enum tt_issue_kind kind, struct tt_str field,
                    const char *fmt, ...) TT_PRINTF(4, 5);
 /* Copies all issues of `from`, and its rejection message, into the arena of `to`. */

@@ -62,7 +62,8 @@ yyjson_mut_doc *tt_json_new(struct tt_arena *arena) TT_MUST_USE;
  * exhausted or `val` is too deep. */
 yyjson_mut_val *tt_json_copy(yyjson_mut_doc *doc, yyjson_mut_val *val) TT_MUST_USE;
 /* Deep-copies `val` into `doc` but shares its strings, which must live as long as `doc`. Changes to
- * either tree do not affect the other. */
+ * either tree do not affect the other. Returns NULL if the arena is exhausted or `val` is too
+ * deep. */
 yyjson_mut_val *tt_json_copy_values(yyjson_mut_doc *doc, yyjson_mut_val *val) TT_MUST_USE;
 /* Returns TT_ETOOLARGE if `val` is deeper than TT_JSON_DEPTH_MAX or has more than `count_max`
  * values. */
@@ -105,9 +106,9 @@ bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str nam
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      int64_t value) TT_MUST_USE;
-/* Sets the value at a dotted path such as "metadata.name", creating missing intermediate objects.
- * Returns false if an intermediate value is not an object, `val` is NULL or the arena is
- * exhausted. */
+/* Sets the value at a dotted path such as "metadata.name", creating intermediate objects that are
+ * missing or null. Returns false if any other intermediate value is not an object, `val` is NULL or
+ * the arena is exhausted. */
 bool tt_json_set(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                  yyjson_mut_val *val) TT_MUST_USE;
 /* Sets the string at a dotted path, creating missing intermediate objects. Returns false on

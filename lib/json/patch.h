@@ -18,7 +18,7 @@ enum {
 };
 
 /* Applies a JSON Merge Patch (RFC 7386) to `target` in place. *ret_root receives the result:
- * `target` itself, unless the patch replaces it, as one that is not an object does. */
+ * `target` itself if both `target` and `patch` are objects, and a new value otherwise. */
 int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                         yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Applies a JSON Patch (RFC 6902) to `target`. *ret_root receives the result, which is usually

@@ -33,7 +33,7 @@ struct tt_json_found {
     size_t count;
 };
 /* Finds all values that `path` selects. Decrements *budget for each value visited, so that several
- * lookups can share one budget. */
+ * lookups can share one budget. Returns TT_ETOOLARGE if the budget runs out. */
 int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, yyjson_mut_val *root,
                       size_t *budget, struct tt_json_found *ret, struct tt_err *err) TT_MUST_USE;
 
@@ -46,8 +46,9 @@ bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret);
  * is exhausted. */
 yyjson_mut_val *tt_json_share(yyjson_mut_doc *doc, yyjson_mut_val *val);
 /* Builds in *ret_root a copy of `root` with `val` at the single location that `path` names,
- * creating missing intermediate objects. Returns TT_ECONFLICT if an intermediate value is not an
- * object or an index is out of range. */
+ * creating missing intermediate objects. The copy shares unchanged values with `root`. `path` must
+ * satisfy tt_json_path_is_reference. Returns TT_ECONFLICT if an intermediate value is not an object
+ * or an index is out of range. */
 int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjson_mut_val *root,
                      yyjson_mut_val *val, yyjson_mut_val **ret_root,
                      struct tt_err *err) TT_MUST_USE;

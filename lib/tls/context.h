@@ -46,8 +46,9 @@ void tt_tls_context_unref(struct tt_tls_context *context);
 int tt_tls_context_reload(struct tt_tls_context *context, bool *ret_changed,
                           struct tt_err *err) TT_MUST_USE;
 /* Replaces the set of revocations. Later handshakes fail if a revocation covers the peer's
- * certificate. `store_id` is the ID of the current store, or "" (see tt_revocation_covers). Copies
- * its arguments. */
+ * certificate, unless the context uses TT_TLS_CLIENT_OWNER_CHECKS. A context with
+ * `needs_revocations` accepts peers only after the first call. `store_id` is the ID of the current
+ * store, or "" (see tt_revocation_covers). Copies its arguments. */
 void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
                            const struct tt_revocation *revocations, size_t count);
 bool tt_tls_context_is_revoked(struct tt_tls_context *context,

@@ -45,7 +45,8 @@ int tt_pki_ca_cert_pem(const struct tt_pki_ca *ca, struct tt_buf *ret_pem,
                        struct tt_err *err) TT_MUST_USE;
 int tt_pki_ca_key_pem(const struct tt_pki_ca *ca, struct tt_buf *ret_pem,
                       struct tt_err *err) TT_MUST_USE;
-/* Writes the CA's certificate and key atomically, the key with mode 0600. */
+/* Writes the CA's key with mode 0600, then its certificate. Each file is replaced atomically, but
+ * the pair is not: a failure can leave the new key with the old certificate. */
 int tt_pki_ca_save(const struct tt_pki_ca *ca, const char *cert_path, const char *key_path,
                    struct tt_err *err) TT_MUST_USE;
 int tt_pki_ca_load(const char *cert_path, const char *key_path, struct tt_pki_ca **ret_ca,

@@ -17,7 +17,8 @@ struct tt_pki_ca {
     char cluster[64]; /* trust domain */
 };
 
-/* Creates a self-signed CA certificate for `cluster` with `key`. The caller frees *ret_cert. */
+/* Creates a self-signed CA certificate for `cluster` with `key`. A `validity_s` of 0 means 10
+ * years. The caller frees *ret_cert. */
 int tt_pki_build_ca(const char *cluster, EVP_PKEY *key, uint64_t wall_ms, uint64_t validity_s,
                     X509 **ret_cert, struct tt_err *err) TT_MUST_USE;
 /* Creates a certificate for `subject` and `key`, signed by `ca`. The caller frees *ret_cert. */
@@ -27,7 +28,8 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
 
 bool tt_pki_key_is_p256(EVP_PKEY *key);
 
-/* Returns the maximum lifetime, in seconds, of an automatically renewed certificate. */
+/* Returns the default lifetime, in seconds, of a certificate for `role`. It is also the maximum for
+ * automatic renewal, except for users (see tt_pki_renewal_validity_s). */
 uint64_t pki_validity_s_max(enum tt_role role);
 /* Encodes a certificate as PEM. Like the other tt_pki_*_to_pem functions, it initialises
  * `ret_pem`. */

@@ -49,7 +49,8 @@ struct tt_seal_ring *tt_seal_ring_new(void);
 void tt_seal_ring_free(struct tt_seal_ring *ring);
 TT_DEFINE_AUTO(tt_seal_ring)
 /* Adds a root key from a file and makes it the active key, which is used for encryption. Adding the
- * same key twice is allowed. */
+ * same key twice is allowed. Returns TT_EFORBIDDEN if the file grants any permission to its group
+ * or to others. */
 int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path,
                           struct tt_err *err) TT_MUST_USE;
 /* Derives a root key from a passphrase, adds it and makes it active. Takes about 0.1 s. The salt

@@ -48,7 +48,8 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
                           uint16_t port, struct tt_tls_stream **ret_stream,
                           struct tt_err *err) TT_MUST_USE;
 void tt_tls_stream_set_ctx(struct tt_tls_stream *stream, void *ctx);
-/* Copies bytes into the write queue. Returns TT_EBUSY, and queues nothing, if they do not fit. */
+/* Copies bytes into the write queue, which tt_tls_stream_flush sends. Queues nothing and returns
+ * TT_EBUSY if they do not fit, or TT_ECLOSED if the stream is closing or closed. */
 int tt_tls_stream_write(struct tt_tls_stream *stream, struct tt_str bytes) TT_MUST_USE;
 size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);

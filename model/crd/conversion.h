@@ -22,9 +22,9 @@ bool tt_versions_present(struct tt_str stored);
  * Returns the root, or NULL if the JSON cannot be parsed. */
 yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored);
-/* Converts a freshly parsed stored custom resource to the API version of object->kind, and moves
- * its saved conversions to other versions (TT_VERSIONS_MEMBER) into object->versions. Returns false
- * if the arena is full. */
+/* Moves the saved conversions (TT_VERSIONS_MEMBER) of a freshly parsed stored custom resource into
+ * object->versions. If one is for the API version of object->kind, swaps it with the object's
+ * content; otherwise the content is unchanged. Returns false if the arena is full. */
 bool tt_versions_take(struct tt_object *object) TT_MUST_USE;
 /* Saves `other`, the conversion webhook's result for another API version of `object`, in
  * object->versions. Moves the content out of `other`. Returns false if the arena is full. */

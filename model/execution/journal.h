@@ -40,8 +40,9 @@ bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revisio
 /* Appends the events of one interpreter step to the Execution's history, and updates status.state
  * and status.eventCount. Returns false if the arena is full. */
 bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome) TT_MUST_USE;
-/* Sets the Execution's status.phase from `outcome` and, if it has finished, its result. A recorded
- * result is never changed. Returns false if the arena is full. */
+/* Sets the Execution's status.phase from `outcome` and, if it has finished, its result,
+ * status.completionTime and Complete condition. Does nothing once status.completionTime is set.
+ * Returns false if the arena is full. */
 bool tt_journal_phase(const struct tt_journal *journal,
                       const struct tt_asl_outcome *outcome) TT_MUST_USE;
 /* Closes the JSON of the history events recorded so far and returns it, for storing as one history
@@ -96,17 +97,20 @@ uint64_t tt_journal_revision(const struct tt_object *execution);
 /* Returns a reference to the StateMachine or version that the execution runs. Strings are allocated
  * in the object's arena. */
 struct tt_object_ref tt_journal_machine(const struct tt_object *execution);
-/* Returns the ID of the Execution's row `part` ("state", "tasks") in TT_EXECUTION_TABLE. */
+/* Returns the ID of the Execution's row `part` ("state", "tasks") in TT_EXECUTION_TABLE. The ID is
+ * in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_part_id(const struct tt_object *execution, const char *part);
-/* Returns the ID in TT_MACHINE_TABLE of the StateMachine snapshot that the Execution runs. */
+/* Returns the ID in TT_MACHINE_TABLE of the StateMachine snapshot that the Execution runs. The ID
+ * is in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_machine_id(const struct tt_object *execution);
 /* Returns the ID in TT_MACHINE_TABLE of the snapshot of a StateMachine at a store revision. The ID
  * is in the arena, or "" if that is full. */
 struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_object_ref *machine,
                                      uint64_t revision);
 /* Records whether the execution is idle, meaning that only a timer or a spec change can advance it.
- * If so, sets status.observedGeneration and status.wakeTime, and the controller skips it until
- * then. Otherwise removes both. */
+ * If so, sets status.observedGeneration and status.wakeTime (after it ends, the TTL expiry, if
+ * any), and the controller skips it until then. Removes both if is_idle is false, a stop or redrive
+ * is pending, or it is running without a timer. Returns false if the arena is full. */
 bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
                          bool is_idle) TT_MUST_USE;
 /* Adds (is_present) or removes the finalizer that keeps an Execution until its internal store rows
@@ -114,7 +118,8 @@ bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_out
 bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) TT_MUST_USE;
 
 /* Returns the name prefix of the execution's Tasks, which is followed by "-" and a number. It
- * includes part of the UID, so a recreated execution with the same name creates different Tasks. */
+ * includes part of the UID, so a recreated execution with the same name creates different Tasks.
+ * The prefix is in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
 /* Returns the Execution's data for the Step Functions context object ($$). `machine` is its
  * StateMachine. Strings are allocated in the object's arena. */

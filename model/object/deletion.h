@@ -33,9 +33,11 @@ enum tt_deletion {
     TT_DELETION_MARK,      /* the object was modified; write it back */
     TT_DELETION_UNCHANGED, /* already marked; nothing to write */
 };
-/* Decides whether a delete request removes `object`, a copy of the stored one, immediately or only
- * marks it as being deleted, and stores the decision in *ret_deletion. For TT_DELETION_MARK,
- * modifies the object in place. Returns TT_ECONFLICT if the object is still needed. */
+/* Decides whether a delete request removes `object`, a copy of the stored one, immediately, marks
+ * it as being deleted, or leaves an already marked object unchanged, and stores the decision in
+ * *ret_deletion. For TT_DELETION_MARK, modifies the object in place: sets its deletion time and the
+ * propagation policy's finalizer, or shortens an existing grace period. Returns TT_ECONFLICT if the
+ * object is still needed. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
 /* Reports whether an object has a deletionTimestamp and nothing left to wait for. An update that

@@ -75,9 +75,10 @@ struct tt_object_create {
     const char *uid;         /* fresh, 36 characters */
     const char *name_suffix; /* 5 random characters for generateName */
 };
-/* Prepares a new object: applies generateName, sets uid, creationTimestamp and generation 1, drops
- * status if it is a subresource, and applies defaults. Returns TT_EBADREQUEST if the namespace
- * differs from the request's. */
+/* Prepares a new object: applies generateName, sets the namespace, uid, creationTimestamp and
+ * generation 1 (if the kind has one), drops other server-set metadata, drops status if it is a
+ * subresource, and applies defaults. Returns TT_EBADREQUEST if the namespace differs from the
+ * request's or resourceVersion is set. */
 int tt_object_prepare_create(struct tt_object *object, const struct tt_object_create *params,
                              struct tt_err *err) TT_MUST_USE;
 
@@ -87,11 +88,12 @@ enum tt_object_part {
     TT_PART_EPHEMERAL, /* a Pod's ephemeral containers */
 };
 /* Prepares an update by copying from old what clients may not change: uid, creationTimestamp,
- * deletionTimestamp, generation and selfLink. TT_PART_MAIN keeps the old status. TT_PART_STATUS
- * keeps everything but status, including labels, finalizers and, for some kinds, annotations.
- * TT_PART_EPHEMERAL keeps everything but spec.ephemeralContainers. Applies defaults, and increments
- * the generation (if the kind has one) when anything outside metadata and status changed. Returns
- * TT_EBADREQUEST if the name or namespace differs, and TT_ECONFLICT if the uid does. */
+ * deletionTimestamp, generation, selfLink and managedFields. TT_PART_MAIN keeps the old status if
+ * it is a subresource. TT_PART_STATUS keeps everything but status, including labels, finalizers
+ * and, for some kinds, annotations. TT_PART_EPHEMERAL keeps everything but
+ * spec.ephemeralContainers. Applies defaults, and increments the generation (if the kind has one)
+ * when anything outside metadata and status changed, except for the tags of a kind with has_tags.
+ * Returns TT_EBADREQUEST if the name or namespace differs, and TT_ECONFLICT if the uid does. */
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Fills in the default values of the object's unset fields, for internal writers that skip
@@ -115,8 +117,8 @@ void tt_object_check_immutable(const struct tt_object *object, const struct tt_o
 struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_str name,
                                         const struct tt_issues *causes, struct tt_arena *arena);
 
-/* Reports whether two objects are equal except for metadata.resourceVersion and managedFields, so
- * that a write would be a no-op. */
+/* Reports whether two objects are equal except for kind, apiVersion, metadata.resourceVersion and
+ * managedFields, so that a write would be a no-op. */
 bool tt_object_equal(const struct tt_object *a, const struct tt_object *b);
 
 /* Returns metadata.name, borrowed from the object's document. */

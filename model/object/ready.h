@@ -17,8 +17,10 @@
 #include "lib/json/json.h"
 
 enum { TT_MISSING_SIZE = 256 };
-/* Reports whether root, an object of this group and kind ("apps", "Deployment"), is ready. Sets
- * ret_missing to a NUL-terminated description of what is missing, or to "" if it is ready. */
+/* Reports whether root, an object of this group and kind ("apps", "Deployment"), is ready. Kinds
+ * without their own check use the Ready condition; an object that lacks it is ready, unless its
+ * kind is a tutti kind that reports one. Sets ret_missing to a NUL-terminated description of what
+ * is missing, or to "" if it is ready. */
 bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *root,
                         char ret_missing[TT_MISSING_SIZE]);
 /* Reports whether objects of the kind run to completion and have their own deadline, as Jobs and

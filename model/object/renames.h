@@ -37,7 +37,8 @@ void tt_renames_convert_spec(const char *api_version, const char *kind, yyjson_m
  * lack apiVersion and kind. */
 void tt_renames_convert_as(const struct tt_kind *kind, yyjson_mut_val *object);
 /* Replaces former field names and values with the current ones in a merge patch for an object of
- * `kind`. */
+ * `kind`. Also drops a null for a renamed field that the patch's last-applied-configuration
+ * annotation still sets, so that client-side apply does not delete the field. */
 void tt_renames_convert_patch(const struct tt_kind *kind, struct tt_arena *arena,
                               yyjson_mut_val *patch);
 

@@ -55,8 +55,8 @@ int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selec
                              const struct tt_field_selector **ret_selector,
                              struct tt_err *err) TT_MUST_USE;
 bool tt_field_selector_empty(const struct tt_field_selector *selector);
-/* Reports whether the object `root` matches the field selector. A missing field is treated as
- * "". */
+/* Reports whether the object `root` matches the field selector. A missing field equals both "" and
+ * "false". */
 bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_val *root);
 /* Reports whether the selector's only term for path is path=value, and sets *ret_value, which
  * borrows from the arena. This turns lists and watches by metadata.name into a lookup. */

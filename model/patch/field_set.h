@@ -30,7 +30,8 @@ struct kinds_place {
 enum kinds_difference { KINDS_CHANGED = 1, KINDS_ADDED = 2 }; /* flags */
 
 /* Returns the set of all fields in `val`, in managedFields (FieldsV1) notation, or NULL for an
- * empty non-atomic list. `at` is the value's position in the schema. */
+ * empty non-atomic list. `at` is the value's position in the schema. Sets ctx->error if a list item
+ * has a missing or duplicate key. */
 yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
                                 yyjson_mut_val *val) TT_MUST_USE;
 /* Compares the old value was_now[0] with the new value was_now[1]. Returns the FieldsV1 set of the

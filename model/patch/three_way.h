@@ -26,12 +26,13 @@
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err) TT_MUST_USE;
 /* Stores the JSON of `object` in its own last-applied-configuration annotation, excluding that
- * annotation. Renamed fields keep their former names in the annotation, so a rename does not change
- * it, and get their current names in the object (renames.h). */
+ * annotation. Above 256 KiB, stores only a hash of the JSON. Renamed fields keep their former names
+ * in the annotation, so a rename does not change it, and get their current names in the object
+ * (renames.h). */
 int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *err) TT_MUST_USE;
 /* Parses the last-applied-configuration annotation of `live` into *ret, the previously applied
- * manifest, which may borrow strings from live. *ret is NULL if the annotation is absent or
- * malformed. */
+ * manifest, which may borrow strings from live. If the annotation holds only a hash, *ret is a copy
+ * of live without metadata and status. *ret is NULL if the annotation is absent or malformed. */
 void tt_applied_get(struct tt_arena *arena, yyjson_mut_val *live, yyjson_mut_val **ret);
 
 #endif

@@ -18,7 +18,7 @@ struct name_set {
     size_t count_max; /* capacity; at most half of the slots */
 };
 void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_max);
-/* Adds a name. Returns false if it was already present. */
+/* Adds a name. Returns false if it was already present or the set could not be allocated. */
 bool name_set_add(struct name_set *set, struct tt_str name);
 bool name_set_has(const struct name_set *set, struct tt_str name);
 

@@ -29,8 +29,8 @@ struct tt_definition {
 /* Limits for all definitions together. Definitions beyond them are not served. */
 enum { TT_DEFINITIONS_MAX = 1024, TT_DEFINITIONS_SIZE_MAX = 32 << 20 };
 /* Publishes a new registry snapshot with the built-in kinds and exactly these CRDs, given oldest
- * first. The older CRD wins a name conflict. `revision` is their store revision. The result is the
- * same on every cluster member. */
+ * first, unless the CRDs are unchanged. The older CRD wins a name conflict. Always records
+ * `revision`, their store revision. The result is the same on every cluster member. */
 void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,
                         size_t count, uint64_t revision);
 /* Returns the store revision passed to the latest tt_registry_define, or 0, without locking. A

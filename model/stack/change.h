@@ -61,7 +61,8 @@ struct tt_stack_world {
     struct tt_planned_state *planned_state;
 };
 /* Compares a Stack resource's desired object with the stored one, and stores the required change
- * (create, update, replace, ...) in *ret_change. */
+ * (create, update, replace, ...) in *ret_change. An invalid value or an existing object that may
+ * not be adopted is not an error: the change is TT_STACK_REJECTED, with the reason in `why`. */
 int tt_stack_change_find(const struct tt_stack_world *world,
                          const struct tt_stack_resource *resource,
                          struct tt_stack_change *ret_change, struct tt_err *err) TT_MUST_USE;
@@ -77,7 +78,9 @@ int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
  * may be too large. */
 bool tt_stack_change_needs_full(const struct tt_stack_change *change);
 /* Refines a planned UPDATE that has values known only after apply: turns it into a REPLACE if an
- * immutable field differs or is unknown. Leaves other changes as they are. */
+ * immutable field differs or is unknown. If replacement is not allowed, a differing field makes it
+ * REJECTED, and an unknown one leaves it an UPDATE with a warning in `why`. Leaves other changes as
+ * they are. */
 int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_err *err) TT_MUST_USE;
 /* Reports whether applying the change writes change->desired to the store, which is true for a

@@ -25,8 +25,9 @@ struct tt_diff {
     char more_hash[TT_DIFF_HASH_TEXT_SIZE]; /* result: hash of the unlisted fields, or "" */
 };
 /* Compares diff->before with diff->after, and appends {"path", "before", "after"} to `list`, which
- * belongs to `doc`, for each differing field. "unknown" replaces "after" for a value known after
- * apply, and "isSecret" replaces both for a hidden value. */
+ * belongs to `doc`, for each of the first TT_DIFF_FIELDS_MAX differing fields. "unknown" replaces
+ * "after" for a value known after apply, and "isSecret" replaces both for a hidden value. Sets
+ * diff->count and diff->more_hash. */
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list,
             struct tt_err *err) TT_MUST_USE;
 

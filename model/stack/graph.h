@@ -73,13 +73,14 @@ bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref
 /* Returns the name of the resource's object as written in the Stack's spec, without the suffix
  * ("-2") that a create-before-delete replacement adds. */
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource);
-/* Returns the next successor name after resource->ref (web, web-2, web-3, ...), for a replacement
- * that is created first. The name is in the arena, or "" if that is full. */
+/* Returns the next successor name after resource->ref (web, web-2, web-3, ...) that no other
+ * resource of the graph uses, for a replacement that is created first. The name is in the arena, or
+ * "" if that is full. */
 struct tt_str tt_graph_successor(const struct tt_graph *graph,
                                  const struct tt_stack_resource *resource, struct tt_arena *arena);
 /* Points the resource at the existing object `ref`, which may be a replacement such as "web-2", if
- * the spec still gives that object's original name `first`; otherwise points it at the object named
- * in the spec. Call tt_graph_index after binding all resources. */
+ * the spec still gives that object's kind, namespace and original name `first`; otherwise points it
+ * at the object named in the spec. Call tt_graph_index after binding all resources. */
 void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref,
                    struct tt_str first);
 /* Rebuilds the graph's lookup index after tt_graph_bind calls. Returns TT_EINVALID if two resources

@@ -29,8 +29,9 @@ struct tt_interpolate {
      * resolved, and become placeholders of the right type. */
     struct tt_issues *issues;
 };
-/* Stores in *ret_val a copy of `val` with its ${...} references replaced by their values. `val` is
- * an object of `kind`, or any value if `kind` is NULL. `path` locates it in error messages. */
+/* Stores in *ret_val a copy of `val` with its ${...} references replaced by their values. Counts
+ * values that are not known yet in interp->unknown_count; they are not errors. `val` is an object
+ * of `kind`, or any value if `kind` is NULL. `path` locates it in error messages. */
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
                    const struct tt_field_path *path, yyjson_mut_val **ret_val,
                    struct tt_err *err) TT_MUST_USE;

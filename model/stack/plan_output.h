@@ -43,8 +43,9 @@ struct tt_plan_line {
 };
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err) TT_MUST_USE;
-/* Adds an entry for one resource's change, including its field diff, to the plan's list of
- * changes. */
+/* Adds an entry for one resource's change, including its field diff, to the plan's list of changes.
+ * For a create or update, also calls the source's preview callback, if any, and returns its
+ * result. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
                               const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Assembles the plan document, {"summary": counts by action, "changes": [...]}, in *ret_plan.

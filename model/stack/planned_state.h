@@ -21,8 +21,8 @@ void tt_planned_state_fini(struct tt_planned_state *state);
 /* Stores a copy of `root` as the object's planned state, replacing any earlier one. */
 int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref,
                          yyjson_mut_val *root, struct tt_err *err) TT_MUST_USE;
-/* Parses the object's planned state into `arena`. *ret_root is NULL if the plan has not changed it
- * or `state` is NULL. */
+/* Parses the object's planned state into `arena`. *ret_root is NULL if `state` is NULL or the plan
+ * has not changed the object; the latter is recorded for tt_planned_state_was_missed. */
 int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref,
                          struct tt_arena *arena, yyjson_val **ret_root,
                          struct tt_err *err) TT_MUST_USE;

@@ -23,8 +23,9 @@ enum tt_segment {
     TT_SEGMENT_REFERENCE, /* the text between the braces */
     TT_SEGMENT_OPEN,      /* an unterminated reference */
 };
-/* Splits the next segment, literal text or a ${...} reference, off *rest into *ret_segment, and
- * returns its type. Returns TT_SEGMENT_END if *rest is empty. */
+/* Splits the next segment, literal text or a ${...} reference (the text between the braces), off
+ * *rest into *ret_segment, and returns its type. The escape "$${" gives the literal text "${".
+ * Returns TT_SEGMENT_OPEN if the closing brace is missing, and TT_SEGMENT_END if *rest is empty. */
 enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment);
 /* Reports whether `text` is exactly one ${...} reference, in which case the referenced value keeps
  * its type. *ret_reference receives the text between the braces. */

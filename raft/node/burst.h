@@ -22,9 +22,10 @@ struct burst {
 /* Samples the Raft log's growth rate to detect a burst of writes. Call it frequently; it samples at
  * most once a second. `log_size` is the bytes logged since the last snapshot. */
 void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size);
-/* Reports whether a due snapshot should wait for the current burst of writes to end. `log_size` is
- * the log's growth since the last snapshot, `due_size` the snapshot threshold and `disk_free` the
- * space left for further growth, all in bytes. */
+/* Reports whether a due snapshot should wait for the current burst of writes to end: only while
+ * log_size is below, and disk_free above, BURST_LOG_TIMES times due_size. `log_size` is the log's
+ * growth since the last snapshot, `due_size` the snapshot threshold and `disk_free` the space left
+ * for further growth, all in bytes. */
 bool burst_defers_snapshot(const struct burst *burst, uint64_t log_size, uint64_t due_size,
                            uint64_t disk_free);
 

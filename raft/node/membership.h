@@ -58,15 +58,16 @@ bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_
 
 /* Adds the server `spare` to the configuration as a non-voter. Its name must be valid in a
  * certificate and its address usable by peers. Returns TT_EEXISTS if its ID, name or address is in
- * use. */
+ * use, and TT_ECONFLICT if there are already TT_MEMBERS_MAX members. */
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err) TT_MUST_USE;
 /* Promotes member `id` by one step, to `role`: from spare to standby, or from standby to voter.
  * Returns TT_ECONFLICT for any other change and TT_ENOTFOUND for an unknown ID. */
 int tt_membership_promote(struct tt_membership *membership, uint64_t id, enum tt_member_role role,
                           struct tt_err *err) TT_MUST_USE;
-/* Removes a member. `reachable_voters` is the number of remaining voters that are reachable; it
- * must be a quorum if a voter is removed. */
+/* Removes a member. `reachable_voters` is the number of remaining voters that are reachable.
+ * Returns TT_ECONFLICT if no voter would remain, or if a voter is removed and `reachable_voters` is
+ * not a quorum of the rest. Returns TT_ENOTFOUND for an unknown ID. */
 int tt_membership_remove(struct tt_membership *membership, uint64_t id, size_t reachable_voters,
                          struct tt_err *err) TT_MUST_USE;
 

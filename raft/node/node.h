@@ -168,10 +168,10 @@ void tt_node_set_marks(struct tt_node *node, const struct tt_marks *marks);
 /* Returns each peer's highest reported term, vote and commit index (borrowed), to persist. */
 const struct tt_marks *tt_node_marks(const struct tt_node *node);
 void tt_node_tick(struct tt_node *node);
-/* Sets the peers to accept until a member reports a newer configuration. `members` is the
- * configuration at `index` as another server knows it, and is copied. Used by a server that is
- * joining, or that was offline until all peers known to it were replaced. Call it after
- * tt_node_start. */
+/* Adds peers to accept until a member reports a configuration at least as new. `members` is the
+ * configuration at `index` as another server knows it, and is copied; it is ignored unless it is
+ * newer than the known committed one. Used by a server that is joining, or that was offline until
+ * all peers known to it were replaced. Call it after tt_node_start. */
 void tt_node_introduce(struct tt_node *node, uint64_t index, const struct tt_member *members,
                        size_t count);
 /* Reports whether member `id` currently has the certificate name `name`. */
@@ -182,8 +182,9 @@ bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name
 void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *frame);
 /* Handles a new transport connection by sending this server's MemberInfo to the peer. */
 void tt_node_peer_reachable(struct tt_node *node, uint64_t peer_id);
-/* Reports that the peer's address refuses connections, which suggests that its process has
- * exited. */
+/* Reports that the peer's address refuses connections, which suggests that its process has exited.
+ * If the peer is the leader and this server is a voter, schedules an election ahead of the normal
+ * timeout. */
 void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
 /* Handles an authenticated member's report that the configuration committed at `index` excludes
  * this server. Ignores the report if a newer known configuration includes it. */
@@ -198,8 +199,9 @@ uint64_t tt_node_successor(const struct tt_node *node);
 void tt_node_propose(struct tt_node *node, struct tt_propose_op *op);
 void tt_node_read(struct tt_node *node, struct tt_read_op *op);
 void tt_node_change(struct tt_node *node, struct tt_change_op *op);
-/* Submits queued work and flushes probes. Call it after each batch of inputs (a loop iteration); it
- * is cheap when idle. */
+/* Applies committed entries, submits queued work, takes a due snapshot, flushes probes and other
+ * output, and sets the timer. Call it after each batch of inputs (a loop iteration); it is cheap
+ * when idle. */
 void tt_node_turn(struct tt_node *node);
 
 /* Reports to the node that the snapshot it requested (tt_node_snapshots.take) has been written. In

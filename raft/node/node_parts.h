@@ -16,7 +16,8 @@ bool node_alive(const struct tt_node *node);
 bool node_live(const struct tt_node *node);
 uint64_t node_now(struct tt_node *node);
 void node_fault(struct tt_node *node, const struct tt_err *err);
-/* Finds or creates the state of peer `id`. Returns NULL if the peer table is full. */
+/* Finds or creates the state of peer `id`, reusing the slot of an idle non-member if necessary.
+ * Returns NULL if `id` is 0 or this server, or if the peer table is full. */
 struct node_peer *node_peer(struct tt_node *node, uint64_t id);
 struct node_peer *node_peer_find(struct tt_node *node, uint64_t id);
 /* Reports whether `id` is this server or has sent a frame within two election timeouts. */
@@ -77,13 +78,13 @@ const struct tt_member *node_member(const struct tt_node *node, uint64_t id);
 bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
 /* Notifies the transport of the current set of peers. */
 void node_members_changed(struct tt_node *node);
-/* Records `config`, committed at `index`, as the newest known membership. Returns false if it is
- * invalid or a newer one is known. */
+/* Records `config`, committed at `index`, as the newest known membership and passes it to the
+ * io.committed callback. Returns false if it is invalid or a newer one is known. */
 bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str config);
 void node_members_read_info(struct tt_node *node, struct node_peer *peer,
                             const Tt__Peer__MemberInfo *info);
-/* Adds the newest committed configuration to `info` if the peer lacks it. Returns the bytes that
- * `info` then points to, which the caller releases, or NULL. */
+/* Sets info->known_index, and adds the newest committed configuration to `info` if the peer lacks
+ * it. Returns the bytes that `info` then points to, which the caller releases, or NULL. */
 struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
                                         Tt__Peer__MemberInfo *info);
 /* ---- node_send.c ---- */
@@ -109,7 +110,9 @@ void node_out_drop(struct tt_node *node);
 bool node_space_short(const struct tt_node *node);
 /* Reports whether disk space is so low that even the leader's entries are rejected. */
 bool node_space_full(const struct tt_node *node);
-/* Returns 0 if there is enough disk space to accept `command`, and TT_ENOSPACE otherwise. */
+/* Returns 0 if there is enough disk space to accept `command`, and TT_ENOSPACE otherwise. A command
+ * that grows the store is also rejected if peers that are low on space make up at least half of the
+ * voters. */
 int node_space_check(const struct tt_node *node, struct tt_str command);
 /* Reports whether the disk has space for the rest of a snapshot of `file_size` bytes. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
@@ -117,12 +120,12 @@ bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
 
 void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Detects a rolled-back disk by comparing the term, vote and log position in `message` with earlier
- * reports. Returns false if the message must be dropped: either the sender has regressed, or this
- * server has, which also faults the node. */
+ * reports, and records the sender's values if the check passes. Returns false if the message must
+ * be dropped: either the sender has regressed, or this server has, which also faults the node. */
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message);
 /* ---- node_announce.c ---- */
 
-/* Records the commit index that was sent to a peer. */
+/* Records the highest commit index that was sent to a peer. */
 void node_announce_sent(struct tt_node *node, uint64_t peer_id, uint64_t commit);
 /* Records that a peer's log matches the leader's up to `last_index`, if `term` is current. */
 void node_announce_matched(struct tt_node *node, struct node_peer *peer, uint64_t term,

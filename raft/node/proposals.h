@@ -84,7 +84,8 @@ void proposals_forwarded_applied(struct tt_node *node, uint64_t request, uint64_
  * readers. */
 void proposals_published(struct tt_node *node);
 /* Resolves pending proposals after a snapshot that ends at (index, term) was installed. Those that
- * may be inside it complete with TT_ETIMEOUT, because their outcome is unknown. */
+ * may be inside it complete with TT_ETIMEOUT, because their outcome is unknown. Those forwarded in
+ * `term` itself stay pending, because that leader may still reply. */
 void proposals_installed(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_leadership_lost(struct tt_node *node);
 void proposals_stop(struct tt_node *node);

@@ -96,8 +96,8 @@ int tt_disk_size(struct tt_disk_file *file, uint64_t *ret_size, struct tt_err *e
  * supports it. This saves a copy and cache memory for data that is rarely read. The durability
  * guarantees are unchanged. */
 void tt_disk_direct(struct tt_disk_file *file);
-/* Truncates a file that is no longer read to `size`. Shrinking in steps before an unlink avoids
- * stalling the device and its other writers. */
+/* Truncates a file that is no longer read to `size`, or does nothing if the disk does not support
+ * that. Shrinking in steps before an unlink avoids stalling the device and its other writers. */
 int tt_disk_shrink(struct tt_disk_file *file, uint64_t size, struct tt_err *err) TT_MUST_USE;
 int tt_disk_rename(const struct tt_disk *disk, const char *from, const char *to,
                    struct tt_err *err) TT_MUST_USE;

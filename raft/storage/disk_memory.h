@@ -24,8 +24,8 @@ const struct tt_disk *tt_disk_memory_disk(struct tt_disk_memory *memory);
 /* Returns the number of mutating operations so far (write, sync, create, rename, unlink, mkdir,
  * sync_dir). */
 uint64_t tt_disk_memory_op_count(const struct tt_disk_memory *memory);
-/* Makes the `nth` mutating operation from now (1-based; 0 = never) fail with `code`; it may or may
- * not take effect. All later operations fail until tt_disk_memory_crash. */
+/* Makes the `nth` mutating operation from now (1-based; 0 = never) fail with `code` (0 = TT_EIO);
+ * it may or may not take effect. All later operations fail until tt_disk_memory_crash. */
 void tt_disk_memory_fail_at(struct tt_disk_memory *memory, uint64_t nth, int code);
 /* Simulates a power loss and restart. Files that were open may only be closed afterwards. */
 void tt_disk_memory_crash(struct tt_disk_memory *memory, struct tt_rng *rng);

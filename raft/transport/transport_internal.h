@@ -127,24 +127,28 @@ struct tt_transport {
     void *stopped_ctx;
 };
 
-/* Outgoing side. */
+/* Adds `member` as a peer and dials its fast channel. Logs an error and adds nothing if its address
+ * is invalid. */
 void tt_transport_peer_add(struct tt_transport *transport, const struct tt_member *member);
 void tt_transport_peer_remove(struct peer *peer);
-/* Queues `frame` and takes ownership of it. Drops it if the link is down or its queue is full. */
+/* Queues `frame` and takes ownership of it, dialling first if the link is idle. Drops the frame if
+ * the link is down. If the queue is full, drops the frame and resets the connection. */
 void tt_transport_link_enqueue(struct link *link, struct out_frame *frame);
 void tt_transport_link_flush(struct link *link);
 /* Dials without waiting for the backoff, because the peer is known to be up. */
 void tt_transport_link_dial_now(struct link *link);
-/* Closes the connection, which is redialled. */
+/* Closes the connection, drops its queued frames and schedules a redial. Does nothing if the link
+ * has no connection. */
 void tt_transport_link_reset(struct link *link);
 void tt_transport_frame_free(struct out_frame *frame);
 
-/* Incoming side. */
+/* Starts the TLS handshake on the incoming connection `fd`. Aborts another unauthenticated
+ * connection if there are too many. */
 void tt_transport_accept(void *transport, int fd, const char *remote);
 void tt_transport_inbound_abort(struct inbound *inbound);
 void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial, uint64_t size);
 
-/* Shared. */
+/* Returns the peer with `id`, or NULL if there is none. */
 struct peer *tt_transport_peer_find(struct tt_transport *transport, uint64_t id);
 /* Decrements `pending`. When it reaches 0 during a stop, posts `stopped` to the core. */
 void tt_transport_release(struct tt_transport *transport);

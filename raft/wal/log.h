@@ -171,8 +171,8 @@ struct tt_wal_plan {
     uint64_t position[TT_WAL_READ_COUNT_MAX]; /* byte address of each entry's record */
 };
 /* Locates synced entries on disk for a later tt_wal_read and describes them in *ret_plan: from
- * `first_index`, as many as fit in `size_max` payload bytes, and at least one. Returns TT_ENOTFOUND
- * if `first_index` is compacted or not synced yet. */
+ * `first_index`, as many as fit in `size_max` payload bytes, at least one and at most
+ * TT_WAL_READ_COUNT_MAX. Returns TT_ENOTFOUND if `first_index` is compacted or not synced yet. */
 int tt_wal_plan(struct tt_wal *log, uint64_t first_index, uint64_t size_max,
                 struct tt_wal_plan *ret_plan, struct tt_err *err) TT_MUST_USE;
 void tt_wal_plan_fini(struct tt_wal_plan *plan);

@@ -54,7 +54,8 @@ int log_roll(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err) TT_MUST_USE;
 /* Marks the log as failed, adds the operation `what` to `err` and returns the error code `r`. */
 int log_dead(struct tt_wal *wal, int r, struct tt_err *err, const char *what) TT_MUST_USE;
-/* Records that everything written so far is durable. */
+/* Records that everything written so far is durable and, unless a batch is staged, updates the
+ * oldest segment that is still needed. */
 void log_synced(struct tt_wal *wal);
 int log_mark_write(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 

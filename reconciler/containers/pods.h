@@ -17,8 +17,9 @@ bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint
 #define POD_TOLERATES_FOREVER UINT64_MAX
 /* The default toleration of not-ready and unreachable. */
 #define POD_DEFAULT_TOLERATION_MS UINT64_C(300000)
-/* Reports whether the pod tolerates the taint. If so, *ret_ms is tolerationSeconds in milliseconds
- * (0 if negative), or POD_TOLERATES_FOREVER if that is absent or very large. */
+/* Reports whether the pod tolerates the taint. If so, *ret_ms is the first matching toleration's
+ * tolerationSeconds in milliseconds (0 if negative), or POD_TOLERATES_FOREVER if that is absent or
+ * very large. */
 bool pod_tolerates(const struct tt_view *pod, yyjson_val *taint, uint64_t *ret_ms);
 /* Adds one write that makes `owner` the controller of `orphan`. The caller must make the commit
  * conditional on the owner (tt_pass_rely). */
@@ -40,7 +41,9 @@ yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owne
  * false if the arena is full. */
 bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
                         struct tt_str value);
-/* Adds the creation of a pod to the pass and records an Event about its owner. */
+/* Adds the creation of a pod to the pass and records an Event about its owner: SuccessfulCreate, or
+ * FailedCreate for an error other than TT_EBUSY. A NULL pod means that the arena was full and
+ * yields TT_ETOOLARGE without an Event. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of a pod to the pass and records an Event about its owner. */
@@ -48,10 +51,12 @@ int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct t
                struct tt_err *err) TT_MUST_USE;
 /* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. */
 bool has_labels(yyjson_val *labels, yyjson_val *selector);
-/* Returns the number of the pod's named container port, or 0 if it has none. */
+/* Returns the number of the pod's container port with this name and protocol, or 0 if it has
+ * none. */
 int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str protocol);
-/* Resolves an integer or a percentage ("25%") of `whole`, rounding up or down. Returns `fallback`
- * if the value is absent or invalid. */
+/* Resolves an integer or a percentage ("25%") of `whole`, rounding up if `up` is true and down
+ * otherwise. Returns `fallback` if the value is absent, invalid or a percentage outside 0 to
+ * 100. */
 int64_t int_or_percent(yyjson_val *value, int64_t whole, bool up, int64_t fallback);
 
 #endif

@@ -11,8 +11,8 @@
 
 /* Returns the entry of status.conditions with this type, or NULL. */
 yyjson_val *tt_view_condition(const struct tt_view *view, const char *type);
-/* Reports whether the condition of this type has status "True". Stores its lastTransitionTime in
- * ret_since_ms, which may be NULL. */
+/* Reports whether the condition of this type has status "True". Stores its lastTransitionTime, or 0
+ * if that is absent, in ret_since_ms, which may be NULL. */
 bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64_t *ret_since_ms);
 
 /* Sets a status condition in `object`, the edited copy of `about`. If the reason has changed, also

@@ -20,7 +20,7 @@ bool tt_index_empty(const struct tt_index *index);
  * dropped at the size limit, after which tt_index_each may miss keys. */
 bool tt_index_is_complete(const struct tt_index *index);
 /* Adds `key` to the set of keys indexed under `term`. Does nothing if it is already in the set or
- * `term` is empty. */
+ * `term` is empty. At the size limit, drops the key and marks the index as incomplete. */
 void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key);
 /* Removes `key` from the set of keys indexed under `term`, if it is in the set. */
 void tt_index_remove(struct tt_index *index, struct tt_str term, struct tt_str key);

@@ -25,11 +25,12 @@ enum tt_key_outcome {
 
 struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits);
 void tt_key_queue_free(struct tt_key_queue *queue);
-/* Makes the key ready now. A delayed key is moved forward unless it is backing off, so a flapping
- * object cannot defeat its backoff. Returns false if the queue is full. */
+/* Makes the key ready now or, if it is active, after tt_key_queue_done. A delayed key is moved
+ * forward unless it is backing off, so a flapping object cannot defeat its backoff. Returns false
+ * if the queue is full. */
 bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t now_ms);
-/* Makes the key ready at due_ms, unless it is already due earlier. Returns false if the queue is
- * full. */
+/* Makes the key ready at due_ms, unless it is already due earlier or is backing off. An active key
+ * is queued again only after tt_key_queue_done. Returns false if the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
 /* Takes the oldest ready key and makes it active. Returns false if no key is ready. The key is
  * borrowed until tt_key_queue_done. */

@@ -159,7 +159,8 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object to the pass, taking `part` (the main part or the status) from the
- * edited copy `object`. Adds no write if the copy equals the stored object. */
+ * edited copy `object`. Adds no write if the copy equals the stored object. Deletes the object
+ * instead if the update completes its deletion, such as by removing its last finalizer. */
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object, except its status, from the edited copy `object`. The update goes
@@ -186,8 +187,9 @@ int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
  * while other objects need it. Cascading deletion by owner or namespace skips this check. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* Deletes an object as a DELETE request does: removes it or marks it for deletion
- * (model/object/deletion.h). */
+/* Deletes an object as a DELETE request with background propagation does: removes it or marks it
+ * for deletion (model/object/deletion.h). A negative grace_seconds selects the object's default. An
+ * object that cannot be decrypted is removed regardless of its finalizers. */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
 /* Removes the object from the store, regardless of finalizers and grace period. The caller must
@@ -211,7 +213,8 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
 /* Records a Kubernetes Event about an object, with a printf-style message, once the pass has
- * committed. The Events of a pass whose reconcile function fails are recorded as well. */
+ * committed. The Events of a pass whose reconcile function fails are recorded as well. Events
+ * beyond TT_PASS_EVENTS_MAX per pass are dropped. */
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Discards the pass's buffered writes after the first write_count. Use it to undo an incomplete

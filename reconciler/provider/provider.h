@@ -48,17 +48,13 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
  * Result: StatusCode, Headers, ResponseBody. */
 struct tt_effector *tt_http_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector of class "aws" or "aws-watch" for AWS resources, which are found by their
- * object's UID. An endpoint in the Secret must be in env->egress_hosts.
- *
- * Request: do, region, secret {namespace, name} with accessKeyId and secretAccessKey, input. `do`
- * is one of:
- *   "apply server", "look server", "delete server": an EC2 instance and its security group.
- *       The input is that of a provider executable, plus `aws` and `machine` (the last ID).
- *   "apply bucket", "look bucket", "delete bucket": the input has uid, spec and owned.
- *       The bucket is created only if owned is set.
- *   "look records", "write records", "remove records": as for class "dns", with
- *       hostedZoneId instead of server.
- */
+ * object's UID. An endpoint in the Secret must be in env->egress_hosts. Request: do, region, secret
+ * {namespace, name} with accessKeyId and secretAccessKey, input. `do` is one of: "apply server",
+ * "look server", "delete server": an EC2 instance and its security group. The input is that of a
+ * provider executable, plus `aws` and `machine` (the last ID). "apply bucket", "look bucket",
+ * "delete bucket": the input has uid, spec and owned. The bucket is created only if owned is set.
+ * "look records", "write records", "remove records": as for class "dns", with hostedZoneId instead
+ * of server. "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 
 #endif

@@ -80,8 +80,10 @@ bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed)
 /* Reports whether `local`, a list of the fields that a site controls (spec.local), includes
  * "spec.replicas". */
 bool placement_has_local_replicas(yyjson_val *local);
-/* Returns the manifest to propagate for a stored object, without identity, status or history.
- * Returns NULL if the arena is full. */
+/* Returns the manifest to propagate for a stored object. Keeps its name, namespace, labels,
+ * annotations and content, but not its other metadata, status, history annotations, a Stack's
+ * spec.suspend or a Service's cluster IPs (unless it is headless). Returns NULL if the arena is
+ * full. */
 yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object);
 
 #endif

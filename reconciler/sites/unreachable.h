@@ -19,8 +19,10 @@ struct unreachable_clock {
     uint64_t now_ms;   /* Unix time */
     uint64_t since_ms; /* Unix time before which missed heartbeats are ignored */
 };
-/* Reports whether the site has been unreachable for longer than the failover delay. *ret_again_ms
- * is the time until that may change, or 0 if only an event can change it. */
+/* Reports whether the site has been unreachable for longer than the failover delay, counted from
+ * its last heartbeat or clock->since_ms, whichever is later. Returns false if
+ * spec.failover.afterSeconds is absent or 0. *ret_again_ms is the time until the result may change,
+ * or 0 if only an event can change it. */
 bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
                             const struct unreachable_clock *clock, uint64_t *ret_again_ms);
 /* Computes a workload's state at a site, including whether the site has failed over, into

@@ -46,8 +46,9 @@ struct tf_member {
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
 /* Attaches `member` to the Terraform provider process for this executable and configuration,
- * starting one if necessary. member->ready is called once it is usable or has failed. If this
- * function fails, `ready` is not called and tf_session_leave is not needed. */
+ * starting one if necessary. member->ready is called once it is usable or has failed, which is
+ * before this function returns if the process is already usable. If this function fails, `ready` is
+ * not called and tf_session_leave is not needed. */
 int tf_session_join(struct tf_host *host, const struct tf_session_config *desired,
                     struct tf_member *member, struct tt_err *err) TT_MUST_USE;
 /* Detaches `member` from its shared provider process. If member->ready has not been called yet, it

@@ -30,7 +30,8 @@ struct resource_pass {
 
 /* Reports whether the Provider allows the object's namespace. */
 bool resource_is_allowed(const struct resource_pass *res);
-/* Returns the name of the Provider that handles the object. */
+/* Returns the name of the Provider that handles the object: spec.provider or, for an object that is
+ * being deleted, the Provider of the last operation, if any. */
 struct tt_str resource_provider_name(const struct resource_pass *res);
 /* Builds the `provider` member of an effect request from the object's Provider. If the Provider
  * does not exist, returns that of the last request for an object being deleted, and otherwise NULL.

@@ -32,7 +32,9 @@ struct execution_step {
 };
 
 /* Advances the workflow execution by passing one signal (such as a task's result) to the state
- * machine interpreter. Ignores a signal that the execution no longer waits for. */
+ * machine interpreter, and updates its journal, wake time and open tasks. Ignores a signal that the
+ * execution no longer waits for. An interpreter error fails the execution with States.Runtime
+ * instead of being returned. */
 int step_advance(struct execution_step *step, const struct tt_asl_signal *signal,
                  struct tt_err *err) TT_MUST_USE;
 
@@ -40,12 +42,15 @@ int step_advance(struct execution_step *step, const struct tt_asl_signal *signal
  * deleted and its status is for the current generation. *ret_wake_ms is that Unix time, or 0 if
  * there is none. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
-/* Reports whether the execution may start another child execution. */
+/* Reports whether the execution may start another child execution: always for a root execution,
+ * otherwise only while its root has fewer than 10,000 executions at depth 2 or more, including
+ * finished ones. */
 bool step_may_start_child(const struct execution_step *step);
 /* Returns the name of the root execution, which is its own if it is not nested. */
 struct tt_str step_root_name(const struct tt_view *view);
 /* Deletes an expired Execution with all its internal records, or marks it for deletion if it has
- * other finalizers. Uses only the members pass, view and object of `step`. */
+ * other finalizers. If the history is too long for one pass, deletes only a batch of it and sets
+ * step->is_unfinished. Uses only the members pass, view and object of `step` as input. */
 int step_expire(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 /* Returns the string at the dotted path `field` of an object, or TT_STR_NONE if it is absent or
@@ -55,16 +60,19 @@ struct tt_str step_text(const struct tt_view *view, const char *field);
  * step scheduled and marks those that it cancelled, or all if the execution has ended. */
 int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Reads the API objects that represent the execution's open tasks, and advances the execution once
- * for each new event, such as a task's completion. */
+ * for each new event, such as a task's completion. Stops after 32 tasks with events and sets
+ * step->is_unfinished. */
 int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Creates the API objects that represent the execution's new tasks and deletes those of tasks
- * marked for removal. Sets step->is_unfinished if not all fit in the pass. */
+/* Creates the API objects that represent the execution's new tasks, and executes new object tasks.
+ * Cancels the tasks marked for removal (executor_cancel) and removes them from step->tasks. Sets
+ * step->is_unfinished if not all fit in the pass. */
 int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 /* Builds the JSON entry of a newly scheduled task for the execution's list of open tasks. Its field
  * `make` holds the spec of the API object to create. Returns NULL if the arena is full. */
 yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task);
-/* Returns `val` as JSON text, allocated in the pass's arena. NULL yields "null". */
+/* Returns `val` as JSON text, allocated in the pass's arena. Returns "null" if `val` is NULL, the
+ * text exceeds TT_OBJECT_SIZE_MAX or the arena is full. */
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
 /* Reports whether a workflow task is an object task: one that acts on an API object directly,
  * without a separate object that represents the task. */
@@ -87,8 +95,9 @@ struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_
  * is the API object that represents the task; view->item is NULL if it does not exist. */
 bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
                    const struct tt_view *view, struct tt_asl_signal *signal);
-/* Cancels a workflow task: deletes `view`, the API object that represents it, or stops a
- * synchronous child execution. */
+/* Cancels a workflow task: deletes `view`, the API object that represents it, or stops a running
+ * synchronous child execution. Does nothing for an object task, any other child execution, or an
+ * object that does not belong to the task. */
 int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of stored records of the execution's event history. Each record holds the
@@ -97,9 +106,9 @@ size_t history_count(const struct execution_step *step);
 /* Computes step->history_size, the bytes of the execution's event history, from the stored records.
  * It is for an execution that has not stored that size. */
 int history_measure(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Adds the size of this pass's events to step->history_size and deletes the oldest records of the
- * execution's event history beyond the limit. Call it once per pass, before history_size is
- * written. */
+/* Adds the size of this pass's events to step->history_size. Above TT_HISTORY_SIZE_MAX, deletes up
+ * to four of the oldest records of the execution's event history and reduces history_size
+ * accordingly. Call it once per pass, before history_size is written. */
 int history_trim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Writes this pass's events as a new record of the execution's history, or drops them if the
  * transaction is full. Call it after all other writes. */

@@ -23,7 +23,8 @@ int admission_rely_on_machine(struct tt_admission *admission, const struct tt_ob
                               struct tt_err *err) TT_MUST_USE;
 /* Finds the StateMachine that the version or alias `object` belongs to, and makes the write
  * conditional on it staying unchanged. Sets *ret_item to the stored item and *ret_machine to its
- * parsed JSON. */
+ * parsed JSON. Returns TT_ENOTFOUND if it does not exist, or TT_ECONFLICT if it is being
+ * deleted. */
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
                            struct tt_err *err) TT_MUST_USE;
@@ -38,8 +39,8 @@ int admission_each_of_machine(const struct tt_admission *admission,
  * limit. */
 int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                           size_t max, struct tt_err *err) TT_MUST_USE;
-/* Makes the StateMachine the owner of `object`, so that they are deleted together. Returns false if
- * the arena is full. */
+/* Makes the StateMachine the only owner of `object`, replacing any existing owner references, so
+ * that they are deleted together. Returns false if the arena is full. */
 bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);
 /* Preserves the owner reference of `old` in `object` when a user replaces a StateMachine version or
  * alias with its original manifest, which does not contain it. */
@@ -50,8 +51,9 @@ int admission_keep_owner(struct tt_admission *admission, struct tt_object *objec
  * admission's arena. */
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
                             struct tt_err *err) TT_MUST_USE;
-/* Chooses the StateMachine version for an Execution that is started through an alias, and writes it
- * to the Execution's spec.version. Returns false if the arena is full. */
+/* Chooses the StateMachine version for an Execution that is started through an alias, by the
+ * alias's route weights, and writes it to the Execution's spec.version. Does nothing if
+ * spec.version is already set or the alias does not exist. Returns false if the arena is full. */
 bool admission_alias_choose(const struct tt_admission *admission,
                             const struct tt_object *execution);
 

@@ -85,10 +85,13 @@ struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
  * TT_ENOTFOUND if it does not exist. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
                    struct tt_err *err) TT_MUST_USE;
-/* Encodes `object` into op->text as the JSON to be stored. Does not change op->old_revision. */
+/* Converts `object` for storage (tt_admit_convert), unless op->admission.version is NULL, and
+ * encodes it into op->text as the JSON to be stored. Sets op->splice. Does not change
+ * op->old_revision. */
 int api_write_encode(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
-/* Determines the patch type from the request's content type. */
+/* Determines the patch type from the request's content type. Returns TT_EMEDIATYPE for server-side
+ * apply on a subresource. */
 int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
                    struct tt_err *err) TT_MUST_USE;
 /* Authorizes the request for an additional verb, and makes the write conditional on the granting
@@ -96,7 +99,8 @@ int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
 int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_verb verb,
                         struct tt_err *err) TT_MUST_USE;
 /* Determines the field manager for metadata.managedFields: the fieldManager parameter, or else the
- * user's name. */
+ * user's name, or "unknown" if that is empty or too long. Returns TT_EINVALID if fieldManager is
+ * too long. */
 int api_write_manager(const struct api_request *rq, const struct api_write *op,
                       struct tt_manager *ret_manager, struct tt_err *err) TT_MUST_USE;
 /* Runs admission for a decoded new object and sets up `op` to store it. `managed` is its
@@ -109,9 +113,9 @@ int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt
                          struct tt_err *err) TT_MUST_USE;
 /* Generates a uid for an additional object of the same write. */
 void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
-/* Runs the admission webhooks on the JSON `body` of a subresource that has its own kind, such as
- * Scale. They can reject it but not mutate it. `old` is the state before an update, or "" for a
- * create. */
+/* Runs the admission webhooks and policies on the JSON `body` of a subresource that has its own
+ * kind, such as Scale. They can reject it but not mutate it. `old` is the state before an update,
+ * or "" for a create. Returns TT_EPENDING if webhooks must be called first. */
 int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str body,
                      struct tt_str old, struct tt_err *err) TT_MUST_USE;
 /* Adds a warning if the object was placed here by a hub, which will revert the change or

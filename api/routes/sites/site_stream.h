@@ -52,7 +52,8 @@ struct site_stream_chunk {
  * flight, or TT_ETOOLARGE. */
 int site_stream_push(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_chunk *chunk, struct tt_err *err) TT_MUST_USE;
-/* Holds the site's request `rq` and responds to it with the client's next data. */
+/* Holds the site's request `rq` and responds to it with the client's next data. Returns
+ * TT_ECONFLICT if another such request is pending. */
 int site_stream_pull(struct site_stream *stream, struct api_request *rq,
                      struct tt_err *err) TT_MUST_USE;
 /* Aborts the response to the client because the connection to the site was lost. The config's

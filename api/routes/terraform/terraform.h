@@ -19,7 +19,8 @@
 int terraform_handle_write(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Handles a request to lock a Terraform state. */
 int terraform_handle_lock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Handles a request to unlock a Terraform state. */
+/* Handles a request to unlock a Terraform state. The body must name the held lock; an empty body
+ * (terraform force-unlock) removes any lock. */
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
 /* Builds, in the arena, the store key of the TerraformStateRevision `name` in the request's

@@ -19,8 +19,8 @@ bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson
 /* Merges a Secret's stringData, base64-encoded, into its data and removes stringData. Secret
  * defaulting also uses this. Returns false if the arena is full. */
 bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
-/* Converts a Pod's deprecated serviceAccount field to serviceAccountName. Returns false if the
- * arena is full. */
+/* Moves a Pod's deprecated serviceAccount field to serviceAccountName, or drops it if
+ * serviceAccountName is already present. Returns false if the arena is full. */
 bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
 
 #endif

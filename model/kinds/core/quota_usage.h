@@ -18,13 +18,15 @@ struct tt_quota_object {
 /* Reports whether a quota name is an object count ("secrets", "count/deployments.apps"), and sets
  * *ret_kind to the counted resource. */
 bool tt_quota_is_count(struct tt_str name, struct tt_object_ref *ret_kind);
-/* Reports whether the object matches the scopes of the ResourceQuota `quota`. */
+/* Reports whether the object matches all scopes of the ResourceQuota `quota`. A quota without
+ * scopes matches every object; one with scopes matches only pods. */
 bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object);
 /* Returns the plural name of the i-th core resource whose quota usage depends on the object's
  * content, such as "pods", or NULL after the last one. All other resources are only counted. */
 const char *tt_quota_metered_resource(size_t i);
 /* Stores in *ret_amount how much the object uses of `name`, a key of a ResourceQuota's spec.hard
- * such as "requests.cpu". The amount is zero if the name does not apply to the object. */
+ * such as "requests.cpu". The amount is zero if the name does not apply to the object. A Succeeded
+ * or Failed pod counts only towards "count/pods". */
 void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
                      struct tt_quantity *ret_amount);
 /* Adds b to a. The sum keeps a's format unless a is zero. On overflow, a's value is unchanged. */

@@ -35,7 +35,7 @@ bool tt_workflow_function(struct tt_str name, char ret_object[TT_FUNCTION_NAME_S
  * "stateMachine" or "activity". */
 struct tt_str tt_workflow_arn(struct tt_arena *arena, const char *kind, struct tt_str title);
 /* Returns the ARN of the execution named `title` of the state machine named `machine`, in the
- * arena. */
+ * arena. A title with a ":<uuid>" suffix gives an "express" ARN instead of an "execution" ARN. */
 struct tt_str tt_execution_arn(struct tt_arena *arena, struct tt_str machine, struct tt_str title);
 /* Returns the Step Functions execution name in an Execution's title, without any UUID suffix.
  * Express executions may share a name; all but the first have a suffix, as in "daily:<uuid>". */

@@ -16,13 +16,15 @@ extern const struct tt_storage_alias kinds_autoscaler_v1;
 /* Reports whether all pods of a Deployment are up to date and available. Writes the reason to
  * `missing` if not, and "" otherwise. */
 bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE]);
-/* Reports whether all pods of a ReplicaSet are ready, and if not writes why to `missing`. */
+/* Reports whether a ReplicaSet's latest generation has been observed and at least spec.replicas
+ * pods are ready, and if not writes why to `missing`. */
 bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
 /* Reports whether a StatefulSet is rolled out and ready, and if not writes why to `missing`. */
 bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
 /* Reports whether a DaemonSet is rolled out and available, and if not writes why to `missing`. */
 bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
-/* Reports whether a Job has completed or is suspended, and if not writes why to `missing`. */
+/* Reports whether a Job has completed or is suspended, and has not failed. Writes the reason to
+ * `missing` if not, and "" otherwise. */
 bool kinds_job_is_ready(yyjson_val *job, char missing[TT_MISSING_SIZE]);
 /* Returns the Job's Failed condition if its status is True, otherwise NULL. */
 yyjson_val *kinds_job_failure(yyjson_val *job);

@@ -27,7 +27,8 @@ struct address_pool {
 void address_set_add(struct address_set *set, struct address_pool *pool,
                      struct address_range range);
 /* Adds the addresses of a NetworkPolicy ipBlock (its cidr minus its exceptions) to the set. A NULL
- * or IPv6 block adds nothing, because pods have no IPv6 addresses. */
+ * or IPv6 block adds nothing, because pods have no IPv6 addresses. Also adds nothing if an
+ * exception cannot be parsed or stored. */
 void address_set_add_block(struct address_set *set, struct address_pool *pool, yyjson_val *block);
 /* Sorts the ranges and merges those that overlap or are adjacent. */
 void address_set_merge(struct address_set *set);

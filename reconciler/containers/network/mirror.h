@@ -10,7 +10,8 @@
 #include "reconciler/engine/pass.h"
 
 /* Writes the slices that mirror the Service's Endpoints and deletes obsolete ones. Deletes all of
- * them if the Service has a selector. */
+ * them if the Service has a selector, or if the Endpoints object is missing, being deleted,
+ * labelled skip-mirror, controlled by a Service or default/kubernetes. */
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service,
                      struct tt_err *err) TT_MUST_USE;
 

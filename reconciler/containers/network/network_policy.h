@@ -35,8 +35,9 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 /* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
  * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace. */
 void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
-/* Adds the pod's address to the policy's rules that allow it as a peer. Returns whether the
- * policy's podSelector selects the pod. */
+/* Adds the pod's address to the policy's rules that allow it as a peer, and resolves named ports
+ * against the pod in the rules for which it is a destination. Returns whether the pod is in the
+ * policy's namespace and matches its podSelector. */
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
                             struct address_pool *pool);
 
@@ -45,9 +46,12 @@ struct policy_writer {
     size_t left;         /* approximate remaining bytes */
     bool is_truncated;   /* an entry was dropped */
 };
-/* Reserves `size` bytes of output. Returns false if that exceeds the limit. */
+/* Reserves `size` bytes of output. If that exceeds the limit, sets writer->is_truncated and returns
+ * false. */
 bool policy_writer_reserve(struct policy_writer *writer, size_t size);
-/* Returns the policy as an entry of a NetworkIsolation, or NULL if the arena is full. */
+/* Returns the policy as an entry of a NetworkIsolation, or NULL if the arena is full. Omits rules
+ * that currently match nothing. Omits output beyond the writer's limit and then sets
+ * writer->is_truncated. */
 yyjson_mut_val *network_policy_write(struct network_policy *policy, struct policy_writer *writer);
 
 #endif

@@ -57,10 +57,11 @@ uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms);
 /* Discards the recorded ages of all the node's taints except those whose hashes are in `ids`. */
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count);
 /* Returns how long this leader has observed the taint with the hash `id` on the node. The first
- * call starts the measurement and returns 0. */
+ * call starts the measurement and returns 0. Tracks at most 16 taints per node and returns 0 for
+ * any others. */
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms);
-/* Records that the Node is missing from the store, and returns the time since the first such
- * call. */
+/* Records that the Node is missing from the store, which discards its lease, health and taint
+ * history. Returns the time since the first such call; nodes_check_lease resets that time. */
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 
 #endif

@@ -104,7 +104,8 @@ struct pod_info *sched_cache_pop(struct sched_cache *cache);
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
                              const struct tt_view *view);
 /* Records that the scheduling batch `run` has an uncommitted write for the pod: a binding to
- * `node`, which is charged for the pod's requests, or, if node is NULL, an unschedulable status. */
+ * `node`, which charges the node for the pod's requests and clears the pod's nomination, or, if
+ * node is NULL, an unschedulable status. */
 void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
                         struct node_info *node);
 /* Nominates a preempting pod for a node, which reserves the resources that its victims free. A NULL

@@ -21,10 +21,12 @@ struct resources {
     struct tt_map *extras; /* extended resources (devices, huge pages); may be NULL */
     struct tt_map *ports;  /* use count per host port; may be NULL */
 };
-/* Computes a pod's requests: the sum over its containers or, if larger, the largest init container,
- * plus its overhead. Negative amounts count as 0. */
+/* Computes a pod's requests: the sum over its containers and sidecars or, if larger, the peak of an
+ * init container plus the sidecars started before it, plus the pod's overhead. Includes its host
+ * ports and a pod count of 1. Negative amounts count as 0. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-/* Reads a Node's status.allocatable into *ret_res. */
+/* Reads a Node's status.allocatable into *ret_res. A missing or zero pod limit becomes
+ * PODS_PER_NODE_DEFAULT. */
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 /* Frees the maps of `res`, leaving it empty and reusable. */
 void resources_fini(struct resources *res);

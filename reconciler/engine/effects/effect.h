@@ -54,7 +54,7 @@ struct tt_effect_row {
 };
 
 /* Reads the stored record of the effect (external operation) `name` of the object `about` into
- * *ret_row. Its state is TT_EFFECT_NONE if there is none. */
+ * *ret_row. Its state is TT_EFFECT_NONE if the record is missing or unreadable. */
 int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_effect_row *ret_row, struct tt_err *err) TT_MUST_USE;
 /* Requests an effect (an external operation) for the object `about`; it runs after the pass

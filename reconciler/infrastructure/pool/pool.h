@@ -69,14 +69,16 @@ struct tt_str pool_leaving_message(const struct member *member);
  * grace periods are measured from it. Returns "" for 0. */
 struct tt_str pool_time(const struct pool *pool, uint64_t ms);
 extern const char *const pool_step_names[]; /* status names, by enum pool_step */
-/* Schedules the pool to be reconciled again after after_ms, unless it is already due earlier. */
+/* Schedules the pool to be reconciled again after after_ms, unless it is already due earlier. Do
+ * not pass 0, which cancels the delay requested so far in this pass. */
 void pool_requeue(const struct pool *pool, uint64_t after_ms);
 
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
  * spec.additionalLocations. Returns NULL past the last one. */
 yyjson_val *pool_location(const struct pool *pool, size_t index);
 /* Returns the pool's Server template that has the fewest Servers among those that can create
- * machines, or NULL if creation has failed for all. */
+ * machines, or NULL if creation has failed for all. A failed Server counts twice, and one that is
+ * being removed does not count. */
 yyjson_val *pool_best_location(const struct pool *pool);
 
 /* Sets pool->checked to the per-server results of the last health check, or to NULL unless that
@@ -86,7 +88,9 @@ int pool_load_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
  * pool's last status. */
 int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
                      struct tt_err *err) TT_MUST_USE;
-/* Keeps a health check running for the pool's members that should respond. */
+/* Keeps a health check running for the pool's members that should respond. Cancels the check if no
+ * such member remains or the pool is being deleted. If the request has changed, cancels the check
+ * and requeues the pool to start a new one. */
 int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
 /* Adds the creation of a new Server for the pool to the pass. */
@@ -94,14 +98,18 @@ int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Creates or updates the objects that a pool member needs for its next lifecycle step. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 /* Publishes the addresses of the pool's serving members in its DNSRecordSet, except that of the
- * member at index `excluded` (POOL_NO_MEMBER excludes none). */
+ * member at index `excluded` (POOL_NO_MEMBER excludes none). Keeps the old addresses if none would
+ * remain. Deletes the DNSRecordSet if the pool no longer needs it or the records have moved. Leaves
+ * a DNSRecordSet that the pool does not own unchanged. */
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err) TT_MUST_USE;
 bool pool_needs_records(const struct pool *pool);
-/* Reports whether DNS resolves to all serving members and no longer to the one at index
- * `leaving`. */
+/* Reports whether DNS resolves to all serving members and no longer to the one at index `leaving`.
+ * Also returns true if the pool owns no DNSRecordSet or that member has never served. */
 bool pool_is_unpublished(const struct pool *pool, int64_t leaving);
-/* Reports whether clients may still have the member's address cached. The TTL counts from the first
- * call, so call this only once the address has been removed from DNS. */
+/* Reports whether clients may still have the member's address cached and, if so, requeues the pool
+ * for the end of the TTL. Returns false for a failed member. The TTL counts from the first call,
+ * which sets member->unpublished_ms, so call this only once the address has been removed from
+ * DNS. */
 bool pool_may_be_cached(const struct pool *pool, struct member *member);
 
 #endif

@@ -64,8 +64,9 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 /* Checks that the pass's transaction can hold another object and its internal records. Otherwise
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Deletes an object with foreground propagation. Sets *ret_deleted if this pass removes it. If
- * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
+/* Deletes an object, with foreground propagation if its kind has a generation and background
+ * propagation otherwise. Sets *ret_deleted if this pass removes it. If other objects still need it,
+ * leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
@@ -73,13 +74,16 @@ int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bo
  * records each resource's progress in stack->states. */
 int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the objects that the Stack manages but that are no longer in its active spec, in reverse
- * dependency order. Sets *ret_left to the number that remain. */
+ * dependency order. Releases retained objects instead of deleting them. Sets *ret_left to the
+ * number whose removal is still pending, which excludes objects that are kept deliberately, such as
+ * protected ones. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
 /* Selects the spec to apply (the Stack's own or, during a rollback, the last ready one) and sets
  * `generation`, `last_ready` and `failure` in `stack`. */
 int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Saves a StackRevision once all of the Stack's resources are ready, or starts a rollback if one
- * has failed and spec.failurePolicy is Rollback. */
+/* Saves a StackRevision once all of the Stack's resources are ready, updates stack->last_ready and
+ * deletes the oldest revisions beyond the history limit. Starts a rollback instead if a resource
+ * has failed, spec.failurePolicy is Rollback and an earlier generation was ready. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */

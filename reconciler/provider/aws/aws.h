@@ -45,9 +45,10 @@ bool aws_has_changed(const struct aws_work *work);
 void aws_query(struct aws_work *work, const char *service, const char *action);
 /* Adds a parameter to the request begun by aws_query. `name` is a printf format for its name. */
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...) TT_PRINTF(3, 4);
-/* Sends the request begun by aws_query and passes the response to `then`. `expected` lists the
- * errors that `then` handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or is
- * AWS_ANY_ERROR. Other errors, and authentication or permission errors, end the work. */
+/* Sends the request begun by aws_query and passes the response to `then`. Retries with backoff if
+ * AWS throttles it or responds with 503. `expected` lists the errors that `then` handles, such as
+ * "InvalidGroup.NotFound InvalidGroup.Duplicate", or is AWS_ANY_ERROR. Other errors, and
+ * authentication or permission errors, end the work. */
 void aws_send(struct aws_work *work, const char *expected, aws_then then);
 /* A REST request. `path` includes the query, with sorted names and escaped values. `body` may be
  * "". */

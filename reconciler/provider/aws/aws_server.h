@@ -48,10 +48,11 @@ struct aws_rules {
     bool is_full; /* the list is truncated */
 };
 /* Parses the ingress permissions of one security group of a DescribeSecurityGroups response into
- * *ret. */
+ * *ret. Drops those beyond AWS_RULES_MAX and sets ret->is_full. */
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
 /* Expands the `firewall` rules of a Server's input into security group ingress permissions in *ret.
- * New strings are allocated in the arena. */
+ * Drops those beyond AWS_RULES_MAX and sets ret->is_full. New strings are allocated in the
+ * arena. */
 void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
 /* Removes the permissions in `removed` from `rules`. */
 void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
