@@ -28,7 +28,7 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
 int tt_signature_check(const struct tt_signature *signature, const struct tt_http_request *request,
                        struct tt_str secret, uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;
 /* Returns the value of the header `name` (lower case), or TT_STR_NONE unless it occurs exactly
- * once. */
+ * once. For "host", always returns the request's authority. */
 struct tt_str tt_signature_header(const struct tt_http_request *request, struct tt_str name);
 
 #endif

@@ -99,9 +99,9 @@ yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, 
 yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms);
 yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value);
 
-/* Parses the ARN of this kind ("stateMachine") in the request's member `member` into call->arn and
- * call->title (the name in the ARN). Returns false after responding with InvalidArn or the error
- * `missing` ("StateMachineDoesNotExist"). */
+/* Parses the request field `member` as an ARN of type `kind` ("stateMachine") into call->arn and
+ * call->title (its name). On failure, responds and returns false: with InvalidArn if it does not
+ * start with "arn:", otherwise with the error `missing`. */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing);
 /* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
@@ -174,8 +174,8 @@ bool states_has_logging(const struct states_call *call, yyjson_val *machine);
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine);
 /* Returns the request's tags as a JSON object, or NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
-/* Sends an internal API request for the Activity named by the request's activityArn. `next` handles
- * the response. */
+/* Sends an internal API request for the Activity named by activityArn and calls `next` with the
+ * response. If the ARN is invalid, responds with an error and never calls `next`. */
 void states_send_activity(struct states_call *call, enum tt_http_method method,
                           void (*next)(struct states_call *call));
 /* Implements the Step Functions operation GetExecutionHistory: responds with an execution's
