@@ -245,7 +245,7 @@ class Providers(ServerTest):
         self.make(first)
         wait_for("the first has it", lambda: self.ready(first)[0] == "True")
         self.make(second)
-        wait_for("none is left", lambda: "no machine of the rack is free" in self.ready(second)[2])
+        wait_for("none is left", lambda: "the rack has no free machine" in self.ready(second)[2])
         self.remove(first)
         wait_for("the second has it", lambda: self.ready(second)[0] == "True")
         self.assertEqual(self.get(second)["status"]["address"], "192.0.2.9")

@@ -92,7 +92,7 @@ static int create_identities(struct testd *d, struct tt_err *err)
         {"server", {TT_IDENTITY_SERVER, "s1", "127.0.0.1,localhost", NULL, 0, NULL, 0}},
         {"admin", {TT_IDENTITY_USER, "admin", NULL, "tutti:admins", 0, NULL, 0}},
         {"reader", {TT_IDENTITY_USER, "reader", NULL, "tutti:readers", 0, NULL, 0}},
-        {"unprivileged", {TT_IDENTITY_USER, "nobody", NULL, NULL, 0, NULL, 0}},
+        {"unprivileged", {TT_IDENTITY_USER, "unprivileged", NULL, NULL, 0, NULL, 0}},
         {"agent-n1", {TT_IDENTITY_AGENT, "n1", "127.0.0.1", NULL, 0, NULL, 0}},
     };
     path_of(d, d->ca_path, "ca.crt");
