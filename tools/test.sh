@@ -200,7 +200,7 @@ run_all_stages() {
     need lint
     build_preset release integration_programs sim || return 1
     log=$(mktemp)
-    setsid "$TT_ROOT/tools/stage.sh" --background prebuild lint >"$log" 2>&1 </dev/null &
+    setsid "$TT_ROOT/tools/stage.sh" --background lint prebuild >"$log" 2>&1 </dev/null &
     background=$!
     # shellcheck disable=SC2064 # the process group is known now
     trap "kill -TERM -- -$background; exit 130" INT TERM
