@@ -152,8 +152,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     } else if (commit > applied + LAG_MAX) {
         add_finding(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name),
                     commit - applied);
-        add_hint(findings,
-                 "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
+        add_hint(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep disk");
     }
     check_disk(findings, name, metrics);
     check_certificate(findings, name, metrics);
