@@ -248,9 +248,9 @@ cluster_start() {
     mkdir -p "$DIR"
     DIR=$(cd "$DIR" && pwd)
     [ ! -e "$DIR/cluster.json" ] ||
-        die "$DIR holds a cluster already: ./dev cluster stop --dir $DIR"
+        die "$DIR already contains a cluster; stop it with ./dev cluster stop --dir $DIR"
     [ ! -e "$DIR/pki" ] ||
-        die "$DIR holds a stopped cluster: start its programs, $DIR/*/run, or remove it"
+        die "$DIR contains a stopped cluster: restart it with $DIR/*/run, or remove it"
     need build run
     if [ -z "${TUTTI_BUILD:-}" ]; then
         source tools/build.sh
@@ -267,7 +267,7 @@ cluster_start() {
     for ((i = 1; i <= AGENTS; i++)); do cluster_spawn "n$i"; done
     cluster_wait_nodes
     cluster_json
-    log "cluster of $SERVERS servers and $AGENTS agents runs; KUBECONFIG=$DIR/admin.kubeconfig"
+    log "cluster of $SERVERS servers and $AGENTS agents is running; KUBECONFIG=$DIR/admin.kubeconfig"
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.
@@ -314,7 +314,7 @@ cluster_stop() {
         cluster_end "$(basename "$(dirname "$path")")"
     done
     rm -f "$DIR/cluster.json"
-    log "stopped what ran in $DIR"
+    log "stopped the cluster in $DIR"
 }
 
 dev_cluster() {

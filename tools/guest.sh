@@ -1,4 +1,4 @@
-# A small virtual machine for tests: Debian's kernel for clouds, busybox, an empty disk. Sourced,
+# A small virtual machine for tests: Debian's cloud kernel, busybox, an empty disk. Sourced,
 # never run.
 #
 #   guest_install    libvirt and QEMU; the service that Debian starts with them is stopped
@@ -8,7 +8,7 @@
 # is unpacked into .cache, not installed.
 
 GUEST_MODULES=(failover net_failover virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev
-    virtio_pci virtio_net virtio_blk cdrom isofs) # each after those that it needs
+    virtio_pci virtio_net virtio_blk cdrom isofs) # in dependency order
 
 guest_install() {
     need_idle machines libvirtd libvirtd.service
@@ -18,7 +18,7 @@ guest_install() {
 guest_kernel() {
     local package dir
     package=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
-    [ -n "$package" ] || die "there is no package with a kernel for clouds"
+    [ -n "$package" ] || die "no cloud kernel package is available"
     dir=$TT_ROOT/.cache/guest/$package
     if [ ! -d "$dir" ]; then
         rm -rf "$dir.new"

@@ -17,7 +17,7 @@ usage_error() {
     exit 2
 }
 
-# Runs a command as root: directly when we are, else through sudo.
+# Runs a command as root, through sudo if necessary.
 as_root() {
     if [ "$(id -u)" -eq 0 ]; then
         "$@"
@@ -80,7 +80,7 @@ configure() {
     rm -f "$log"
 }
 
-# The directory of a preset.
+# Prints the build directory of a preset.
 build_dir() {
     case $1 in
     release) echo build ;;

@@ -54,7 +54,7 @@ packages_of() {
     machines)
         echo libvirt-daemon libvirt-clients qemu-system-x86 qemu-utils dnsmasq-base genisoimage \
             openssh-client busybox-static iptables
-        [ "$(debian_codename)" = bookworm ] || # later ones have them apart
+        [ "$(debian_codename)" = bookworm ] || # later releases package them separately
             echo libvirt-daemon-driver-{network,storage,nwfilter}
         ;;
     clouds)

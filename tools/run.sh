@@ -14,19 +14,19 @@ run_next_steps() {
     [ "$(id -u)" -eq 0 ] || root='sudo ' # containers and agents run as root
     cat <<TEXT
 
-The example runs. Its pages: curl http://127.0.0.1:8080/ (and 8081, 8082).
+The example is running: curl http://127.0.0.1:8080/ (also ports 8081 and 8082).
 
   export KUBECONFIG=$RUN_DIR/admin.kubeconfig
   build/tuttictl get pods -o wide          or kubectl get pods -o wide
   build/tuttictl cluster status
 
-Things to try; watch with: build/tuttictl get pods -w
+Kill something, and watch the recovery with: build/tuttictl get pods -w
   a container   ${root}kill -9 \$(pgrep -f 'httpd -f -v' | head -n 1)
-  an agent      ${root}kill -9 \$(cat $RUN_DIR/n1/pid)       again: $RUN_DIR/n1/run
-                (after 15 s its copies run on the other node)
-  the leader    kill -9 \$(cat $RUN_DIR/$leader/pid)       again: $RUN_DIR/$leader/run
-                (who leads now: build/tuttictl cluster status; kubectl asks the first
-                server only, another with --server https://127.0.0.1:$((BASE_PORT + 2)))
+  an agent      ${root}kill -9 \$(cat $RUN_DIR/n1/pid)     restart: $RUN_DIR/n1/run
+                (its pods move to the other node after 15 s)
+  the leader    kill -9 \$(cat $RUN_DIR/$leader/pid)     restart: $RUN_DIR/$leader/run
+                (cluster status shows the new leader; kubectl uses only the first server,
+                so select another with --server https://127.0.0.1:$((BASE_PORT + 2)))
 
 Stop everything: ./dev down
 TEXT
@@ -52,7 +52,7 @@ run_clear() {
     local pid_file
     for pid_file in "$RUN_DIR"/s[0-9]/pid; do
         [ -e "$RUN_DIR/cluster.json" ] && cluster_runs "$(cat "$pid_file")" &&
-            die "it runs already: ./dev down stops it"
+            die "the cluster is already running; stop it with ./dev down"
     done
     dev_cluster stop --dir "$RUN_DIR" 2>/dev/null
     as_root rm -rf "$RUN_DIR"

@@ -32,7 +32,7 @@
         tutti_ok_codes: [0, 5] # 5: not a member, because an earlier run was interrupted
       run_once: true
 
-    # It may be lost: then there is nothing to stop.
+    # If the host is lost, there is nothing to stop.
     - name: Stop the server if it is reachable
       ansible.builtin.systemd:
         name: tuttid-server

@@ -1,4 +1,4 @@
-# Alerts of a tutti cluster for Prometheus. What each means and what to do: docs/ops/monitoring.md, by the same name.
+# Prometheus alerts for a tutti cluster. docs/ops/monitoring.md has a runbook for each.
 groups:
   - name: tutti
     rules:

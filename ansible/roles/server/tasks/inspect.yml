@@ -44,7 +44,7 @@
   changed_when: false
   check_mode: false
   ignore_unreachable: true
-  ignore_errors: true # else any_errors_fatal counts a host that is ignored
+  ignore_errors: true # otherwise any_errors_fatal would count an ignored host
 
 - name: Record the pending work
   ansible.builtin.set_fact:
