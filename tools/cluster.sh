@@ -267,7 +267,7 @@ cluster_start() {
     for ((i = 1; i <= AGENTS; i++)); do cluster_spawn "n$i"; done
     cluster_wait_nodes
     cluster_json
-    log "cluster of $SERVERS servers and $AGENTS agents is running; KUBECONFIG=$DIR/admin.kubeconfig"
+    log "started $SERVERS servers and $AGENTS agents; KUBECONFIG=$DIR/admin.kubeconfig"
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.
