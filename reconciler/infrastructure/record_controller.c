@@ -55,7 +55,7 @@ static bool field_equals(const struct record_pass *record, const char *field, co
 
 static yyjson_val *observed(const struct record_pass *record, const char *field)
 {
-    return yyjson_obj_get(record->refresh.result, field);
+    return tt_json_get(record->refresh.result, field);
 }
 
 static yyjson_val *requested(const struct record_pass *record, const char *field)
