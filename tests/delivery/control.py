@@ -154,7 +154,7 @@ class Control:
         returns the response body.
         """
         context, ((host, port), *_) = self.context()
-        connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=30)
+        connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=120)
         headers = {"Content-Type": "application/json"}
         connection.request(method, path, body and json.dumps(body), headers)
         response = connection.getresponse()

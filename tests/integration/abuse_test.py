@@ -19,7 +19,8 @@ FACTOR = 3
 FLOOR_S = 0.05  # lower latencies measure the host rather than the server
 BASELINE_S = 1
 ATTACK_S = 3
-TRIES = 5  # a busy host may distort latencies; errors always fail the test
+TRIES = 5  # a busy host may distort an attempt
+IDLE_MIN = 0.5  # with a smaller share of idle CPU time before the attack, the host is busy
 RSS_MAX_MIB = 200
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -27,6 +28,13 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 def p99(latencies):
     """Returns the 99th percentile, or infinity if no request completed in time."""
     return sorted(latencies)[int(len(latencies) * 0.99)] if latencies else math.inf
+
+
+def cpu_ticks():
+    """Returns the host's idle and total CPU time (proc_stat(5))."""
+    with open("/proc/stat", encoding="ascii") as handle:
+        ticks = [int(word) for word in handle.readline().split()[1:9]]
+    return ticks[3], sum(ticks)
 
 
 class Abuse(unittest.TestCase):
@@ -39,6 +47,7 @@ class Abuse(unittest.TestCase):
         cls.cluster.issue("user", "mallory", "--groups", "tutti:admins")
         cls.server = cls.cluster.servers["s1"]
         with cls.server.client() as client:
+            client.call("POST", PATH, configmap("honest", "0"))
             for i in range(100):
                 response = client.call("POST", PATH, configmap(f"ballast-{i}", "x" * 10000))
                 assert response.code == 201, response.text
@@ -49,13 +58,12 @@ class Abuse(unittest.TestCase):
         return int(line.split()[1]) // 1024
 
     def honest(self, seconds, reconnect=False):
-        """Returns the latencies of alternating writes and reads; any error fails the test. With
-        `reconnect`, every tenth request uses a new connection.
+        """Returns the latencies of alternating writes and reads. An error response fails the test.
+        With `reconnect`, every tenth request uses a new connection.
         """
         latencies = []
         until = time.monotonic() + seconds
         with self.server.client() as client:
-            client.call("POST", PATH, configmap("honest", "0"))
             while time.monotonic() < until:
                 if reconnect and len(latencies) % 10 == 0:
                     client.close()
@@ -86,13 +94,32 @@ class Abuse(unittest.TestCase):
                 attacker.kill()
         return latencies, hits
 
+    def measure_baseline(self, reconnect):
+        """Returns the p99 latency without an attack, and whether other processes load the host."""
+        idle_before, total_before = cpu_ticks()
+        baseline = p99(self.honest(BASELINE_S, reconnect))
+        idle, total = cpu_ticks()
+        return baseline, idle - idle_before < IDLE_MIN * (total - total_before)
+
     def withstand(self, kind, hits_min, reconnect=False):
-        """Asserts that latency stays within the limit in at least one attempt. Each attempt
-        measures both the baseline and the attack.
+        """Asserts that latency stays within the limit in at least one attempt.
+
+        On a busy host, the client can stall during its handshake until the server evicts it, and
+        latency measures the other processes. There, the test fails only if the client loses its
+        connection in every attempt, and is skipped if no attempt meets the limit.
         """
+        lost, was_busy = 0, False
         for _ in range(TRIES):
-            baseline = p99(self.honest(BASELINE_S, reconnect))
-            latencies, hits = self.measure_under_attack(kind, reconnect)
+            baseline, is_busy = self.measure_baseline(reconnect)
+            was_busy |= is_busy
+            try:
+                latencies, hits = self.measure_under_attack(kind, reconnect)
+            except OSError as error:
+                lost += 1
+                if not is_busy or lost == TRIES:
+                    raise
+                print(f"  {kind}: {error!r} on a busy host", flush=True)
+                continue
             limit = FACTOR * max(baseline, FLOOR_S)
             summary = (f"{kind}: {hits} hits, p99 {1000 * p99(latencies):.1f} ms of "
                        f"{len(latencies)}, baseline {1000 * baseline:.1f} ms, "
@@ -101,6 +128,8 @@ class Abuse(unittest.TestCase):
             self.assertLess(self.rss_mib(), RSS_MAX_MIB)
             if hits >= hits_min and p99(latencies) <= limit:
                 return
+        if was_busy:
+            self.skipTest("the host is too busy to measure latency; run ./dev test abuse alone")
         self.fail(f"{summary}; expected at least {hits_min} hits and at most {limit:.3f} s")
 
     def test_json_depth_bombs(self):

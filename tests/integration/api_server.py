@@ -10,7 +10,7 @@ import ssl
 import subprocess
 import tempfile
 
-TIMEOUT_S = 20
+from cluster import HANG_S
 
 
 class Server:
@@ -31,7 +31,7 @@ class Server:
                 stdout=subprocess.PIPE,
                 stderr=log,
             )
-        ready, _, _ = select.select([self.process.stdout], [], [], TIMEOUT_S)
+        ready, _, _ = select.select([self.process.stdout], [], [], HANG_S)
         line = self.process.stdout.readline().decode() if ready else ""
         if not line.startswith("ready "):
             self.process.kill()
@@ -48,7 +48,7 @@ class Server:
         if self.process.poll() is None:
             self.process.terminate()
             try:
-                self.process.wait(TIMEOUT_S)
+                self.process.wait(HANG_S)
             except subprocess.TimeoutExpired:
                 self.process.kill()
                 self.process.wait()
@@ -94,14 +94,14 @@ class Server:
         """Returns a new connection, without a client certificate if `user` is None."""
         context = self.context(user)
         return http.client.HTTPSConnection(
-            "127.0.0.1", self.port, context=context, timeout=TIMEOUT_S
+            "127.0.0.1", self.port, context=context, timeout=HANG_S
         )
 
     def connect_slow(self):
         """Returns a connection with small TCP buffers, so that unread data stays in the server."""
         connection = self.connect()
         plain = socket.socket()
-        plain.settimeout(TIMEOUT_S)
+        plain.settimeout(HANG_S)
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 14)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
         plain.connect(("127.0.0.1", self.port))

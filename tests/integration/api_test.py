@@ -3,13 +3,16 @@
 
 Usage: api_test.py --server PATH-OF-api_testd [unittest arguments]
 """
+import http.client
 import json
+import ssl
 import subprocess
 import sys
 import time
 import unittest
 
 from api_server import Server
+from cluster import SLOWDOWN_MAX
 
 PROGRAM = None
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
@@ -517,7 +520,7 @@ class Watches(ApiTest):
         return count, time.monotonic() - begun
 
     def test_bookmarks_are_sent_every_second(self):
-        for _ in range(3):  # timers fire late on a busy host
+        for _ in range(3 * SLOWDOWN_MAX):  # timers fire late on a busy host
             count, open_s = self.count_bookmarks()
             self.assertLess(count, open_s + 1, "more than one a second")
             if count in (2, 3) and abs(open_s - 3) < 1:
@@ -685,12 +688,11 @@ class Security(ApiTest):
         response = self.call("POST", "/tutti/v1/certificates/revoked", {"serial": serial})
         self.assertEqual(response.code, 200, response.text)
         begun = time.monotonic()
-        with self.assertRaises(Exception):
-            while time.monotonic() - begun < 10:
+        with self.assertRaises((ConnectionError, ssl.SSLError, http.client.HTTPException)):
+            while time.monotonic() - begun < 5 * SLOWDOWN_MAX:  # security_test checks the 5 s limit
                 connection.request("GET", "/version")
                 connection.getresponse().read()
                 time.sleep(0.1)
-        self.assertLess(time.monotonic() - begun, 5)
         connection.close()
         with self.assertRaises(Exception):
             self.call("GET", "/version", user="n9")

@@ -12,7 +12,7 @@ import tempfile
 import threading
 import unittest
 
-from cluster import ROOT, Cluster, free_ports, run_tests, wait_for
+from cluster import HANG_S, ROOT, Cluster, free_ports, run_tests, wait_for
 
 GROUP = "/apis/infra.tutti.dev/v1"
 PATH = f"{GROUP}/namespaces/default/loadbalancerbackends"
@@ -42,7 +42,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         if self.path == "/slow":
             self.server.slow.set()
-            self.server.go.wait(30)
+            self.server.go.wait(HANG_S)
         self.send_response(200)
         self.send_header("Content-Length", str(len(self.server.name)))
         self.end_headers()
@@ -67,7 +67,7 @@ class Balancer:
 
     def tool(self, *words):
         done = subprocess.run(["bash", "-c", TOOL, "bash", ROOT, *words], capture_output=True,
-                              text=True, timeout=60, check=False)  # fmt: skip
+                              text=True, timeout=HANG_S, check=False)  # fmt: skip
         assert done.returncode == 0, done.stderr
 
     def start(self):
@@ -78,7 +78,7 @@ class Balancer:
 
     def get(self, path="/", method="GET"):
         """Sends a request through the load balancer and returns the status and body."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=HANG_S)
         try:
             connection.request(method, path)
             response = connection.getresponse()
@@ -166,7 +166,7 @@ class LoadBalancers(unittest.TestCase):
         responses = []
         slow = threading.Thread(target=lambda: responses.append(self.balancer.get("/slow")))
         slow.start()
-        self.assertTrue(old.slow.wait(10))
+        self.assertTrue(old.slow.wait(HANG_S))
         self.join("new", new)
         self.wait_reason("new", "Up")
         self.cluster.call("DELETE", f"{PATH}/old")
@@ -174,7 +174,7 @@ class LoadBalancers(unittest.TestCase):
         wait_for("new requests go elsewhere", lambda: self.balancer.names() == {"new"})
         self.assertEqual(self.reason(f"{PATH}/old"), "Leaving")
         old.go.set()
-        slow.join(10)
+        slow.join(HANG_S)
         self.assertEqual(responses, [(200, "old")])
         self.remove("new")
         wait_for("old is gone", lambda: self.cluster.call(

@@ -15,12 +15,11 @@ import tempfile
 import threading
 import unittest
 
-from cluster import ROOT, Cluster, free_ports, wait_for
+from cluster import HANG_S, ROOT, Cluster, free_ports, wait_for
 
 ZONE = "example.test"
 PATH = "/apis/dns.tutti.dev/v1/namespaces/default/dnsrecordsets"
 TOOL = 'cd "$1" && source tools/lib.sh && source tools/bind.sh && shift && "$@"'
-HELD_S = 60
 
 
 class Bind:
@@ -38,14 +37,14 @@ class Bind:
 
     def tool(self, *words):
         done = subprocess.run(["bash", "-c", TOOL, "bash", ROOT, *words], capture_output=True,
-                              text=True, timeout=60)  # fmt: skip
+                              text=True, timeout=HANG_S)  # fmt: skip
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
     def query(self, name, kind="A"):
         done = subprocess.run(
-            ["dig", "@127.0.0.1", "-p", str(self.port), "+short", "+time=2", f"{name}", kind],
-            capture_output=True, text=True, timeout=30,
+            ["dig", "@127.0.0.1", "-p", str(self.port), "+short", "+time=30", f"{name}", kind],
+            capture_output=True, text=True, timeout=HANG_S,
         )  # fmt: skip
         return sorted(done.stdout.split("\n")[:-1])
 
@@ -53,7 +52,7 @@ class Bind:
         """Returns the record data of the referral for `name`, including glue."""
         done = subprocess.run(
             ["dig", "@127.0.0.1", "-p", str(self.port), "+norecurse", "+noall", "+authority",
-             "+additional", "+time=2", name, "NS"], capture_output=True, text=True, timeout=30,
+             "+additional", "+time=30", name, "NS"], capture_output=True, text=True, timeout=HANG_S,
         )  # fmt: skip
         records = [line.split() for line in done.stdout.splitlines()]
         return sorted(words[4] for words in records if words[3] != "SOA")
@@ -76,7 +75,7 @@ class Breakpoint:
         self.instead = None
 
     def wait(self):
-        assert self.reached.wait(HELD_S), f"no {self.place[1]} has {self.place[0]}"
+        assert self.reached.wait(HANG_S), f"no {self.place[1]} has {self.place[0]}"
 
     def release(self, instead=None):
         """Releases the message, or sends `instead` in its place."""

@@ -26,6 +26,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PORTS = (18440, 20400)
 READY_S = 30
 SLOWDOWN_MAX = 4  # how much slower a busy machine may be
+HANG_S = READY_S * SLOWDOWN_MAX  # for any timeout whose expiry fails the test
+PROBE_S = 5  # for a request that may get no response and is then retried
+TRIES = 3  # attempts for checks that a busy host may disturb
 SKIP = 77
 
 
@@ -109,8 +112,10 @@ class Response:
 class Client:
     """Sends requests to one server over a persistent connection, reconnecting after errors."""
 
-    def __init__(self, port, context, timeout_s=5, place=None):
-        """`place` is the machine to connect from (lan.py), or None for this host."""
+    def __init__(self, port, context, timeout_s=HANG_S, place=None):
+        """`place` is the machine to connect from (lan.py), or None for this host. The default
+        timeout only detects hangs: pass a short one if the server may not respond.
+        """
         self.port = port
         self.place = place
         self.context = context
@@ -237,7 +242,7 @@ class Server:
 
     def wait_exit(self, timeout_s=READY_S):
         """Waits for the server to exit and returns its exit code (negative for a signal)."""
-        code = self.process.wait(timeout_s)
+        code = self.process.wait(timeout_s * SLOWDOWN_MAX)
         self.process = None
         return code
 
@@ -270,17 +275,21 @@ class Server:
             self.process.send_signal(signal.SIGCONT)
             self.paused = False
 
-    def client(self, user="admin", timeout_s=5):
+    def client(self, user="admin", timeout_s=HANG_S):
         return Client(self.api_port, self.cluster.context(user), timeout_s, self.cluster.place)
 
     def status(self):
-        """Returns the server's view of the cluster, or {} if it does not respond."""
+        """Returns the server's view of the cluster, or {} if it does not respond promptly."""
         try:
             with self.client(timeout_s=1) as client:
                 response = client.call("GET", "/tutti/v1/cluster")
                 return response.json if response.code == 200 else {}
         except (OSError, http.client.HTTPException):
             return {}
+
+    def wait_status(self):
+        """Returns the server's view of the cluster, retrying until the server responds."""
+        return wait_for(f"the status of {self.name}", self.status)
 
     def log(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as handle:
@@ -342,7 +351,7 @@ class Cluster:
         environment = dict(os.environ, KUBECONFIG=f"{self.dir}/admin.kubeconfig")
         done = subprocess.run(
             [*self.enter, f"{self.build}/tuttictl", *args], capture_output=True, text=True,
-            timeout=30, env=environment,
+            timeout=HANG_S, env=environment,
         )  # fmt: skip
         if done.returncode != code:
             raise RuntimeError(f"tuttictl {' '.join(args)}: {done.returncode}: {done.stderr}")
@@ -396,7 +405,7 @@ class Cluster:
             self.contexts[user] = context
         return self.contexts[user]
 
-    def client(self, name=None, user="admin", timeout_s=5):
+    def client(self, name=None, user="admin", timeout_s=HANG_S):
         server = self.servers[name] if name else next(s for s in self.running())
         return server.client(user, timeout_s)
 
@@ -405,7 +414,7 @@ class Cluster:
 
         def done():
             try:
-                with self.client(timeout_s=15) as client:
+                with self.client() as client:
                     response = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed

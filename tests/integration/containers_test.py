@@ -21,7 +21,9 @@ import urllib.request
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import SKIP, Cluster, free_ports, run_tests, wait_for  # noqa: E402
+from cluster import (  # noqa: E402
+    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, run_tests, wait_for,
+)  # fmt: skip
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, mounts_below, skip_reason  # noqa: E402
 
@@ -164,8 +166,8 @@ class ContainersTest(unittest.TestCase):
         cls.graceful_dir = f"{cls.cluster.dir}/polite"
         os.mkdir(cls.graceful_dir)
         for name in cls.nodes:
-            cls.ctl.ok("wait", f"node/{name}", "--for=create", "--timeout=30s")
-            cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", "--timeout=30s")
+            cls.ctl.ok("wait", f"node/{name}", "--for=create", f"--timeout={HANG_S}s")
+            cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", f"--timeout={HANG_S}s")
         greeting = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "hello"},
                     "data": {"greeting": "first"}}  # fmt: skip
         cls.apply(greeting, hello(cls.ports), *fixtures())
@@ -286,7 +288,8 @@ class ContainersTest(unittest.TestCase):
 
         wait_for("the new secret in the volume", renewed)
         found = subprocess.run(["grep", "-rlsF", "hidden-", "--exclude=*.log", self.cluster.dir],
-                               capture_output=True, text=True, check=False, timeout=60)  # fmt: skip
+                               capture_output=True, text=True, check=False,
+                               timeout=HANG_S)  # fmt: skip
         leaks = [name for name in found.stdout.split() if not name.startswith(path[:-5])]
         self.assertEqual(leaks, [], "a secret is stored on disk")
 
@@ -307,7 +310,9 @@ class ContainersTest(unittest.TestCase):
             context = ssl.create_default_context(cadata=handle.read())
 
         def whoami():
-            connection = http.client.HTTPSConnection(host, int(port), context=context, timeout=20)
+            connection = http.client.HTTPSConnection(
+                host, int(port), context=context, timeout=HANG_S
+            )
             headers = {"Authorization": "Bearer " + lines[1], "Content-Type": "application/json"}
             path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
             connection.request("POST", path, "{}", headers)
@@ -393,12 +398,12 @@ class ContainersTest(unittest.TestCase):
             self.assertEqual(numbers, list(range(numbers[0], numbers[0] + 4)))
             self.node_of(counter).kill_container(id_of(counter))
             rest = follower.stdout.read().splitlines()
-            self.assertEqual(follower.wait(20), 0)
+            self.assertEqual(follower.wait(10 * SLOWDOWN_MAX), 0)
         last = int(rest[-1].split()[1]) if rest else numbers[-1]
         self.wait_pod(name, "is restarted", lambda p: restarts(p) == 1
                       and "running" in status_of(p)["state"])  # fmt: skip
         done = subprocess.run([*command, name, "--previous", "--tail=1"], capture_output=True,
-                              text=True, check=True, timeout=20)  # fmt: skip
+                              text=True, check=True, timeout=HANG_S)  # fmt: skip
         self.assertEqual(done.stdout, f"line {last}\n")
 
     def test_06_logs_are_rotated_and_lose_nothing(self):
@@ -727,7 +732,7 @@ class ContainersTest(unittest.TestCase):
             done = subprocess.run(
                 ["kubectl", f"--kubeconfig={self.ctl.kubeconfig}",
                  f"--cache-dir={self.cluster.dir}/cache", "create", "--dry-run=server", "-f", "-"],
-                input=text, capture_output=True, text=True, check=True, timeout=20,
+                input=text, capture_output=True, text=True, check=True, timeout=HANG_S,
             )  # fmt: skip
             self.assertIn(f"Warning: {expected}", done.stderr)
 

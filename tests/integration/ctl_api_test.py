@@ -11,7 +11,7 @@ import sys
 import unittest
 
 from api_server import Server
-from cluster import programs
+from cluster import HANG_S, programs
 
 SERVER = None
 PODS = "/api/v1/namespaces/default/pods"
@@ -81,7 +81,8 @@ def create_pod(name, labels, containers):
 class CtlTest(unittest.TestCase):
     def run_ctl(self, *args, before=()):
         return subprocess.run(
-            [f"{programs()}/tuttictl", *before, *args], capture_output=True, text=True, timeout=120,
+            [f"{programs()}/tuttictl", *before, *args], capture_output=True, text=True,
+            timeout=HANG_S,
             env=dict(os.environ, KUBECONFIG=server.path("admin.kubeconfig")),
         )  # fmt: skip
 
@@ -323,14 +324,14 @@ class Rollouts(CtlTest):
         self.fails(7, "1 of 2 pods are up to date", "rollout", "status", "deploy/web",
                    "--timeout=1s")  # fmt: skip
         watching = subprocess.Popen(
-            [f"{programs()}/tuttictl", "rollout", "status", "deploy/web", "--timeout=20s"],
+            [f"{programs()}/tuttictl", "rollout", "status", "deploy/web", f"--timeout={HANG_S}s"],
             stdout=subprocess.PIPE, text=True,
             env=dict(os.environ, KUBECONFIG=server.path("admin.kubeconfig")),
         )  # fmt: skip
         self.assertIn("1 of 2", watching.stdout.readline())
         status.update(replicas=2, updatedReplicas=2, readyReplicas=2, availableReplicas=2)
         merge(f"{DEPLOYMENTS}/web/status", {"status": status})
-        out, _ = watching.communicate(timeout=20)
+        out, _ = watching.communicate(timeout=HANG_S)
         self.assertIn("rolled out", out)
         self.assertEqual(watching.returncode, 0)
         self.fails(5, "deployment.apps/none not found", "rollout", "status", "deploy/none")

@@ -13,7 +13,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import ROOT, SKIP, Cluster, Server, wait_for  # noqa: E402
+from cluster import HANG_S, ROOT, SKIP, Cluster, Server, wait_for  # noqa: E402
 
 PROMPT_S = 15  # half the request timeout, which a command that keeps retrying would reach
 MANIFEST = """\
@@ -81,7 +81,7 @@ class Ctl:
         )  # fmt: skip
         assert done.returncode == 0, done.stderr
 
-    def run(self, *args, stdin=None, timeout=60):
+    def run(self, *args, stdin=None, timeout=HANG_S):
         environment = dict(os.environ, KUBECONFIG=self.kubeconfig)
         return subprocess.run(
             [self.program, *args], input=stdin, capture_output=True, text=True, timeout=timeout,
@@ -132,7 +132,7 @@ def check_kubectl(ctl):
 
     def run(*args, stdin=None):
         return subprocess.run(
-            [*base, *args], input=stdin, capture_output=True, text=True, timeout=60
+            [*base, *args], input=stdin, capture_output=True, text=True, timeout=HANG_S
         )
 
     def apply():
@@ -239,7 +239,7 @@ def check_waiting(ctl):
         waiter = pool.submit(ctl.ok, "wait", "cm/two", "-n", "shop", "--for=delete")
         ctl.ok("delete", "cm", "two", "-n", "shop")
         assert waiter.result() == "configmap/two deleted\n"
-    ctl.ok("delete", "-f", "-", "--timeout", "60", stdin=MANIFEST)
+    ctl.ok("delete", "-f", "-", "--timeout", str(HANG_S), stdin=MANIFEST)
     ctl.fails(5, "get", "ns", "shop")
     ctl.ok("delete", "ns", "shop", "--ignore-not-found")
 
@@ -433,7 +433,7 @@ def check_recover(cluster):
     furthest = {}
     for server in cluster.first:
         done = subprocess.run(
-            [*base, server.data_dir, "--dry-run"], capture_output=True, text=True, timeout=30
+            [*base, server.data_dir, "--dry-run"], capture_output=True, text=True, timeout=HANG_S
         )
         assert done.returncode == 0, done.stderr
         words = done.stdout.splitlines()[0].replace(",", "").split()
@@ -463,7 +463,7 @@ def check_recover(cluster):
     back.membership = ["--join", f"https://127.0.0.1:{survivor.api_port}"]
     alone.ok("cluster", "add", back.name, "--peer-address", back.peer_address)
     back.start()
-    alone.ok("cluster", "promote", back.name, "--timeout", "50")
+    alone.ok("cluster", "promote", back.name, "--timeout", str(HANG_S))
     voters = [m["name"] for m in alone.json("cluster", "status")["members"] if m["role"] == "voter"]
     assert sorted(voters) == sorted([survivor.name, back.name]), voters
 

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import unittest
 
-from cluster import SKIP, Cluster, run_tests, wait_for
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
 
 GROUP = "stable.example.com"
 NAME = f"crontabs.{GROUP}"
@@ -64,7 +64,7 @@ class CustomKinds(unittest.TestCase):
                    f"{self.cluster.dir}/cache-{server}", "--server", f"https://127.0.0.1:{port}",
                    *args]  # fmt: skip
         return subprocess.run(command, input=json.dumps(body) if body else None,
-                              capture_output=True, text=True, timeout=60)  # fmt: skip
+                              capture_output=True, text=True, timeout=HANG_S)  # fmt: skip
 
     def run_kubectl(self, server, *args, body=None):
         done = self.kubectl(server, *args, body=body)
@@ -84,7 +84,7 @@ class CustomKinds(unittest.TestCase):
             self.assertEqual(response.code, 201, response.text)
             self.assertEqual(response.json["spec"], {"cron": "* * * * *", "replicas": 2})
         self.run_kubectl(first, "wait", "--for=condition=Established", f"crd/{NAME}",
-                         "--timeout=20s")  # fmt: skip
+                         f"--timeout={HANG_S}s")  # fmt: skip
         self.rejected("spec.replicas: Invalid value: 11", third, "apply", "-f", "-",
                      body=crontab("a", replicas=11))  # fmt: skip
         self.rejected('unknown field "spec.odd"', third, "apply", "-f", "-",
@@ -104,7 +104,7 @@ class CustomKinds(unittest.TestCase):
         server = self.cluster.servers[name]
         server.kill()
         server.start()
-        with server.client(timeout_s=30) as client:
+        with server.client() as client:
             response = wait_for("a response", lambda: self.try_get(client, f"{PATH}/a"))
         self.assertEqual(response.code, 200, response.text)
 
@@ -127,7 +127,7 @@ class CustomKinds(unittest.TestCase):
             self.assertEqual(client.call("GET", f"{PATH}/a").code, 200)
         self.run_kubectl(second, "patch", "ct", "a", "--type=merge", "-p",
                          '{"metadata":{"finalizers":null}}')  # fmt: skip
-        self.run_kubectl(first, "wait", "--for=delete", f"crd/{NAME}", "--timeout=20s")
+        self.run_kubectl(first, "wait", "--for=delete", f"crd/{NAME}", f"--timeout={HANG_S}s")
         with self.cluster.client(second) as client:  # sees the change slightly later (ADR 0108)
             wait_for("the kind is no longer served", lambda: client.call("GET", PATH).code == 404)
 

@@ -4,6 +4,8 @@ import subprocess
 import tempfile
 import unittest
 
+from cluster import HANG_S
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
@@ -17,7 +19,8 @@ class DevTest(unittest.TestCase):
     def dev(self, *arguments):
         environment = dict(os.environ, TUTTI_RUN_DIR=f"{self.dir.name}/run")
         return subprocess.run([f"{ROOT}/dev", *arguments], cwd=self.dir.name, env=environment,
-                              capture_output=True, text=True, timeout=60, check=False)  # fmt: skip
+                              capture_output=True, text=True,
+                              timeout=HANG_S, check=False)  # fmt: skip
 
     def test_help_of_each_command_only_prints(self):
         for command in ("down", "run", "check", "test", "lint", "format", "build", "cluster"):

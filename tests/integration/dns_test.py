@@ -12,7 +12,7 @@ import sys
 import unittest
 
 from bind import PATH, ZONE, RecordTest
-from cluster import ROOT, SKIP, programs, run_tests, wait_for
+from cluster import HANG_S, ROOT, SKIP, programs, run_tests, wait_for
 
 EXAMPLE = f"{ROOT}/docs/examples/dns"
 
@@ -30,7 +30,7 @@ class RecordSets(RecordTest):
         done = subprocess.run(
             ["kubectl", "--kubeconfig", f"{self.cluster.dir}/admin.kubeconfig", "--cache-dir",
              f"{self.cluster.dir}/cache", *words],
-            input=stdin, capture_output=True, text=True, timeout=60,
+            input=stdin, capture_output=True, text=True, timeout=HANG_S,
         )  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
@@ -42,7 +42,7 @@ class RecordSets(RecordTest):
         self.assertIn("dnsrecordset.dns.tutti.dev/www created",
                       self.kubectl("apply", "-f", "-", stdin=objects))  # fmt: skip
         self.wait_values("www", "10.0.0.1", "10.0.0.2")
-        self.kubectl("wait", "dnsrecordset/www", "--for=condition=Ready", "--timeout=30s")
+        self.kubectl("wait", "dnsrecordset/www", "--for=condition=Ready", f"--timeout={HANG_S}s")
         self.create("report", self.server, "10.0.0.3")
         self.change("report", driftPolicy="Report")
         self.wait_applied("report", "10.0.0.3")

@@ -50,7 +50,7 @@ class KilledLeader(unittest.TestCase):
         leader = cluster.leader()
         follower = self.rng.choice([s for s in cluster.running() if s is not leader])
         ended = threading.Event()
-        writers = [Writer(follower.client(timeout_s=30), f"w{number}-{i}", ended)
+        writers = [Writer(follower.client(), f"w{number}-{i}", ended)
                    for i in range(WRITERS)]
         for writer in writers:
             writer.start()

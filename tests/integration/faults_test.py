@@ -11,12 +11,13 @@ import glob
 import os
 import random
 import shutil
+import struct
 import subprocess
 import threading
 import time
 import unittest
 
-from cluster import Cluster, Settings, Unknown, run_tests, wait_for
+from cluster import HANG_S, PROBE_S, Cluster, Settings, Unknown, run_tests, wait_for
 from ctl_test import reissue
 from workload import PATH, Workload, configmap
 
@@ -24,7 +25,7 @@ CLEAN = 0
 FATAL = 70  # exit code of a server that cannot continue
 MIB = 1 << 20
 PAUSE_S = 10
-GATE_S = 90  # barrier timeout; longer than any wait that precedes it
+GATE_S = 2 * HANG_S  # barrier timeout; longer than any wait that precedes it
 
 
 class FaultTest(unittest.TestCase):
@@ -105,7 +106,7 @@ class Killed(FaultTest):
             done = subprocess.run(
                 [f"{cluster.build}/tuttictl", "get", "nodes", "--request-timeout=1",
                  f"--kubeconfig={cluster.dir}/admin.kubeconfig"],
-                capture_output=True, text=True, check=False, timeout=30,
+                capture_output=True, text=True, check=False, timeout=HANG_S,
             )  # fmt: skip
             self.assertEqual(done.returncode, 7, done.stderr)
             self.assertIn("tuttictl doctor", done.stderr)
@@ -152,7 +153,7 @@ class Paused(FaultTest):
             load.verify()
 
     def late_read(self, server, gate, responses):
-        with server.client(timeout_s=60) as client:
+        with server.client() as client:
             client.call("GET", "/healthz")
             gate.wait(GATE_S)
             gate.wait(GATE_S)
@@ -162,7 +163,7 @@ class Paused(FaultTest):
     def overwritten(self, cluster):
         leader = cluster.find_leader()
         try:
-            with (leader or cluster.running()[0]).client() as client:
+            with (leader or cluster.running()[0]).client(timeout_s=PROBE_S) as client:
                 body = configmap("stale", "after")
                 return client.try_call("PUT", f"{PATH}/stale", body).code == 200
         except Unknown:
@@ -222,7 +223,7 @@ class FullDisk(FaultTest):
 
         path = tempfile.mkdtemp(prefix="tutti-disk-")
         command = ["mount", "-t", "tmpfs", "-o", f"size={self.SIZE_MIB}m", "tutti-test", path]
-        if subprocess.run(command, capture_output=True, timeout=20).returncode != 0:
+        if subprocess.run(command, capture_output=True, timeout=HANG_S).returncode != 0:
             os.rmdir(path)
             self.skipTest("this kernel does not let us mount a small disk")
         self.mount = path
@@ -245,8 +246,8 @@ class FullDisk(FaultTest):
         return disk.f_bavail * disk.f_frsize
 
     def call(self, cluster, method, path, body=None):
-        """Sends a request to the leader, with a timeout that covers the server's own for writes."""
-        with cluster.client(cluster.leader().name, timeout_s=20) as client:
+        """Sends a request to the leader."""
+        with cluster.client(cluster.leader().name) as client:
             return client.call(method, path, body)
 
     def test_full_disk_rejects_growth_and_recovers(self):
@@ -289,7 +290,7 @@ class FullDisk(FaultTest):
         """Transfers leadership to `server`."""
         def leads():
             if cluster.leader().name != server.name:
-                with cluster.client(cluster.leader().name, timeout_s=20) as client:
+                with cluster.client(cluster.leader().name) as client:
                     client.call("POST", "/tutti/v1/cluster/transfer", {"name": server.name})
             return cluster.leader().name == server.name
 
@@ -320,7 +321,7 @@ class FullDisk(FaultTest):
             with constrained.client() as client:
                 self.assertIn("disk", client.call("GET", "/readyz").text)
                 self.assertIn("tutti_disk_pressure 1", client.call("GET", "/metrics").text)
-            short = [m["name"] for m in cluster.leader().status()["members"] if m["diskShort"]]
+            short = [m["name"] for m in cluster.leader().wait_status()["members"] if m["diskShort"]]
             self.assertEqual(short, [constrained.name])
             os.unlink(f"{disk}/ballast")
             cluster.wait_equal()
@@ -328,6 +329,16 @@ class FullDisk(FaultTest):
 
 class RestoredCopy(FaultTest):
     """A server's data directory is replaced with an older copy, as by a VM snapshot restore."""
+
+    def persisted_index(self, server, member_id):
+        """Returns the index in the server's persisted watermark for a member (raft/node/marks.c).
+        """
+        try:
+            with open(f"{server.data_dir}/member/marks", "rb") as handle:
+                marks = struct.iter_unpack("<QQQ", handle.read()[48:-4])
+        except FileNotFoundError:
+            return 0
+        return next((index for member, _, index in marks if member == member_id), 0)
 
     def test_older_copy_is_rejected_after_a_full_restart(self):
         with Cluster() as cluster:
@@ -342,7 +353,10 @@ class RestoredCopy(FaultTest):
             self.progress(load, 60)
             load.stop()
             cluster.wait_equal()
-            time.sleep(4)  # peers persist its progress every second
+            status = victim.wait_status()
+            wait_for("the peers have persisted its progress", lambda: all(
+                self.persisted_index(server, status["selfId"]) >= status["appliedIndex"]
+                for server in others))  # fmt: skip
             for server in cluster.servers.values():
                 server.kill()
             shutil.rmtree(victim.data_dir)
@@ -390,14 +404,14 @@ class Corruption(FaultTest):
 
     def snapshot(self, cluster):
         for server in cluster.running():
-            with server.client(timeout_s=30) as client:
+            with server.client() as client:
                 response = client.call("POST", "/tutti/v1/cluster/snapshot")
                 self.assertEqual(response.code, 200, response.text)
 
     def rejoin(self, cluster, server):
         """Follows the documented procedure for a member that has lost its data."""
         leader = cluster.leader()
-        with leader.client(timeout_s=40) as client:
+        with leader.client() as client:
             for what, body in (
                 ("remove", {"name": server.name}),
                 ("members", {"name": server.name, "peerAddress": server.peer_address}),

@@ -28,7 +28,7 @@ class FinishedTest(unittest.TestCase):
         self.cluster.call("POST", f"{API}/statemachines", machine, codes=(201,))
 
     def run_all(self, numbers):
-        with self.server.client(timeout_s=30) as client:
+        with self.server.client() as client:
             for number in numbers:
                 spec = {"stateMachine": "flow", "input": {"n": number, "text": TEXT}}
                 body = {"metadata": {"name": f"e{number}"}, "spec": spec}

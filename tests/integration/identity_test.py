@@ -8,7 +8,7 @@ import http.client
 import os
 import subprocess
 
-from cluster import Client, free_ports, run_tests, wait_for
+from cluster import HANG_S, Client, free_ports, run_tests, wait_for
 from ctl_test import Ctl
 from rotation_test import shorten
 from security_test import REVOKE_S, SecurityTest, openssl
@@ -180,7 +180,7 @@ class Agent:
 
     def stop(self):
         self.process.terminate()
-        self.process.wait(30)
+        self.process.wait(HANG_S)
 
     def log(self):
         with open(f"{self.cluster.dir}/{self.name}.log", encoding="utf-8") as handle:

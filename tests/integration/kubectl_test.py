@@ -17,10 +17,10 @@ import time
 import unittest
 
 from api_server import Server
+from cluster import HANG_S
 
 SERVER = None  # path of api_testd, or None for the cluster in $KUBECONFIG
 NAMESPACE = f"kubectl-test-{os.getpid()}"
-TIMEOUT_S = 60
 
 DEPLOYMENT = """
 apiVersion: apps/v1
@@ -58,7 +58,7 @@ def tearDownModule():
         server.__exit__()
         assert code == 0, f"api_testd exited with {code}: {log}"
     else:
-        run("delete", "namespace", NAMESPACE, "--wait=true", "--timeout=60s")
+        run("delete", "namespace", NAMESPACE, "--wait=true", f"--timeout={HANG_S}s")
     shutil.rmtree(scratch, ignore_errors=True)
 
 
@@ -68,7 +68,7 @@ def kubectl(*args, stdin=None, namespace=NAMESPACE):
     if namespace:
         command += ["--namespace", namespace]
     return subprocess.run(
-        command + list(args), input=stdin, capture_output=True, text=True, timeout=TIMEOUT_S
+        command + list(args), input=stdin, capture_output=True, text=True, timeout=HANG_S
     )
 
 
@@ -80,7 +80,7 @@ def open_watches():
 
 def settled_watches():
     """Returns the number of open watches once those of earlier commands have closed."""
-    deadline = time.monotonic() + TIMEOUT_S
+    deadline = time.monotonic() + HANG_S
     while (count := open_watches()) > 0 and SERVER:  # a real cluster always has some
         if time.monotonic() > deadline:
             raise AssertionError(f"{count} watches stay open")
@@ -89,7 +89,7 @@ def settled_watches():
 
 def wait_for_one_more_watch(low):
     """Waits until the watch count rises above `low`, allowing for watches that close meanwhile."""
-    deadline = time.monotonic() + TIMEOUT_S
+    deadline = time.monotonic() + HANG_S
     while True:
         now = open_watches()
         if now > low:
@@ -251,12 +251,12 @@ class Objects(KubectlTest):
         waiting = subprocess.Popen(
             ["kubectl", "--kubeconfig", kubeconfig, "--cache-dir", os.path.join(scratch, "cache"),
              "-n", NAMESPACE, "wait", "cm/waited",
-             "--for=jsonpath={.data.a}=2", "--timeout=20s"],
+             "--for=jsonpath={.data.a}=2", f"--timeout={HANG_S}s"],
             stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
         wait_for_one_more_watch(before)  # kubectl has read the object and is watching
         run("patch", "cm", "waited", "--type=merge", "-p", '{"data":{"a":"2"}}')
-        out, _ = waiting.communicate(timeout=30)
+        out, _ = waiting.communicate(timeout=HANG_S)
         self.assertIn("condition met", out)
 
     def test_watch_prints_changes(self):
@@ -357,7 +357,7 @@ class Namespaces(KubectlTest):
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr, "being terminated|not found")
         if not SERVER:
-            run("wait", "--for=delete", "namespace/" + name, "--timeout=30s", namespace=None)
+            run("wait", "--for=delete", "namespace/" + name, f"--timeout={HANG_S}s", namespace=None)
 
 
 def main():

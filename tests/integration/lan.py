@@ -12,7 +12,7 @@ import ctypes
 import os
 import subprocess
 
-from cluster import wait_for
+from cluster import HANG_S, wait_for
 
 HUB = "10.200.0.254"
 OUTSIDE = "192.0.2.1"  # an address outside the nodes' subnet
@@ -73,7 +73,7 @@ def move(namespace):
 
 def sh(script, enter=()):
     done = subprocess.run([*enter, "sh", "-ec", script], capture_output=True, text=True,
-                          check=False, timeout=20)  # fmt: skip
+                          check=False, timeout=HANG_S)  # fmt: skip
     assert done.returncode == 0, f"{script}: {done.stderr}"
     return done.stdout
 
@@ -81,7 +81,7 @@ def sh(script, enter=()):
 def skip_reason():
     """Returns the reason why this kernel cannot run the tests, or ""."""
     done = subprocess.run(["unshare", "--net", "sh", "-ec", PROBE], capture_output=True, text=True,
-                          check=False, timeout=20)  # fmt: skip
+                          check=False, timeout=HANG_S)  # fmt: skip
     return f"the kernel lacks a required feature: {done.stderr.strip()}" if done.returncode else ""
 
 

@@ -20,7 +20,7 @@ import tempfile
 import unittest
 
 import lan
-from cluster import ROOT, Cluster, run_tests, wait_for
+from cluster import HANG_S, PROBE_S, ROOT, Cluster, run_tests, wait_for
 
 GROUP = "/apis/infra.tutti.dev/v1/namespaces/default"
 PROVIDER = f"{ROOT}/packaging/providers/libvirt"
@@ -114,7 +114,8 @@ class Hypervisor:
     @staticmethod
     def try_virsh(*words):
         return subprocess.run(["virsh", "--quiet", "--connect", CONFIG["uri"], *words],
-                              capture_output=True, text=True, check=False, timeout=60)  # fmt: skip
+                              capture_output=True, text=True, check=False,
+                              timeout=HANG_S)  # fmt: skip
 
     def virsh(self, *words):
         done = self.try_virsh(*words)
@@ -229,10 +230,10 @@ class Guests(unittest.TestCase):
         is_ready = any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
         return server["status"]["address"] if is_ready else ""
 
-    def page(self, address):
+    def page(self, address, timeout_s=PROBE_S):
         """Returns the guest's boot count and the content of its seed."""
         try:
-            guest = http.client.HTTPConnection(address, 22, timeout=5)
+            guest = http.client.HTTPConnection(address, 22, timeout=timeout_s)
             guest.request("GET", "/")
             starts, _, seed = guest.getresponse().read().decode().partition("\n")
         except (OSError, http.client.HTTPException):
@@ -259,7 +260,7 @@ class Guests(unittest.TestCase):
         leader.start(wait=True)
         uid = self.call("GET", "servers/web")["metadata"]["uid"]
         self.assertEqual(self.hypervisor.machines(), [uid])
-        starts, seed = self.page(address)
+        starts, seed = self.page(address, HANG_S)
         self.assertEqual(starts, 1)
         self.assertIn(KEY, seed)
         self.assertTrue(self.is_reachable(address))

@@ -4,7 +4,7 @@ import signal
 import ssl
 import subprocess
 
-from cluster import ROOT, Client, wait_for
+from cluster import HANG_S, ROOT, Client, wait_for
 
 
 def url(cluster):
@@ -67,7 +67,7 @@ class Link:
     def stop(self):
         if self.process:
             self.process.send_signal(signal.SIGTERM)
-            code = self.process.wait(10)
+            code = self.process.wait(HANG_S)
             self.process = None
             assert code == 0, f"the site agent exited with {code}: {self.log()}"
 

@@ -13,14 +13,12 @@ import statistics
 import time
 import unittest
 
-from cluster import Cluster, Settings, run_tests, wait_for
+from cluster import HANG_S, PROBE_S, TRIES, Cluster, Settings, run_tests, wait_for
 from ctl_test import Ctl, reissue
 from workload import PATH, Workload, configmap
 
-CHANGE_S = 40
 TRANSFER_S = 0.2
 TRANSFER_WRITES = 10  # on a slow disk, the limit is the duration of this many writes
-TRIES = 3  # attempts for checks that a busy host may disturb
 TRAILING = 4096  # log entries retained after a snapshot
 FILLERS = 8
 LEADS = '"msg":"leading"'
@@ -43,8 +41,8 @@ class MembershipTest(unittest.TestCase):
     def change(self, cluster, what, body, via=None):
         """Makes a membership change that must succeed, retrying if the response asks for that."""
         for _ in range(3):
-            with cluster.client(via or cluster.leader().name, timeout_s=CHANGE_S) as client:
-                path = f"/tutti/v1/cluster/{what}?timeout={CHANGE_S}s"
+            with cluster.client(via or cluster.leader().name) as client:
+                path = f"/tutti/v1/cluster/{what}?timeout={HANG_S}s"
                 response = client.call("POST", path, body)
             if response.code != 503 or "transferred leadership: retry" not in response.text:
                 break
@@ -193,7 +191,7 @@ class Removed(MembershipTest):
     def reports_removal(self, server):
         """Reports whether the server's /readyz gives its removal as the reason."""
         try:
-            with server.client(user="") as client:
+            with server.client(user="", timeout_s=PROBE_S) as client:
                 response = client.call("GET", "/readyz")
         except OSError:  # still starting
             return False
@@ -212,8 +210,8 @@ class Removed(MembershipTest):
             load.allowed = [n for n in cluster.servers if n not in ("s4", early.name)]
             self.remove(cluster, early.name)
             wait_for("the removal is reported", lambda: self.reports_removal(early))
-            self.assertEqual(early.status()["state"], "removed")
-            self.assertGreater(early.status()["removedIndex"], 1)
+            self.assertEqual(early.wait_status()["state"], "removed")
+            self.assertGreater(early.wait_status()["removedIndex"], 1)
             self.assertEqual(early.log().count("this server was removed from the cluster"), 1)
             with early.client() as client:
                 response = client.call("GET", "/api/v1/namespaces/default")
@@ -304,7 +302,7 @@ class Transfer(MembershipTest):
         """Transfers leadership. Returns False if the target did not take over in time or another
         server led meanwhile, which a very slow disk may cause but load alone must not.
         """
-        with leader.client(timeout_s=CHANGE_S) as client:
+        with leader.client() as client:
             response = client.call("POST", "/tutti/v1/cluster/transfer", {"name": target.name})
         if response.code != 200:
             self.assertEqual(response.code, 503, response.text)

@@ -19,7 +19,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 import lan  # noqa: E402
-from cluster import SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from cluster import HANG_S, READY_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 
@@ -133,8 +133,8 @@ class NetworkTest(unittest.TestCase):
         cls.apply(small)
         cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 2, cls.lan))
         for name in cls.nodes:
-            cls.ctl.ok("wait", f"node/{name}", "--for=create", "--timeout=30s")
-            cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", "--timeout=30s")
+            cls.ctl.ok("wait", f"node/{name}", "--for=create", f"--timeout={HANG_S}s")
+            cls.ctl.ok("wait", f"node/{name}", "--for=condition=Ready", f"--timeout={HANG_S}s")
         outside = ThreadingHTTPServer((lan.OUTSIDE, 80), EchoAddress)
         threading.Thread(target=outside.serve_forever, daemon=True).start()
         cls.addClassCleanup(outside.server_close)
@@ -205,9 +205,9 @@ class NetworkTest(unittest.TestCase):
 
     def test_03_host_port_routes_to_the_pod(self):
         url = f"http://{self.nodes['n1'].address}:8080/"
-        with urllib.request.urlopen(url, timeout=10) as answer:
+        with urllib.request.urlopen(url, timeout=HANG_S) as answer:
             self.assertEqual(answer.read(), b"web\n")
-        own = lan.sh("curl -s -m 10 http://127.0.0.1:8080/", self.nodes["n1"].enter)
+        own = lan.sh("curl -s http://127.0.0.1:8080/", self.nodes["n1"].enter)
         self.assertEqual(own, "web\n", "programs of the node reach it by loopback, too")
         self.assertEqual(self.fetch("web", f"{self.nodes['n1'].address}:8080"), "web")
 
@@ -366,7 +366,7 @@ class NetworkTest(unittest.TestCase):
             script = f"import sys; sys.path.insert(0, '{HERE}'); import network_test as t;" \
                      "print(t.ask_over_tcp('10.96.0.10', 'elsewhere.example'))"  # fmt: skip
             output = subprocess.check_output(
-                [*self.nodes["n1"].enter, sys.executable, "-c", script], text=True, timeout=20)
+                [*self.nodes["n1"].enter, sys.executable, "-c", script], text=True, timeout=HANG_S)
             self.assertIn(NameServer.ANSWER, output)
 
     # ---- policies ----
@@ -376,14 +376,15 @@ class NetworkTest(unittest.TestCase):
         return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
                 "metadata": {"name": name}, "spec": spec}  # fmt: skip
 
-    def reaches(self, name, address):
-        fetch = f"timeout 1 wget -q -O /dev/null http://{address}/ && echo yes || true"
+    def reaches(self, name, address, timeout_s=1):
+        """Reports whether a pod can fetch a page. A blocked connection takes `timeout_s`."""
+        fetch = f"timeout {timeout_s} wget -q -O /dev/null http://{address}/ && echo yes || true"
         return self.inside(name, "sh", "-c", fetch) == "yes\n"
 
     def test_16_policy_admits_only_selected_peers_and_the_node(self):
         web = self.wait_ready("web")["status"]["podIP"]
         self.wait_ready("client")
-        self.assertTrue(self.reaches("client", web))
+        self.assertTrue(self.reaches("client", web, READY_S))
         request = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
         self.inside("client", "sh", "-c", f"({request}) | nc {web} 80 >/tmp/answer 2>&1 &")
         wait_for("a connection is open", lambda: f"{web}:80" in self.inside(
@@ -439,7 +440,7 @@ class NetworkTest(unittest.TestCase):
         self.ctl.ok("delete", "networkpolicies/friends", "networkpolicies/jail")
         web = self.get(f"{PODS}/web")["status"]["podIP"]
         wait_for("all is open again", lambda: self.reaches("client", web), 10, 0.1)
-        self.assertTrue(self.reaches("jail", lan.OUTSIDE))
+        self.assertTrue(self.reaches("jail", lan.OUTSIDE, READY_S))
         self.delete("jail", "friend")
 
     def test_18_containers_get_service_environment_variables(self):

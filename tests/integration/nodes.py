@@ -16,7 +16,7 @@ import subprocess
 import tempfile
 import time
 
-from cluster import ROOT, free_ports, wait_for
+from cluster import HANG_S, ROOT, free_ports, wait_for
 from lan import LIBC, sh
 
 PROGRAMS = ("containerd", "ctr", "runc", "umoci", "gcc", "busybox", "setpriv", "unshare")
@@ -62,7 +62,7 @@ def skip_reason():
         )
         done = subprocess.run(
             ["unshare", "--mount", "--pid", "--ipc", "--uts", "--net", "--fork", "sh", "-c", mount],
-            capture_output=True, text=True, check=False, timeout=10,
+            capture_output=True, text=True, check=False, timeout=HANG_S,
         )  # fmt: skip
     if done.returncode != 0:
         return f"the kernel lacks namespaces or overlay file systems: {done.stderr.strip()}"
@@ -131,13 +131,13 @@ class Agent:
 
     def kill(self):
         self.process.kill()
-        self.process.wait(10)
+        self.process.wait(HANG_S)
         self.process = None
 
     def stop(self):
         """Stops the agent gracefully and returns its exit code."""
         self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(10)
+        code = self.process.wait(HANG_S)
         self.process = None
         return code
 
@@ -171,7 +171,7 @@ class Node:
 
     def start_containerd(self, starter=None):
         starter = starter or self.begin_containerd()
-        out, _ = starter.communicate(timeout=60)
+        out, _ = starter.communicate(timeout=HANG_S)
         assert starter.returncode == 0 and out.strip() == self.socket, out
 
     def containerd_pid(self):
@@ -194,7 +194,7 @@ class Node:
     def ctr(self, *args):
         done = subprocess.run(
             ["ctr", "-a", self.socket, "-n", "k8s.io", *args],
-            capture_output=True, text=True, check=True, timeout=20,
+            capture_output=True, text=True, check=True, timeout=HANG_S,
         )  # fmt: skip
         return done.stdout
 
@@ -252,7 +252,7 @@ class Nodes(dict):
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
         )  # fmt: skip
         if not os.path.exists(f"{ROOT}/build/images/sys.tar"):
-            subprocess.run(["bash", "-c", IMAGE, "-", ROOT], check=True, timeout=60)
+            subprocess.run(["bash", "-c", IMAGE, "-", ROOT], check=True, timeout=HANG_S)
         for i in range(self.count):
             name = f"n{i + 1}"
             self[name] = Node(self.cluster, name, self.lan and self.lan.add(name))

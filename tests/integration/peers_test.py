@@ -18,7 +18,7 @@ import sys
 import time
 import unittest
 
-from cluster import Cluster, Settings, run_tests, wait_for
+from cluster import HANG_S, Cluster, Settings, run_tests, wait_for
 from ctl_test import reissue
 from workload import PATH, configmap
 
@@ -65,7 +65,7 @@ class Peer:
     """A connection to a server's peer port. `hello_reply` is the reply's frame type, or None."""
 
     def __init__(self, cluster, certificate, member_id, server):
-        status = server.status()
+        status = server.wait_status()
         self.cluster_id = status["clusterId"].encode()
         context = ssl.create_default_context(cafile=f"{cluster.pki}/ca.crt")
         context.check_hostname = False
@@ -74,7 +74,7 @@ class Peer:
         hello = struct.pack("<IQQQQBB", VERSION, member_id, status["selfId"], 4711, 0, 0,
                             len(self.cluster_id)) + self.cluster_id  # fmt: skip
         self.hello_reply = None
-        plain = socket.create_connection(("127.0.0.1", server.peer_port), timeout=10)
+        plain = socket.create_connection(("127.0.0.1", server.peer_port), timeout=HANG_S)
         self.socket = context.wrap_socket(plain, do_handshake_on_connect=False)
         try:
             self.socket.do_handshake()
@@ -134,7 +134,7 @@ class PeersTest(unittest.TestCase):
         self.cluster.start()
 
     def change(self, what, name, **more):
-        with self.cluster.leader().client(timeout_s=40) as client:
+        with self.cluster.leader().client() as client:
             response = client.call("POST", f"/tutti/v1/cluster/{what}", {"name": name, **more})
         return response
 
@@ -157,7 +157,7 @@ class PeersTest(unittest.TestCase):
     def assert_ignored(self, certificate, member_id, replies=(None,)):
         """Asserts that every server rejects the peer and that its messages have no effect."""
         leader = self.cluster.leader()
-        term = leader.status()["term"]
+        term = leader.wait_status()["term"]
         victim = next(s for s in self.cluster.running() if s is not leader)
         for server in self.cluster.running():
             with Peer(self.cluster, certificate, member_id, server) as peer:
@@ -170,7 +170,7 @@ class PeersTest(unittest.TestCase):
             response = client.call("POST", PATH, item)
         self.assertEqual(response.code, 201, response.text)
         self.assertFalse(self.exists("forged"))
-        self.assertLess(leader.status()["term"], FAR_TERM)
+        self.assertLess(leader.wait_status()["term"], FAR_TERM)
         self.assertNotEqual(self.id_of(victim.name), 0)
 
 
@@ -189,7 +189,7 @@ class NonMembers(PeersTest):
         non_voter = self.certificate("server", "s4")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
         leader = self.cluster.leader()
-        term = leader.status()["term"]
+        term = leader.wait_status()["term"]
         with Peer(self.cluster, non_voter, self.id_of("s4"), leader) as peer:
             self.assertEqual(peer.hello_reply, ACCEPT)
             peer.forward(term, "forwarded")
@@ -199,7 +199,7 @@ class NonMembers(PeersTest):
             peer.send_message(READ_INDEX, (1, 1), beside=FALSE_WATERMARK)
             peer.forward(term, "last")
             wait_for("its last transaction", lambda: self.exists("last"))
-        self.assertEqual(leader.status()["term"], term)
+        self.assertEqual(leader.wait_status()["term"], term)
 
     def test_removed_member_is_ignored_and_revoked(self):
         non_voter = self.certificate("server", "s4")
@@ -237,21 +237,22 @@ class NonMembers(PeersTest):
         self.assertEqual(attacker.stdout.readline(), "first hit\n")
 
     def test_restarted_member_connects_during_a_flood(self):
-        other, restarted = [s for s in self.cluster.first if s is not self.cluster.leader()]
+        leader = self.cluster.leader()
+        other, restarted = [s for s in self.cluster.first if s is not leader]
         restarted.kill()
         for server in self.cluster.running():
             self.flood(server)
         restarted.start(wait=True)
         self.flood(restarted)
         other.kill()  # the restarted member is now needed for a quorum
-        with restarted.client(timeout_s=30) as client:
+        with restarted.client() as client:
             wait_for("a write", lambda: client.call("POST", PATH, configmap(
                 f"x-{self.rng.randrange(1 << 32)}", "1")).code == 201)  # fmt: skip
 
     def test_unreachable_peer_addresses_are_rejected(self):
         for address in ("nonsense", "10.0.0.4", "10.0.0.4:0", "0.0.0.0:7443", "https://s4:7443"):
             for server in self.cluster.running():
-                with server.client(timeout_s=40) as client:
+                with server.client() as client:
                     response = client.call("POST", "/tutti/v1/cluster/members",
                                          {"name": "s4", "peerAddress": address})  # fmt: skip
                 self.assertEqual(response.code, 400, response.text)
@@ -303,7 +304,7 @@ class Offline(PeersTest):
         self.assert_writes(away)
 
     def assert_writes(self, server):
-        with server.client(timeout_s=30) as client:
+        with server.client() as client:
             wait_for("a write", lambda: client.call("POST", PATH, configmap(
                 f"x-{self.rng.randrange(1 << 32)}", "1")).code == 201)  # fmt: skip
 

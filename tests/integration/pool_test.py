@@ -490,7 +490,7 @@ class Pools(unittest.TestCase):
         self.patch(f"{POOLS}/web", spec={"replicas": 1})
         reach("one gets no new requests", lambda: "MAINT" in self.balanced().values())
         succeeded = self.load_client.succeeded
-        reach("the other answers them", lambda: self.load_client.succeeded > succeeded + 100)
+        wait_for("the other answers them", lambda: self.load_client.succeeded > succeeded + 100)
         leaving = [one["message"] for one in self.members().values() if one["step"] == "Leaving"]
         self.assertEqual(leaving, ["draining connections"])
         unblock()

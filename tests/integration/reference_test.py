@@ -6,7 +6,7 @@ import sys
 import tempfile
 import unittest
 
-from cluster import ROOT, programs
+from cluster import HANG_S, ROOT, programs
 
 LINES = {
     "tuttictl clust": "cluster",
@@ -42,7 +42,7 @@ class ReferenceTest(unittest.TestCase):
             self.skipTest(f"{shell[0]} is not installed")
         for line, word in LINES.items():
             done = subprocess.run([*shell, self.dir.name, line], capture_output=True, text=True,
-                                  check=True, timeout=30)  # fmt: skip
+                                  check=True, timeout=HANG_S)  # fmt: skip
             self.assertEqual((done.stdout.split(), done.stderr), ([word], ""), line)
 
     def test_markdown_describes_kinds_and_commands(self):
@@ -74,7 +74,7 @@ class ReferenceTest(unittest.TestCase):
         for page, text in (("man1/tuttictl.1", "cluster backup"), ("man8/tuttid.8", "--data-dir")):
             path = f"{self.dir.name}/man/{page}"
             done = subprocess.run(["man", "--warnings", "--local-file", path], capture_output=True,
-                                  text=True, check=True, timeout=30)  # fmt: skip
+                                  text=True, check=True, timeout=HANG_S)  # fmt: skip
             self.assertIn(text, done.stdout)
             self.assertEqual(done.stderr, "")
 

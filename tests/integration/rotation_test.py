@@ -15,7 +15,7 @@ import threading
 import time
 import unittest
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, run_tests, wait_for
 from workload import PATH, configmap
 
 LIFE_S = 12  # renewed with a third left, which must exceed any pause of a busy host
@@ -26,7 +26,7 @@ LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 
 def openssl(*args):
-    done = subprocess.run(["openssl", *args], capture_output=True, timeout=30, check=False)
+    done = subprocess.run(["openssl", *args], capture_output=True, timeout=HANG_S, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"openssl {args}: {done.stderr.decode()}")
     return done.stdout.decode()
@@ -122,7 +122,7 @@ class Follower(Actor):
     def __init__(self, *args):
         super().__init__(*args)
         self.numbers = {}
-        self.connection = self.server.client(timeout_s=60).open()
+        self.connection = self.server.client().open()
 
     def run(self):
         self.connection.request("GET", f"{PATH}?watch=1&allowWatchBookmarks=1")
@@ -173,7 +173,7 @@ class User(Actor):
     def watch(self, context, ends):
         try:
             connection = http.client.HTTPSConnection(
-                "127.0.0.1", self.server.api_port, context=context, timeout=30
+                "127.0.0.1", self.server.api_port, context=context, timeout=HANG_S
             )
             connection.request("GET", f"{PATH}?watch=1&allowWatchBookmarks=1")
             response = connection.getresponse()
@@ -223,7 +223,7 @@ class Rotation(unittest.TestCase):
                 self.follow(cluster)
             finally:
                 self.agent.terminate()
-                self.agent.wait(30)
+                self.agent.wait(HANG_S)
 
     def follow(self, cluster):
         followers = [Follower(cluster, name) for name in cluster.servers]

@@ -21,7 +21,7 @@ import tempfile
 import threading
 import unittest
 
-from cluster import ROOT, Cluster, Settings, free_ports, run_tests, wait_for
+from cluster import HANG_S, ROOT, Cluster, Settings, free_ports, run_tests, wait_for
 
 PATH = "/apis/infra.tutti.dev/v1/namespaces/default/servers"
 POOLS = "/apis/infra.tutti.dev/v1/namespaces/default/serverpools"
@@ -330,7 +330,7 @@ class HealthChecks(ServerTest):
         (port,) = free_ports(1)
         with socket.create_server(("127.0.0.1", port)) as listener:
             first = self.serves(self.pool(port=port))
-            listener.settimeout(10)
+            listener.settimeout(HANG_S)
             with listener.accept()[0] as probe:
                 self.assertEqual(probe.recv(1), b"", "it hangs up without a word")
         self.assertIn("refused", self.fails(first))
@@ -399,9 +399,9 @@ class Software(ServerTest):
 class RealMachines(ServerTest):
     def check_firewall(self, address):
         """Checks that a rule for other sources blocks the test at once, until it is deleted."""
-        def can_connect(*place):
+        def can_connect(*place, timeout_s=0.3):
             with socket.socket(socket.AF_INET6 if place else socket.AF_INET) as caller:
-                caller.settimeout(0.3)
+                caller.settimeout(timeout_s)
                 return caller.connect_ex(place or (address, 22)) == 0
 
         rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",
@@ -410,7 +410,7 @@ class RealMachines(ServerTest):
         rules = PATH.replace("servers", "firewallrules")
         self.call("POST", rules, rule, (201,))
         wait_for("it is enforced", lambda: self.reason("login", rules) == "Enforced", 10)
-        self.assertTrue(can_connect())
+        self.assertTrue(can_connect(timeout_s=HANG_S))
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["192.0.2.7"]
         self.call("PUT", f"{rules}/login", rule)
@@ -462,7 +462,7 @@ class RealMachines(ServerTest):
         address = self.get(manifest)["status"]["address"]
         ssh = ["ssh", "-i", key, "-o", "StrictHostKeyChecking=no", "-o", "LogLevel=ERROR",
                "-o", "UserKnownHostsFile=/dev/null", f"root@{address}", "hostname"]  # fmt: skip
-        printed = subprocess.run(ssh, capture_output=True, text=True, timeout=60, check=True)
+        printed = subprocess.run(ssh, capture_output=True, text=True, timeout=HANG_S, check=True)
         self.assertEqual(printed.stdout, "web\n")
         self.assertNotIn(mac_addresses("tutti-netns")[0], mac_addresses("master", "tutti-netns"),
                          "the bridge would change its address when this server goes")  # fmt: skip

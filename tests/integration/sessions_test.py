@@ -19,7 +19,9 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import SKIP, Cluster, free_ports, run_tests, wait_for  # noqa: E402
+from cluster import (  # noqa: E402
+    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, run_tests, wait_for,
+)  # fmt: skip
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 from sites_test import SITES, Link  # noqa: E402
@@ -77,10 +79,10 @@ class SessionsTest(unittest.TestCase):
         cls.cluster.issue("user", "eve")
         cls.eve = Ctl(cls.cluster, list(cls.cluster.servers.values()), "eve")
         cls.port, cls.local_port = free_ports(2)
-        cls.ctl.ok("wait", "node/n1", "--for=create", "--timeout=30s")
-        cls.ctl.ok("wait", "node/n1", "--for=condition=Ready", "--timeout=30s")
+        cls.ctl.ok("wait", "node/n1", "--for=create", f"--timeout={HANG_S}s")
+        cls.ctl.ok("wait", "node/n1", "--for=condition=Ready", f"--timeout={HANG_S}s")
         cls.apply(pod(cls.port), service(cls.port), ROLE, BINDING)
-        cls.ctl.ok("wait", "pod/shell", "--for=condition=Ready", "--timeout=30s")
+        cls.ctl.ok("wait", "pod/shell", "--for=condition=Ready", f"--timeout={HANG_S}s")
 
     def run(self, result=None):
         failed = len(result.failures) + len(result.errors)
@@ -99,7 +101,7 @@ class SessionsTest(unittest.TestCase):
 
     def kubectl(self, *args, stdin=None, ctl=None):
         return subprocess.run(self.command(*args, ctl=ctl), input=stdin, capture_output=True,
-                              timeout=30, check=False)  # fmt: skip
+                              timeout=HANG_S, check=False)  # fmt: skip
 
     def fetch(self, port):
         with socket.create_connection(("127.0.0.1", port), 10) as connection:
@@ -141,7 +143,7 @@ class SessionsTest(unittest.TestCase):
         except OSError:
             pass  # the terminal was closed
         os.close(master)
-        self.assertEqual(process.wait(20), 3, output)
+        self.assertEqual(process.wait(HANG_S), 3, output)
         self.assertIn(b"/dev/pts/", output)
 
     def test_attach_reaches_the_containers_own_process(self):
@@ -168,7 +170,7 @@ class SessionsTest(unittest.TestCase):
             done = self.kubectl("replace", "--raw", path + sub, "-f", "-",
                                 stdin=json.dumps(without).encode())  # fmt: skip
             self.assertIn(b"orbidden", done.stderr)
-        self.ctl.ok("wait", "pod/shell", "--for=condition=Ready", "--timeout=10s")
+        self.ctl.ok("wait", "pod/shell", "--for=condition=Ready", f"--timeout={HANG_S}s")
         self.assertEqual(self.kubectl("label", "pod", "shell", "a=b").returncode, 0)
         process = subprocess.Popen(
             self.command(*words, "-c", "asker", "-i", "--", "sh", "-c",
@@ -212,7 +214,7 @@ class SessionsTest(unittest.TestCase):
             file.seek(0)
             done = subprocess.run(
                 [self.ctl.program, "--kubeconfig", self.ctl.kubeconfig, "exec", "-i", "shell",
-                 "-c", "main", "--", "wc", "-c"], stdin=file, capture_output=True, timeout=30,
+                 "-c", "main", "--", "wc", "-c"], stdin=file, capture_output=True, timeout=HANG_S,
                 check=True)  # fmt: skip
         self.assertEqual(int(done.stdout), BIG)
         self.assertIn("no-such-program",
@@ -283,7 +285,7 @@ class SessionsTest(unittest.TestCase):
         for _ in range(3):
             self.assertEqual(self.fetch(port), b"hello\n")
         process.send_signal(signal.SIGINT)
-        process.communicate(timeout=10)
+        process.communicate(timeout=HANG_S)
         self.assertEqual(process.returncode, 0)
 
     def test_pods_and_services_are_proxied(self):
@@ -342,7 +344,7 @@ class SessionsTest(unittest.TestCase):
         self.assertEqual(process.stdout.readline(), b"in\n")
         self.apply(ROLE)
         began = time.monotonic()
-        process.communicate(timeout=20)  # the command itself runs much longer
+        process.communicate(timeout=10 * SLOWDOWN_MAX)  # the command itself runs much longer
         print(f"cut {time.monotonic() - began:.2f} s after the right ended", flush=True)
 
     def test_sessions_through_a_site(self):

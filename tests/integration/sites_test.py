@@ -15,7 +15,7 @@ import signal
 import subprocess
 import unittest
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, run_tests, wait_for
 from link import FakeLink, Link, url
 from rotation_test import openssl, shorten
 
@@ -144,7 +144,7 @@ class Sites(unittest.TestCase):
             self.hub.ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
         if shutil.which("kubectl"):
             command = ["kubectl", "--kubeconfig", kubeconfig, "get", "cm", "of-the-shop"]
-            done = subprocess.run(command, capture_output=True, text=True, timeout=20)
+            done = subprocess.run(command, capture_output=True, text=True, timeout=HANG_S)
             self.assertRegex(done.stdout, r"(?m)^of-the-shop ", done.stderr)
 
         self.link.process.send_signal(signal.SIGSTOP)
@@ -161,7 +161,7 @@ class Sites(unittest.TestCase):
             self.hub.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
         done = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "-n", "ours", *words],
                               input=json.dumps(manifest) if manifest else None, text=True,
-                              capture_output=True, timeout=60)  # fmt: skip
+                              capture_output=True, timeout=HANG_S)  # fmt: skip
         return done.returncode, done.stdout + done.stderr
 
     @unittest.skipUnless(shutil.which("kubectl"), "needs kubectl")

@@ -13,7 +13,7 @@ import random
 import subprocess
 import unittest
 
-from cluster import Cluster, Settings, run_tests, wait_for
+from cluster import HANG_S, Cluster, Settings, run_tests, wait_for
 
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -66,7 +66,7 @@ class Stacks(unittest.TestCase):
 
         def done():
             try:
-                with self.cluster.client(user=user, timeout_s=15) as client:
+                with self.cluster.client(user=user) as client:
                     response = client.call(method, path, body)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed
@@ -167,7 +167,8 @@ class Stacks(unittest.TestCase):
     def ctl(self, *args, code=0):
         """Runs tuttictl and returns its standard output and standard error."""
         done = subprocess.run(
-            [f"{self.cluster.build}/tuttictl", *args], capture_output=True, text=True, timeout=60,
+            [f"{self.cluster.build}/tuttictl", *args], capture_output=True, text=True,
+            timeout=HANG_S,
             env=dict(os.environ, KUBECONFIG=f"{self.cluster.dir}/admin.kubeconfig"),
         )  # fmt: skip
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)

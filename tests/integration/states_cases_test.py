@@ -260,7 +260,7 @@ def main():
         cluster.ctl("apply", "-f", f"{cluster.dir}/a.yaml")
         printed = cluster.ctl("access-key", "create", "player")
         key = [line.partition("=")[2] for line in printed.splitlines()]
-        client = Client(port, cluster.context("admin"), timeout_s=20)
+        client = Client(port, cluster.context("admin"))
         log = f"{cluster.servers['s1'].data_dir}/executions.log"
         player = Player(States(client, *key), log)
         for number, line in enumerate(scripts()):
@@ -274,7 +274,7 @@ def main():
                 bad += 1
                 print(script["name"], *lines[:6], sep="\n    ")
         client.close()
-    print(f"{good} as recorded, {bad} different, {out} left out")
+    print(f"{good} matched, {bad} differed, {out} skipped")
     sys.exit(1 if bad else 0)
 
 

@@ -95,7 +95,7 @@ class StatesCase(unittest.TestCase):
 
     @classmethod
     def client(cls, key_id, secret):
-        client = Client(cls.port, cls.cluster.context(""), timeout_s=70)
+        client = Client(cls.port, cls.cluster.context(""))
         cls.addClassCleanup(client.close)
         return States(client, key_id, secret)
 

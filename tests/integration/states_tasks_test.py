@@ -4,6 +4,7 @@ import json
 import threading
 import unittest
 
+from cluster import HANG_S
 from states_server import BINDING, PASS, ROLE, StatesCase, task
 
 
@@ -251,7 +252,7 @@ class StatesTasksTest(StatesCase):
         polled = self.states.good("GetActivityTask", activityArn=activity)
         self.assertEqual(polled["input"], '{"box":7}')
         self.states.good("SendTaskSuccess", taskToken=polled["taskToken"], output='"packed"')
-        test.join(10)
+        test.join(HANG_S)
         self.assertEqual((found[0]["status"], found[0]["output"]), ("SUCCEEDED", '"packed"'))
 
     def test_teststate_needs_permission_to_write_the_state_machine(self):

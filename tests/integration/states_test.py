@@ -9,7 +9,7 @@ import threading
 import time
 import unittest
 
-from cluster import wait_for
+from cluster import HANG_S, SLOWDOWN_MAX, wait_for
 from finished_test import anonymous_bytes
 from states_server import BINDING, PASS, ROLE, StatesCase, task
 
@@ -236,7 +236,7 @@ class StatesTest(StatesCase):
         )
         worker.start()  # before any task exists
         started = self.states.good("StartExecution", stateMachineArn=arn, input='{"box": 7}')
-        worker.join(10)
+        worker.join(10 * SLOWDOWN_MAX)  # less than the 60 s of a long poll
         self.assertEqual(polled[0]["input"], '{"box":7}')
         token = polled[0]["taskToken"]
         self.states.good("SendTaskHeartbeat", taskToken=token)
@@ -291,7 +291,7 @@ class StatesTest(StatesCase):
         worker.start()
         self.cluster.ctl("delete", "secret", "leaver-key")
         self.states.good("StartExecution", stateMachineArn=arn)
-        worker.join(10)
+        worker.join(10 * SLOWDOWN_MAX)  # less than the 60 s of a long poll
         self.assertEqual(errors, ["UnrecognizedClientException"])
 
     def test_an_express_execution_is_waited_for(self):
@@ -416,7 +416,7 @@ class StatesTest(StatesCase):
                 env=environment,
                 capture_output=True,
                 text=True,
-                timeout=60,
+                timeout=HANG_S,
                 check=False,
             )
             self.assertEqual(done.returncode, 0, done.stderr)

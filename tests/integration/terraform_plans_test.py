@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import wait_for
+from cluster import HANG_S, wait_for
 from terraform import ProvidersTest, run, tool
 
 
@@ -77,7 +77,7 @@ class Plans(ProvidersTest):
         environment = dict(os.environ, TF_CLI_CONFIG_FILE=f"{self.theirs}/mirror/rc",
                            CHECKPOINT_DISABLE="1", TF_IN_AUTOMATION="1")  # fmt: skip
         done = subprocess.run(["terraform", *words, "-no-color", "-input=false"], cwd=self.theirs,
-                              env=environment, capture_output=True, text=True, timeout=120,
+                              env=environment, capture_output=True, text=True, timeout=HANG_S,
                               check=False)  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 

@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import unittest
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, run_tests, wait_for
 
 BACKEND = "/tutti/v1/terraform/state"
 OBJECTS = "/apis/infra.tutti.dev/v1/namespaces/default/terraformstates"
@@ -40,7 +40,7 @@ class Terraform(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster())
 
     def call(self, method, path, body=None, user="admin", headers=None):
-        with self.cluster.client(user=user, timeout_s=15) as client:
+        with self.cluster.client(user=user) as client:
             return client.call(method, path, body, headers)
 
     def expect(self, code, method, path, body=None, user="admin"):
@@ -67,7 +67,7 @@ class Terraform(unittest.TestCase):
         )  # fmt: skip
         done = subprocess.run(["bash", "-c", script, os.path.basename(directory), *args],
                               cwd=directory, env=environment, capture_output=True, text=True,
-                              timeout=120)  # fmt: skip
+                              timeout=HANG_S)  # fmt: skip
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
@@ -129,7 +129,7 @@ class Terraform(unittest.TestCase):
         out = f"{self.cluster.dir}/taken.yaml"
         environment = dict(os.environ, KUBECONFIG=f"{self.cluster.dir}/admin.kubeconfig")
         done = subprocess.run([f"{self.cluster.build}/tuttictl", "import", path, "-o", out],
-                              env=environment, capture_output=True, text=True, timeout=30,
+                              env=environment, capture_output=True, text=True, timeout=HANG_S,
                               check=True)  # fmt: skip
         self.assertIn("1 of 3 resources can be imported", done.stderr)
         self.assertIn("kubernetes_config_map.elsewhere: it belongs to another", done.stderr)

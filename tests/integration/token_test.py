@@ -12,6 +12,7 @@ import sys
 import unittest
 
 from api_server import Server
+from cluster import HANG_S
 
 SERVER = None
 NS = "/api/v1/namespaces/default"
@@ -314,7 +315,7 @@ class Kubectl(unittest.TestCase):
         """Runs kubectl with the administrator's kubeconfig."""
         return subprocess.run(
             ["kubectl", "--cache-dir", server.path("cache"), *args],
-            capture_output=True, text=True, timeout=60,
+            capture_output=True, text=True, timeout=HANG_S,
             env=dict(os.environ, KUBECONFIG=server.path("admin.kubeconfig")),
         )
 

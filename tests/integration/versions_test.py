@@ -53,7 +53,7 @@ class VersionsTest(unittest.TestCase):
         self.connect(next(iter(self.cluster.servers)))
 
     def connect(self, name):
-        client = Client(self.ports[name], self.cluster.context(""), timeout_s=20)
+        client = Client(self.ports[name], self.cluster.context(""))
         self.addCleanup(client.close)
         self.states = States(client, *self.key)
 

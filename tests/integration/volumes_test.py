@@ -10,7 +10,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 
@@ -56,8 +56,8 @@ class VolumesTest(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(count=1))
         cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 1))
         cls.ctl = Ctl(cls.cluster, list(cls.cluster.servers.values()))
-        cls.ctl.ok("wait", "node/n1", "--for=create", "--timeout=30s")
-        cls.ctl.ok("wait", "node/n1", "--for=condition=Ready", "--timeout=30s")
+        cls.ctl.ok("wait", "node/n1", "--for=create", f"--timeout={HANG_S}s")
+        cls.ctl.ok("wait", "node/n1", "--for=condition=Ready", f"--timeout={HANG_S}s")
 
     def run(self, result=None):
         failed = len(result.failures) + len(result.errors)
@@ -82,7 +82,7 @@ class VolumesTest(unittest.TestCase):
         self.ctl.ok("delete", "pod/notes-0")
         wait_for("the second start", lambda: starts() == 2, 20)
         self.ctl.ok("delete", "statefulset/notes")
-        self.ctl.ok("wait", "pod/notes-0", "--for=delete", "--timeout=20s")
+        self.ctl.ok("wait", "pod/notes-0", "--for=delete", f"--timeout={HANG_S}s")
         self.assertEqual(starts(), 2)
         self.ctl.ok("delete", "pvc/notes-notes-0")
         wait_for("the end of the directory", lambda: not self.directories(), 10)

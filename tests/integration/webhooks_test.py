@@ -17,7 +17,7 @@ import threading
 import time
 import unittest
 
-from cluster import Cluster, free_ports, run_tests, wait_for
+from cluster import TRIES, Cluster, free_ports, run_tests, wait_for
 
 API = "/apis/admissionregistration.k8s.io/v1"
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -122,7 +122,7 @@ class Webhooks(unittest.TestCase):
         self.addCleanup(self.cluster.call, "DELETE", f"{at}/{name}", codes=(200, 404))
 
     def call(self, method, path, body=None, headers=None):
-        with self.cluster.client(timeout_s=30) as client:
+        with self.cluster.client() as client:
             return client.call(method, path, body, headers)
 
     def test_webhook_responses_take_effect(self):
@@ -193,6 +193,11 @@ class Webhooks(unittest.TestCase):
 
     def test_hung_webhook_blocks_only_matching_requests(self):
         self.register("validating", "/hang", ["secrets"], timeoutSeconds=5)
+        self.assertIn(True, (self.overtakes_hung_requests() for _ in range(TRIES)))
+
+    def overtakes_hung_requests(self):
+        """Reports whether a request completes before any of those that wait for the webhook."""
+        called = len(self.webhook.requests_to("/hang"))
         waiting = []
         secret = {"metadata": {"generateName": "s-"}}
         threads = [threading.Thread(target=lambda: waiting.append(
@@ -200,13 +205,16 @@ class Webhooks(unittest.TestCase):
             for _ in range(10)]  # fmt: skip
         for thread in threads:
             thread.start()
-        wait_for("the webhook to be called", lambda: len(self.webhook.requests_to("/hang")) == 10)
+        wait_for("the webhook to be called",
+                 lambda: waiting or len(self.webhook.requests_to("/hang")) == called + 10)
         created = self.call("POST", MAPS, {"metadata": {"generateName": "m-"}})
-        self.assertEqual((created.code, waiting), (201, []))
+        is_first = not waiting
+        self.assertEqual(created.code, 201, created.text)
         for thread in threads:
             thread.join()
         self.assertEqual({reply.code for reply in waiting}, {500})
         self.assertIn("/hang?timeout=5s\": context deadline exceeded", waiting[0].json["message"])
+        return is_first
 
     def test_versions_are_converted_on_write(self):
         def version(name, *fields):

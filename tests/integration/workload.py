@@ -19,13 +19,12 @@ import time
 
 import lincheck
 import watchcheck
-from cluster import Unknown, wait_for
+from cluster import HANG_S, PROBE_S, Unknown, wait_for
 from lincheck import Op, Violation
 from watchcheck import Event
 
 PATH = "/api/v1/namespaces/default/configmaps"
 WATCH_IDLE_S = 3  # bookmarks arrive every second, so a stream idle for this long is abandoned
-HANG_S = 30  # timeout for the final requests, which must succeed
 
 
 def configmap(name, value, revision=None):
@@ -242,7 +241,7 @@ class Workload:
 
         def read():
             try:
-                with self.cluster.client() as client:
+                with self.cluster.client(timeout_s=PROBE_S) as client:
                     return client.try_call("GET", f"{PATH}?limit=1").revision
             except Unknown:
                 return 0
@@ -260,7 +259,7 @@ class Workload:
         """Stops the clients. The watchers continue until verify() has seen them catch up."""
         self.ended.set()
         for thread in self.clients:
-            thread.join(self.timeout_s + 30)
+            thread.join(self.timeout_s + HANG_S)
             assert not thread.is_alive(), f"{thread.name} hangs"
 
     def final_history(self, server, revision):
@@ -330,7 +329,7 @@ class Workload:
         )
 
     def check_final_list(self, server, objects):
-        with self.cluster.client(server, timeout_s=HANG_S) as client:
+        with self.cluster.client(server) as client:
             items = client.call("GET", f"{PATH}?labelSelector=of%3Dload").json["items"]
         listed = {i["metadata"]["name"]: i["data"]["v"] for i in items}
         if listed != objects:
