@@ -41,13 +41,13 @@ class SiteAgent:
         directory, server = self.cluster.dir, f"https://{hub.endpoints['s1']}"
         token = self.tool(hub, "site", "invite", self.name)
         self.tool(hub, "site", "join", "--server", server, "--name", self.name, "--out",
-                  f"{directory}/home", text=token)  # fmt: skip
+                  f"{directory}/hub", text=token)  # fmt: skip
         self.tool(hub, "pki", "issue", "--dir", f"{directory}/pki", "user", "site")
         self.tool(self.cluster, "apply", "-f", f"{ROOT}/docs/examples/sites/rbac.yaml")
         with open(f"{directory}/link.log", "wb") as log:
             self.process = subprocess.Popen(
                 [f"{ROOT}/build/tuttid", "site", "--name", self.name, "--hub", server,
-                 "--hub-pki", f"{directory}/home", "--server",
+                 "--hub-pki", f"{directory}/hub", "--server",
                  f"https://{self.cluster.endpoints['s1']}", "--pki", f"{directory}/pki"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             )  # fmt: skip
@@ -237,7 +237,7 @@ def main():
         parser.error("--sites: 1 to 49")
     results = Results("sites")
     with work_dir() as work, contextlib.ExitStack() as stack:
-        hub = stack.enter_context(Tutti(f"{work}/home", arguments.base_port, 1))
+        hub = stack.enter_context(Tutti(f"{work}/hub", arguments.base_port, 1))
         hub.start()
         agents = []
         for i in range(arguments.sites):

@@ -123,7 +123,7 @@ void sim_check_applied(struct sim_server *server)
         applied->state = tt_store_hash(server->core.store); /* first server to apply it */
     }
     server->state = applied->state;
-    check_state(server, "than others");
+    check_state(server, "than the other servers");
 }
 
 void sim_check_apply(struct sim_server *server, uint64_t index, uint32_t position,
@@ -131,7 +131,7 @@ void sim_check_apply(struct sim_server *server, uint64_t index, uint32_t positio
 {
     struct sim *sim = server->sim;
     uint64_t sequence = tt_node_store_sequence(index, position);
-    check_state(server, "than it left");
+    check_state(server, "than previously recorded");
     server->rolling = hash_bytes(mix(server->rolling, sequence), command);
     if (server->applied_position == sim->applied_count) {
         if (sim->applied_count == sim->applied_cap) {

@@ -87,7 +87,7 @@ static inline bool world_step(struct world *world, size_t i)
         return true;
     }
     if (r != 0 && r != TT_EBUSY) {
-        fail_msg("%s reconciles %.*s: %s", world->controllers[i]->name, TT_STR_ARG(key),
+        fail_msg("%s failed to reconcile %.*s: %s", world->controllers[i]->name, TT_STR_ARG(key),
                  tt_err_cause(&err));
     }
     (void)tt_map_remove(world->soon[i], key); /* the key may be absent */

@@ -36,7 +36,7 @@ static const char *check_version(struct tt_version *version)
     const struct tt_item *a = tt_version_get(version, TT_STR("pair/a"));
     const struct tt_item *b = tt_version_get(version, TT_STR("pair/b"));
     if (!a != !b || (a && !tt_str_eq(a->value.bytes, b->value.bytes))) {
-        return "transaction seen in part";
+        return "transaction is partially visible";
     }
     struct tt_scan *scan = NULL;
     if (tt_scan_new(version, TT_STR_NONE, TT_STR_NONE, 0, &scan, NULL) != 0) {
@@ -48,7 +48,7 @@ static const char *check_version(struct tt_version *version)
         bytes += item->key.len + item->value.bytes.len;
         if (item->mod_revision > tt_version_revision(version)) {
             tt_scan_free(scan);
-            return "item from the future";
+            return "item revision is newer than the store version";
         }
     }
     tt_scan_free(scan);
@@ -73,7 +73,7 @@ static const char *follow(struct reader *reader, struct tt_version *version, uin
             return "watch has a gap";
         }
         if (change.item && change.item->mod_revision != change.revision) {
-            return "change with another revision";
+            return "change revision differs from the item revision";
         }
         *seen = change.revision;
         reader->changes++;

@@ -189,7 +189,7 @@ static void check_case(struct tt_arena *arena, yyjson_val *item)
         }
         const char *expected = yyjson_get_str(yyjson_arr_get(expected_lines, i));
         if (expected == NULL || strcmp(line, expected) != 0) {
-            fail_msg("%s: planned \"%s\", wanted \"%s\"",
+            fail_msg("%s: planned \"%s\", expected \"%s\"",
                      yyjson_get_str(yyjson_obj_get(item, "name")), line,
                      expected ? expected : "nothing");
         }

@@ -115,7 +115,7 @@ static void record_env(struct sim *sim, const struct rt_container_config *contai
 static bool sim_exec(struct sim *sim, const struct sim_object *object, struct rt_call *call)
 {
     if (object == NULL || !object->is_up) {
-        fail_msg("a command for %s, which is not running", call->id);
+        fail_msg("received a command for %s, which is not running", call->id);
         return false;
     }
     sim->execs++;

@@ -22,19 +22,20 @@ static const struct {
     enum deliver_action expected;
     const char *data; /* expected data of the written object */
 } cases[] = {
-    {"what is not there is made", NULL, false, DELIVER_CREATE, "{\"a\":\"2\"}"},
-    {"what is home's follows it, keys that it took back as well",
+    {"a missing object is created", NULL, false, DELIVER_CREATE, "{\"a\":\"2\"}"},
+    {"an object that the hub owns is replaced, including removed keys",
      "{\"metadata\":{\"name\":\"c\"," MARKED "},\"data\":{\"a\":\"1\",\"b\":\"1\"}}", false,
      DELIVER_REPLACE, "{\"a\":\"2\"}"},
-    {"what is the site's own is left alone", "{\"metadata\":{\"name\":\"c\"}}", false,
+    {"an object that the site owns is not changed", "{\"metadata\":{\"name\":\"c\"}}", false,
      DELIVER_NOT_OWNED, NULL},
-    {"what another home wants, too",
+    {"an object that another hub owns is not changed",
      "{\"metadata\":{\"annotations\":{\"" TT_PLACED_BY "\":\"spiffe://x/site/shop\"}}}", false,
      DELIVER_NOT_OWNED, NULL},
     {"an object that the hub owns is deleted on request", "{\"metadata\":{" MARKED "}}", true,
      DELIVER_DELETE, NULL},
-    {"but not the site's own", "{\"metadata\":{\"name\":\"c\"}}", true, DELIVER_REMOVED, NULL},
-    {"what is gone is gone", NULL, true, DELIVER_REMOVED, NULL},
+    {"an object that the site owns is not deleted", "{\"metadata\":{\"name\":\"c\"}}", true,
+     DELIVER_REMOVED, NULL},
+    {"a missing object counts as deleted", NULL, true, DELIVER_REMOVED, NULL},
 };
 
 static void decide(struct tt_arena *arena, const struct tt_kind *kind, struct tt_str live,

@@ -54,7 +54,7 @@ static void malformed_and_header_injecting_requests_are_rejected(void **state)
         struct tt_err err;
         tt_err_init(&err);
         if (site_request_parse(tt_str_c(texts[i]), "hq", &request, &err) == TT_OK) {
-            fail_msg("taken: %s", texts[i]);
+            fail_msg("invalid request was accepted: %s", texts[i]);
         }
     }
 }

@@ -166,7 +166,7 @@ static void malformed_files_are_rejected(void **state)
         struct tt_kubeconfig *c = NULL;
         int r = tt_kubeconfig_parse(tt_str_c(bad[i].text), NULL, NULL, &c, NULL);
         if (r != bad[i].code) {
-            fail_msg("case %zu gave %s", i, tt_err_name(r));
+            fail_msg("case %zu returned %s", i, tt_err_name(r));
         }
         assert_null(c);
     }

@@ -50,12 +50,19 @@ static void leaderless_cluster_reports_what_is_missing(void **state)
     assert_findings("doctor_headless", 3);
 }
 
+static void metric_names_of_previous_release_are_read(void **state)
+{
+    (void)state;
+    assert_findings("doctor_former_metrics", 9);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(healthy_cluster_has_no_findings),
         cmocka_unit_test(findings_suggest_next_command),
         cmocka_unit_test(leaderless_cluster_reports_what_is_missing),
+        cmocka_unit_test(metric_names_of_previous_release_are_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -192,7 +192,7 @@ static bool go_on(struct runner *runner)
                                      ? runner->now.wake_ms
                                      : runner->run.env.now_ms;
     } else {
-        runner->failure = "it waits for nothing";
+        runner->failure = "the execution is blocked with no pending signal or timer";
         return false;
     }
     runner->run.env.seed++;

@@ -195,13 +195,14 @@ static const char *event_differs(struct tt_arena *arena, yyjson_mut_val *recorde
     int64_t previous = tt_json_mut_get_i64(recorded, "previousEventId", 0);
     bool is_in_log = tt_json_member(recorded, TT_STR("details")) != NULL;
     if (!tt_str_eq_c(type, found->type)) {
-        return tt_arena_printf(arena, "it is %s, not %.*s", found->type, TT_STR_ARG(type));
+        return tt_arena_printf(arena, "the type is %s, expected %.*s", found->type,
+                               TT_STR_ARG(type));
     }
     if (is_in_log) {
         return ""; /* logs omit details by configuration */
     }
     if (has_previous && (uint64_t)previous != found->previous) {
-        return tt_arena_printf(arena, "it follows from %llu, not %lld",
+        return tt_arena_printf(arena, "previousEventId is %llu, expected %lld",
                                (unsigned long long)found->previous, (long long)previous);
     }
     return details_differ(arena, details, found->details);
@@ -215,7 +216,7 @@ static const char *describe_difference(const struct events *events, size_t index
         tt_buf_printf(&all, " %llu<%llu:%s", (unsigned long long)events->items[i].id,
                       (unsigned long long)events->items[i].previous, events->items[i].type);
     }
-    return tt_arena_printf(events->arena, "event %zu: %s\n  of%.*s", index + 1, what,
+    return tt_arena_printf(events->arena, "event %zu: %s\n  history:%.*s", index + 1, what,
                            TT_STR_ARG(tt_buf_view(&all)));
 }
 
@@ -223,7 +224,7 @@ static const char *describe_difference(const struct events *events, size_t index
 static const char *find_event(const struct events *events, yyjson_mut_val *recorded,
                               bool *is_matched)
 {
-    const char *what = "it is missing";
+    const char *what = "missing event";
     for (size_t i = 0; i < events->count; i++) {
         const char *difference =
             is_matched[i] ? "" : event_differs(events->arena, recorded, &events->items[i], false);
@@ -281,8 +282,8 @@ const char *events_differ_in_type(const struct events *events, yyjson_mut_val *t
     yyjson_mut_arr_foreach(types, i, count, type)
     {
         if (i >= events->count || !tt_str_eq_c(tt_json_mut_str_of(type), events->items[i].type)) {
-            return describe_difference(events, i, "it has another type");
+            return describe_difference(events, i, "wrong event type");
         }
     }
-    return events->count == count ? "" : describe_difference(events, count, "it is one too many");
+    return events->count == count ? "" : describe_difference(events, count, "unexpected event");
 }

@@ -180,7 +180,7 @@ static void cutting_any_run_into_steps_changes_nothing(void **state)
         struct run_result whole = run_to_end(machine, 100000), split = run_to_end(machine, 1);
         if (whole.status != split.status || whole.entered != split.entered ||
             strcmp(whole.output, split.output) != 0) {
-            fail_msg("%.*s: %s after %d states, cut: %s after %d", TT_STR_ARG(tt_buf_view(&text)),
+            fail_msg("%.*s: %s after %d states, split: %s after %d", TT_STR_ARG(tt_buf_view(&text)),
                      whole.output, (int)whole.entered, split.output, (int)split.entered);
         }
         succeeded += whole.status == TT_ASL_SUCCEEDED;

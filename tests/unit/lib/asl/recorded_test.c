@@ -18,15 +18,15 @@ static const struct {
     const char *why;
 } exceptions[] = {
     {"test_wait_timestamppath[Z]", "its input was not recorded"},
-    {"test_parallel_state_lambda", "which branch had which result was not recorded"},
-    {"test_map_state_lambda", "what the functions gave was not recorded"},
-    {"test_lambda_service_invoke_sync_execution", "likewise"},
-    {"test_express_sync::TestExpressSync::test_retry", "likewise"},
-    {"valid-task-intrisic-function", "functions of CloudFormation are replaced before"},
-    {"invalid-cfn-definition-substitutions", "substitutions of CloudFormation are replaced before"},
-    {"test_illegal_activity_task", "a rule of express state machines"},
+    {"test_parallel_state_lambda", "the result of each branch was not recorded"},
+    {"test_map_state_lambda", "the function results were not recorded"},
+    {"test_lambda_service_invoke_sync_execution", "the function results were not recorded"},
+    {"test_express_sync::TestExpressSync::test_retry", "the function results were not recorded"},
+    {"valid-task-intrisic-function", "CloudFormation resolves its functions first"},
+    {"invalid-cfn-definition-substitutions", "CloudFormation applies substitutions first"},
+    {"test_illegal_activity_task", "the rule applies only to Express state machines"},
     {"test_invalid_integration", "the executor decides which services exist"},
-    {"should validate ARNs by default", "other suites want other names taken"},
+    {"should validate ARNs by default", "other suites require non-ARN names to be accepted"},
 };
 
 /* Cases for which only the event types can be compared, or no events at all. */
@@ -35,9 +35,9 @@ static const struct {
     const char *why;
     bool has_types;
 } partial_histories[] = {
-    {"test_lambda_invoke_with_retry_extended_input", "of a time without RedriveCount", true},
-    {"test_service_lambda_map_timeout", "which of the tasks was late first was chance", true},
-    {"test_partial_log_levels", "the events are those of a log that leaves some out", false},
+    {"test_lambda_invoke_with_retry_extended_input", "recorded before RedriveCount existed", true},
+    {"test_service_lambda_map_timeout", "the order of task timeouts is nondeterministic", true},
+    {"test_partial_log_levels", "the recorded log omits some events", false},
 };
 
 static struct cases *open_cases(const char *file)
@@ -132,7 +132,7 @@ static void run_all(const char *file, size_t min_passed)
     }
     cases_close(cases);
     cases_close(histories.cases);
-    print_message("%s: %zu as recorded, %zu different, %zu left out\n", file, good, bad, out);
+    print_message("%s: %zu matched, %zu differed, %zu skipped\n", file, good, bad, out);
     assert_int_equal(bad, 0);
     assert_true(good >= min_passed);
 }

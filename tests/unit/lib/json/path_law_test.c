@@ -84,7 +84,7 @@ static const struct tt_json_path *parse(struct world *w, const char *text)
 {
     const struct tt_json_path *path = NULL;
     if (tt_json_path_parse(w->arena, tt_str_c(text), &path, NULL) != TT_OK) {
-        fail_msg("%s is refused", text);
+        fail_msg("valid path %s was rejected", text);
     }
     return path;
 }

@@ -62,7 +62,7 @@ static void matching_follows_re2(void **state)
         uint64_t work = WORK;
         assert_int_equal(compile(arena, cases[i].pattern, &pattern), TT_OK);
         if (tt_regex_matches(pattern, tt_str_c(cases[i].text), &work) != cases[i].matches) {
-            fail_msg("%s and \"%s\"", cases[i].pattern, cases[i].text);
+            fail_msg("wrong result for pattern %s on \"%s\"", cases[i].pattern, cases[i].text);
         }
         assert_true(work > 0);
     }
@@ -96,7 +96,7 @@ static void unsupported_syntax_is_rejected(void **state)
         TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
         struct tt_regex *pattern = NULL;
         if (compile(arena, cases[i], &pattern) == TT_OK) {
-            fail_msg("%s is taken", cases[i]);
+            fail_msg("invalid pattern %s was accepted", cases[i]);
         }
     }
 }

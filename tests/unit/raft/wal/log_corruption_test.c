@@ -76,7 +76,8 @@ static void expect_intact_or_rejected(struct matrix *m, struct tt_disk_memory *d
     } else {
         m->rejected++;
         if (r != TT_ECORRUPT || found.verdict != TT_WAL_CORRUPT || found.reason[0] == 0) {
-            fail_msg("%s %s at %zu: %s, not a verdict", path, how, at, tt_err_name(r));
+            fail_msg("%s %s at %zu: %s, expected a corruption report", path, how, at,
+                     tt_err_name(r));
         }
     }
     tt_wal_free(wal);
@@ -108,7 +109,7 @@ static void a_flipped_bit_is_never_accepted(void **state)
             expect_intact_or_rejected(m, damaged, path, "flip", at);
             bool segment = strstr(path, "segment") != NULL;
             if (segment && m->intact != intact) {
-                fail_msg("%s: a flip at %zu went unnoticed", path, at);
+                fail_msg("%s: a bit flip at %zu was not detected", path, at);
             }
         }
     }

@@ -176,7 +176,7 @@ static void crash_and_recover(struct run *run, uint64_t nth)
     if (matches(&found, run->wal, &run->staged)) {
         run->acked = run->staged;
     } else if (!matches(&found, run->wal, &run->acked)) {
-        fail_msg("crash at operation %llu: the log is not what was acknowledged",
+        fail_msg("crash at operation %llu: the log differs from the acknowledged state",
                  (unsigned long long)nth);
     }
     run->staged = run->acked;

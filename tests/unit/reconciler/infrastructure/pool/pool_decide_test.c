@@ -118,11 +118,12 @@ static void no_decision_removes_a_needed_member(void **state)
         bool takes_one =
             choice.leaving != POOL_NO_MEMBER && members[choice.leaving].step == POOL_SERVING;
         if (takes_one && serving < desired.replicas) {
-            fail_msg("%s: %d leaves, %zu serve", text, (int)choice.leaving, serving);
+            fail_msg("%s: removing member %d leaves %zu serving", text, (int)choice.leaving,
+                     serving);
         }
         if (choice.needs_new && choice.leaving == POOL_NO_MEMBER &&
             count >= 2 * desired.replicas + 1) {
-            fail_msg("%s: the pool grows", text);
+            fail_msg("%s: the pool exceeds its size limit", text);
         }
     }
 }

@@ -269,7 +269,7 @@ static void converge(uint64_t seed)
             return;
         }
     }
-    fail_msg("seed %llu: %zu members, %lld wanted, %zu servers", (unsigned long long)seed, members,
+    fail_msg("seed %llu: %zu members, %lld desired, %zu servers", (unsigned long long)seed, members,
              (long long)current->replicas, find(INFRA, "servers"));
 }
 

@@ -159,7 +159,7 @@ static void assert_same(const struct tt_pass *a, const struct tt_pass *b)
         assert_int_equal(a->writes[i].kind, b->writes[i].kind);
         assert_true(tt_str_eq(a->writes[i].key, b->writes[i].key));
         if (!is_same_text(a->writes[i].json, b->writes[i].json)) {
-            fail_msg("%.*s\nremembering: %.*s\nlooking: %.*s", TT_STR_ARG(a->writes[i].key),
+            fail_msg("%.*s\ncached: %.*s\nuncached: %.*s", TT_STR_ARG(a->writes[i].key),
                      TT_STR_ARG(a->writes[i].json), TT_STR_ARG(b->writes[i].json));
         }
     }

@@ -200,7 +200,7 @@ static inline void find_verdict(struct world *world, const char *name, struct ve
     verdict->wrong += before;
     bool is_ready = tt_view_condition_true(&verdict->stack, "Ready", NULL);
     if (is_ready != (verdict->wrong == 0) && verdict->unexplained[0] == '\0') {
-        (void)snprintf(verdict->unexplained, UNEXPLAINED_SIZE, "%zu are wrong, and Ready is %s: %s",
+        (void)snprintf(verdict->unexplained, UNEXPLAINED_SIZE, "%zu mismatches, Ready is %s: %s",
                        verdict->wrong, is_ready ? "true" : "false", verdict->explained);
     }
     tt_pass_free(verdict->pass);
