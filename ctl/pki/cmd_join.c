@@ -244,7 +244,7 @@ static const struct ctl_option site_join_options[] = {
                "File with the output of \"site invite\" (default: - for standard input)"),
     CTL_OPTION(struct joining, name, "name", 0, "NAME",
                "Name of this site, as given to \"site invite\" (required)"),
-    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: home)"),
+    CTL_OPTION(struct joining, out, "out", 'o', "DIR", "Output directory (default: hub)"),
     {.name = NULL},
 };
 
@@ -257,9 +257,9 @@ const struct ctl_command ctl_site_join_commands[] = {
                 "directory to \"tuttid site --hub-pki\".\n\n"
                 "Examples:\n"
                 "  tuttictl site join -s https://hq.example.com:6443 --name shop-7 \\\n"
-                "    --token-file token --out /etc/tutti/home",
+                "    --token-file token --out /etc/tutti/hub",
         .options = site_join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .out = "home", .is_site = true),
+        .state = CTL_STATE(struct joining, .token_file = "-", .out = "hub", .is_site = true),
         .run = run_join,
     },
     {.name = NULL},
