@@ -1,5 +1,5 @@
 /* The node agent: connects the runtime driver, API client, pod informer, pod sync, Node object and
- * log server, and stops them in reverse order.
+ * HTTPS server (logs and sessions), and stops them in reverse order.
  *
  * Ownership: the agent owns all of its components.
  * Thread: call agent_new, agent_run and agent_free on the main thread, which runs the loop.
@@ -10,9 +10,12 @@
 #include "agent/agent_options.h"
 
 struct agent;
+/* Creates the agent: joins the cluster if necessary (identity_join, which blocks) and loads the
+ * certificates. `options` is copied, but its strings are borrowed until agent_free. */
 int agent_new(const struct agent_options *options, struct agent **ret_agent,
               struct tt_err *err) TT_MUST_USE;
-/* Runs the agent until SIGTERM or SIGINT. Containers are left running. */
+/* Starts the agent's components and blocks until SIGTERM or SIGINT. Containers are left running.
+ * Returns an error if a component fails to start. */
 int agent_run(struct agent *agent, struct tt_err *err) TT_MUST_USE;
 void agent_free(struct agent *agent); /* accepts NULL */
 

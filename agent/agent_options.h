@@ -38,10 +38,12 @@ struct agent_options {
     enum tt_log_level level; /* parsed log_level */
 };
 
-/* Parses a comma-separated list of URLs and appends them to `endpoints`, advancing *count, up to
- * TT_ENDPOINTS_MAX in total. `option` is the option name used in error messages. */
+/* Parses a comma-separated list of URLs and appends them to `endpoints`, advancing *count. Fails if
+ * the total exceeds TT_ENDPOINTS_MAX. `option` is the option name used in error messages. */
 int agent_servers_parse(const char *list, const char *option, struct tt_endpoint *endpoints,
                         uint32_t *count, struct tt_err *err) TT_MUST_USE;
+/* Parses and validates the options, and creates the data directory if it is missing. With --help,
+ * sets ret->help and does neither the validation nor the creation. */
 int agent_options_parse(int argc, char **argv, struct agent_options *ret,
                         struct tt_err *err) TT_MUST_USE;
 /* Frees what the options own, and `options` itself. */

@@ -24,8 +24,8 @@ struct events_config {
     uint64_t seed;                /* random seed for Event names */
 };
 struct events *events_new(const struct events_config *config);
-/* Closes the recorder, which frees itself and calls `closed` once its in-flight requests have
- * finished. Closing the client cancels those requests. */
+/* Closes the recorder and discards the queued Events. It frees itself and calls `closed` once its
+ * in-flight requests have finished. Closing the client cancels those requests. */
 void events_close(struct events *events, void (*closed)(void *ctx), void *ctx);
 
 enum events_type { EVENTS_NORMAL, EVENTS_WARNING };

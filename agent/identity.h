@@ -44,12 +44,14 @@ struct identity {
 };
 void identity_init(struct identity *identity, const struct identity_files *files,
                    struct tt_api_client *client);
-/* Rereads the certificate and reschedules renewal after the files have been replaced. */
+/* Rereads the certificate and reschedules its renewal. Call after the files have been replaced. If
+ * the certificate is unreadable, no renewal is scheduled. */
 void identity_replaced(struct identity *identity);
 /* Starts renewing the certificate if that is due, and retries a failed renewal after a delay. An
  * expired certificate is not renewed; the function logs that a new join is required. Call about
  * once a second. The caller must reload its TLS contexts to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
+/* Wipes the key of the pending CSR. No renewal may be in flight: close the client first. */
 void identity_fini(struct identity *identity);
 
 #endif

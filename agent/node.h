@@ -33,7 +33,8 @@ struct node *node_new(const struct node_config *config);
 /* Updates the Ready condition from the container runtime's state. `reason` explains why the runtime
  * is not ready; `version` is the runtime's version, or "" if unknown. */
 void node_runtime_condition(struct node *node, bool ready, const char *reason, const char *version);
-/* Stops maintaining the Node object and its heartbeat, frees `node` and calls `closed`. */
+/* Stops maintaining the Node object and its heartbeat; the Node is not deleted. Frees `node` and
+ * calls `closed` once its in-flight requests have finished. */
 void node_close(struct node *node, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -45,12 +45,13 @@ void tt_buf_u64(struct tt_buf *buf, uint64_t value);
 void tt_buf_printf(struct tt_buf *buf, const char *fmt, ...) TT_PRINTF(2, 3);
 void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args) TT_PRINTF(2, 0);
 /* Reserves at least `size` more bytes and returns where to write them. The caller adds the number
- * of bytes written to `len`. Returns NULL and sets `failed` if they exceed the limit or the buffer
- * has already failed. */
+ * of bytes written to `len` and, if it needs one, writes the final NUL. Returns NULL and sets
+ * `failed` if they exceed the limit or the buffer has already failed. */
 char *tt_buf_reserve(struct tt_buf *buf, size_t size);
-/* Removes the first `size` bytes and moves the rest to the front. */
+/* Removes the first `size` bytes, at most `len`, and moves the rest to the front. */
 void tt_buf_consume(struct tt_buf *buf, size_t size);
-/* Empties the buffer and returns its bytes, which the caller frees with tt_free. */
+/* Empties the buffer, clears `failed` and returns its bytes (never NULL), which the caller frees
+ * with tt_free. Stores their length in *ret_size unless `ret_size` is NULL. */
 char *tt_buf_take(struct tt_buf *buf, size_t *ret_size);
 static inline bool tt_buf_ok(const struct tt_buf *buf)
 {
@@ -74,7 +75,8 @@ struct tt_bytes {
     const uint8_t *ptr; /* valid until the last reference is released */
     size_t size;
 };
-/* Copies the bytes into a new byte string, in a single allocation. */
+/* Copies the bytes into a new byte string. Here and in the other constructors, the caller owns one
+ * reference to the result and releases it with tt_bytes_unref. */
 struct tt_bytes *tt_bytes_new(const void *bytes, size_t size);
 /* Returns the range [from, from + size) of `of` without copying. The slice holds a reference, so
  * the whole underlying byte string stays in memory until the slice is released. */

@@ -29,7 +29,7 @@ static inline uint64_t tt_clock_wall_ms(const struct tt_clock *c)
     return c->wall_ms(c->ctx);
 }
 
-/* Returns the CPU time of the calling thread, which excludes sleeping and waiting for a core. */
+/* Returns the CPU time, in nanoseconds, that the calling thread has used since it started. */
 uint64_t tt_clock_thread_ns(void);
 
 /* A date in the proleptic Gregorian calendar. */
@@ -59,7 +59,8 @@ struct tt_time {
     int digits;        /* 0, 3 or 6 */
 };
 size_t tt_time_write(const struct tt_time *time, char out[TT_TIME_TEXT_SIZE]);
-/* Parses an RFC 3339 timestamp with millisecond precision. Returns false if it is invalid. */
+/* Parses an RFC 3339 timestamp, which may precede 1970, into *ret_time. Applies the offset,
+ * truncates the fraction to milliseconds and sets `digits` to 3. Returns false if it is invalid. */
 bool tt_time_read(struct tt_str rfc3339, struct tt_time *ret_time);
 
 #endif

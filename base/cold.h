@@ -17,8 +17,8 @@
 
 struct tt_cold_config {
     const char *dir;      /* copied; must exist when the first extent fills */
-    struct tt_pool *pool; /* retained; runs the file writes */
-    struct tt_pace *pace; /* retained; throttles the writer; NULL: unthrottled */
+    struct tt_pool *pool; /* borrowed; runs the file writes */
+    struct tt_pace *pace; /* borrowed; throttles the writer; NULL: unthrottled */
     /* Disk bytes reserved for other users. The file leaves this much free, plus its own size. */
     uint64_t disk_reserve;
 };
@@ -26,17 +26,18 @@ struct tt_cold;
 struct tt_cold_extent;
 struct tt_cold *tt_cold_new(const struct tt_cold_config *config);
 void tt_cold_free(struct tt_cold *cold); /* accepts NULL */
-/* Copies `bytes` into file-backed storage for rarely read data, and returns a pointer to the copy.
- * The copy is valid until *ret_extent (the block that holds it) is passed to tt_cold_drop. Returns
- * NULL if `bytes` is empty or larger than a block, or if the storage has no space or is backing
- * off; the caller must then store the bytes elsewhere. */
+/* Copies `bytes` into the store and returns the copy, which is valid until the caller passes
+ * *ret_extent to tt_cold_drop, once per successful call. Returns NULL if `bytes` is empty or
+ * exceeds 1 MiB, if no extent can be allocated, or while a failed disk write awaits its retry; the
+ * caller must then store the bytes elsewhere. */
 const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent);
 void tt_cold_drop(struct tt_cold_extent *extent);
 /* Asynchronously evicts from memory the cold-storage data that is already written to its file. The
  * data stays readable and is paged in on access. Call it after a bulk read. */
 void tt_cold_trim(struct tt_cold *cold);
-/* Returns the number of bytes that the cold storage holds in its backing file. */
+/* Returns the bytes used in the extents that are written to the file. Includes dropped values until
+ * their whole extent is released. */
 uint64_t tt_cold_size(struct tt_cold *cold);
 
 #endif

@@ -19,8 +19,8 @@ struct tt_cron {
     bool is_any_day, is_any_weekday; /* the field is a wildcard */
 };
 bool tt_cron_parse(struct tt_str text, struct tt_cron *ret);
-/* Returns the schedule's first time after `after`, or INT64_MIN if there is none within eight
- * years. Times are seconds since 1970. */
+/* Returns the schedule's first time strictly after `after`, or INT64_MIN if there is none within
+ * eight years. Times are seconds since 1970; the caller applies any time zone offset. */
 int64_t tt_cron_next(const struct tt_cron *cron, int64_t after);
 /* Returns the schedule's latest time at or before `until`, or INT64_MIN if there is none within
  * eight years. Times are seconds since 1970. */

@@ -11,12 +11,14 @@
 
 /* Reports whether `url` starts with "http://" and so does not use TLS. */
 bool tt_egress_is_plain(struct tt_str url);
-/* Returns the host and port of an "https://" or "http://" URL. Returns an empty string for any
- * other URL and for a host that another parser could interpret differently. */
+/* Returns the "host" or "host:port" of an "https://" or "http://" URL, borrowed from `url`. Returns
+ * "" for any other scheme, or if that part has a character other than letters, digits, '.', '-' and
+ * ':', which excludes user information and IPv6 addresses in brackets. */
 struct tt_str tt_egress_host(struct tt_str url);
 /* Reports whether the allowlist `allowed` permits `url`. The list has the form
  * "api.example.com,*.shop.example:8443,http://10.9.8.7:3001"; NULL allows nothing. Entries that
- * start with "http://" match only plain HTTP, and all others match only HTTPS. */
+ * start with "http://" match only plain HTTP, and all others match only HTTPS. "*." matches
+ * subdomains at any depth. Case is ignored; a port must appear in both or in neither. */
 bool tt_egress_allows(struct tt_str url, const char *allowed);
 
 #endif

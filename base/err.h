@@ -47,12 +47,12 @@ static inline void tt_err_init(struct tt_err *err)
     err->frame_count = 0;
 }
 
-/* Records a new error with a formatted message and its source location in `err`, which may be NULL.
- * Returns `code`. Call it through TT_FAIL, as in `return TT_FAIL(...)`. */
+/* Replaces the contents of `err`, which may be NULL, with a new error: the negative `code`, a
+ * formatted message and its source location. Returns `code`. Call it through TT_FAIL. */
 int tt_err_fail(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
-/* Adds a formatted context message to the error in `err`, which may be NULL, and returns `code`.
- * Call it through TT_WRAP. */
+/* Adds a formatted context message to `err`, which must be initialized or NULL, and returns the
+ * negative `code`. Sets err->code only if `err` holds no error yet. Call it through TT_WRAP. */
 int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
 #ifdef __clang_analyzer__ /* the analyzer sees one file at a time, so make the result explicit */
@@ -75,8 +75,8 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
 #define TT_FAIL_ERRNO(err, errno_value, ...)                                                       \
     tt_err_errno((err), __FILE__, __LINE__, (errno_value), __VA_ARGS__)
 
-/* Writes the error's chain of messages to `out` as "outer: inner: cause", always NUL-terminated.
- * Returns the length without the NUL. */
+/* Writes the error's chain of messages to `out` as "outer: inner: cause", truncated to fit and
+ * always NUL-terminated. Returns the length written, without the NUL. */
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size);
 /* Returns the error's root cause (its innermost message), borrowed from `err`, or "" if there is
  * none. */

@@ -13,6 +13,8 @@
  * with `size_max`; the caller must call tt_buf_fini, even on failure. */
 int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf,
                  struct tt_err *err) TT_MUST_USE;
+/* Atomically and durably creates or replaces `path`, with exactly `mode` regardless of the umask.
+ * On failure the old file remains, unless only the final directory fsync failed. */
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,
                          struct tt_err *err) TT_MUST_USE;
 /* Creates a directory and its parents. Succeeds if the directory already exists. */

@@ -13,8 +13,9 @@
  * `host_size`. Returns TT_EBADREQUEST otherwise. */
 int tt_host_port(const char *text, char *ret_host, size_t host_size, uint16_t *ret_port,
                  struct tt_err *err) TT_MUST_USE;
-/* Checks that `text` is syntactically an address that clients can connect to: a nonzero port and a
- * host name or IP address other than the unspecified address (0.0.0.0). */
+/* Checks, without a DNS lookup, that clients could connect to the "HOST:PORT" in `text`. Requires a
+ * nonzero port and a host name, IPv4 address or bracketed IPv6 address other than 0.0.0.0 and [::].
+ * Returns TT_EBADREQUEST otherwise. */
 int tt_host_port_check(const char *text, struct tt_err *err) TT_MUST_USE;
 
 #endif

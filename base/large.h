@@ -29,12 +29,12 @@ void *tt_large_alloc_zeroed(size_t size);
 bool tt_large_owns(const void *p);
 /* Returns the capacity of a block in bytes. */
 size_t tt_large_size(const void *block);
-/* Grows a block in place to at least `size` bytes and returns whether it succeeded. Never shrinks a
- * block. */
+/* Grows a block in place to at least `size` bytes, which must be positive. Returns true if the
+ * block is now large enough, and false, with the block unchanged, otherwise. Never shrinks it. */
 bool tt_large_resize(void *block, size_t size);
 void tt_large_free(void *block);
-/* Returns the large-block allocator's cached free memory to the kernel if little was freed since
- * the previous call, which indicates an idle process. Call it about once a second. */
+/* Releases all but 128 KiB of the allocator's free memory to the kernel if less than 1 MiB was
+ * freed since the previous call, which indicates an idle process. Call it about once a second. */
 void tt_large_tick(void);
 /* Returns all free blocks to the kernel. Call it after freeing much memory that will not be
  * reused. */

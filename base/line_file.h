@@ -6,7 +6,8 @@
  *
  * Ownership: copies the path and the lines.
  * Thread: any.
- * Errors: lines that do not fit in the queue or on the disk are counted and dropped. */
+ * Errors: lines that do not fit in the queue are rejected; failed writes are counted and
+ * dropped. */
 #ifndef BASE_LINE_FILE_H
 #define BASE_LINE_FILE_H
 
@@ -18,10 +19,11 @@ struct tt_line_file;
 struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
 /* Flushes the pending lines and frees the writer. Accepts NULL. */
 void tt_line_file_free(struct tt_line_file *file);
-/* Queues newline-terminated lines to be appended to the file contiguously. Returns false, dropping
- * them, if the queue is full. */
+/* Queues a copy of `lines`, which must end in a newline, to be appended to the file contiguously.
+ * Returns false, dropping them, if the queue is full. */
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines);
-/* Returns the number of queued writes (from tt_line_file_add) that failed to reach the file. */
+/* Returns how many queued tt_line_file_add calls failed to reach the file. Excludes the calls that
+ * returned false. */
 uint64_t tt_line_file_failed(const struct tt_line_file *file);
 
 #endif

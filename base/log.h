@@ -67,7 +67,7 @@ void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
 void tt_log_setup(int fd, enum tt_log_level level, const char *node);
 void tt_log_set_level(enum tt_log_level level);
 bool tt_log_level_parse(struct tt_str text, enum tt_log_level *ret);
-/* Returns the number of lines that could not be written. */
+/* Returns how many lines the process has dropped because a write failed or they exceeded 32 KiB. */
 uint64_t tt_log_dropped_count(void);
 
 #endif

@@ -31,10 +31,11 @@ struct tt_loop_config {
 };
 struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *err) TT_MUST_USE;
 int tt_loop_start(struct tt_loop *loop, struct tt_err *err) TT_MUST_USE;
-/* Requests the loop to stop. Idempotent and callable from any thread. */
+/* Requests the loop to stop and returns without waiting; `on_stop` then runs on the loop's thread.
+ * Idempotent and callable from any thread. */
 void tt_loop_stop(struct tt_loop *loop);
-/* Stops the loop and waits for its thread. The closed mailbox remains until tt_loop_free. Call it
- * only on the owner's thread. */
+/* Stops the loop and waits for its thread; does nothing unless tt_loop_start started one. Later
+ * posts fail with TT_ECLOSED until tt_loop_free. Call it only on the owner's thread. */
 void tt_loop_join(struct tt_loop *loop);
 /* Stops the loop, joins its thread and frees it. Accepts NULL. */
 void tt_loop_free(struct tt_loop *loop);
@@ -48,8 +49,8 @@ int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
 bool tt_loop_is_current(const struct tt_loop *loop);
 /* Returns the monotonic time, which is cached for each loop iteration. */
 uint64_t tt_loop_now_ms(struct tt_loop *loop);
-/* Records the name of the operation that the event loop is running, for the watchdog to report if
- * the loop stalls. `operation` must be a static string. */
+/* Names the operation that the loop runs from now until the next mark. If the iteration stalls, the
+ * watchdog logs its slowest operation. `operation` must be a static string. */
 void tt_loop_mark(struct tt_loop *loop, const char *operation);
 
 /* An embeddable timer. All calls and callbacks happen on the loop. Close the timer before freeing

@@ -18,15 +18,14 @@ void *tt_map_get(const struct tt_map *map, struct tt_str key);
 /* Returns the map's own copy of `key`, valid while the entry exists, or TT_STR_NONE if the key is
  * absent. */
 struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key);
-/* Inserts or replaces the value for `key`, which is copied. A replaced value is passed to the map's
- * free function, if any. `value` must not be NULL. Returns TT_EBUSY if the key is new and the map
- * is full. */
+/* Inserts or replaces the value for `key`, which is copied. A different previous value is passed to
+ * `free_value`, if set. `value` must not be NULL. Returns TT_EBUSY if the key is new and the map is
+ * full; the caller then still owns `value`. */
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err) TT_MUST_USE;
 bool tt_map_remove(struct tt_map *map, struct tt_str key);
 size_t tt_map_count(const struct tt_map *map);
-/* Stores the map's next entry in *ret_key and *ret_value, or returns false at the end. The current
- * entry may be removed during iteration. Usage: for (size_t i = 0; tt_map_next(map, &i, &key,
- * &value);) */
+/* Stores the next entry, borrowed, in *ret_key and *ret_value, or returns false at the end. Start
+ * with *cursor set to 0. Entries may be removed during an iteration, but not added. */
 bool tt_map_next(const struct tt_map *map, size_t *cursor, struct tt_str *ret_key,
                  void **ret_value);
 

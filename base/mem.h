@@ -17,8 +17,8 @@
 void *tt_xmalloc(size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xcalloc(size_t count, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xrealloc(void *p, size_t size) __attribute__((returns_nonnull));
-/* Allocates uninitialized memory. `alignment` must be a power of two and at least sizeof(void
- * *). */
+/* Allocates uninitialized memory at a multiple of `alignment`, which must be a power of two and at
+ * least the size of a pointer. */
 void *tt_xaligned(size_t alignment, size_t size) __attribute__((malloc, returns_nonnull));
 void *tt_xmemdup(const void *p, size_t size) __attribute__((malloc, returns_nonnull));
 char *tt_xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
@@ -28,8 +28,8 @@ char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));
 void tt_free(void *p); /* accepts NULL */
 
-/* Allocates memory for decoders of external input. Returns NULL if `size` exceeds `size_max`, if
- * memory is exhausted, or if a torture test injects a failure. */
+/* Allocates uninitialized memory whose size comes from external input; free it with tt_free.
+ * Returns NULL if `size` exceeds `size_max`, memory is exhausted or a test injects a failure. */
 void *tt_try_malloc(size_t size, size_t size_max) TT_MUST_USE;
 /* Causes the nth (1-based) tt_try_malloc from now to return NULL; 0 disables the injection.
  * Process-wide; for torture tests only. */
@@ -71,9 +71,10 @@ static inline void tt_free_auto_(void *p)
 struct tt_arena;
 struct tt_arena *tt_arena_new(size_t chunk_size, size_t size_max);
 void tt_arena_free(struct tt_arena *arena);
-/* Releases all allocations but keeps one chunk, so that a reused arena does not allocate. */
+/* Invalidates all allocations. Keeps at most one chunk, of `chunk_size` bytes, for reuse. */
 void tt_arena_reset(struct tt_arena *arena);
-/* Allocates 16-byte aligned memory. Returns NULL if the arena's limit would be exceeded. */
+/* Allocates uninitialized, 16-byte aligned memory that is valid until the arena is reset or freed.
+ * Returns NULL if the arena's limit would be exceeded. */
 void *tt_arena_alloc(struct tt_arena *arena, size_t size) TT_MUST_USE;
 char *tt_arena_strndup(struct tt_arena *arena, const char *s, size_t size) TT_MUST_USE;
 char *tt_arena_printf(struct tt_arena *arena, const char *fmt, ...) TT_PRINTF(2, 3)

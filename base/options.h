@@ -44,9 +44,9 @@ struct tt_option_set {
     const struct tt_option *options; /* borrowed */
     size_t count;
 };
-/* Parses `argv`, whose first element is the first argument and not the executable name. Stores the
- * positional arguments in `words`, which must have capacity for `argc` entries, and their number in
- * *ret_word_count. */
+/* Parses `argv`, which excludes the executable name, and stores each option's value in its
+ * `target`; the last occurrence wins, except for lists. Stores the positional arguments in `words`,
+ * which must have capacity for `argc` entries, and their number in *ret_word_count. */
 int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, const char **words,
                      size_t *ret_word_count, struct tt_err *err) TT_MUST_USE;
 
@@ -58,9 +58,10 @@ struct tt_option_file {
     struct tt_buf text; /* file contents; option values point into it */
 };
 enum { TT_OPTION_FILE_SIZE_MAX = 64 << 10 };
-/* Parses a daemon's command line and configuration file into the options of `set`. Rejects
- * positional arguments. The last `command_only` options of the set (--config, --help) are not
- * allowed in the file. Values may point into file->text, so finalize it after their last use. */
+/* Parses a daemon's command line (without the executable name) and the file at file->path, if set,
+ * into the options of `set`, which must contain no lists. Rejects positional arguments. The last
+ * `command_only` options of the set (--config, --help) are not allowed in the file. Values may
+ * point into file->text, so call tt_buf_fini on it only after their last use. */
 int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only, int argc,
                             char **argv, struct tt_option_file *file,
                             struct tt_err *err) TT_MUST_USE;

@@ -20,8 +20,8 @@ struct tt_pace;
 /* Creates a throttle that allows work for `share_percent` (1 to 100) of the time. */
 struct tt_pace *tt_pace_new(unsigned share_percent);
 void tt_pace_free(struct tt_pace *pace);
-/* Sets the percentage of time that a throttled worker may spend working, starting with its next
- * sleep. */
+/* Sets the percentage of time (1 to 100) that each worker may spend working. A sleep in progress is
+ * not affected. */
 void tt_pace_set_share(struct tt_pace *pace, unsigned share_percent);
 /* Cancels the throttle so that its workers abort: interrupts any sleep in progress, and makes
  * tt_pace_sleep return false from then on. */

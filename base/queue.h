@@ -62,8 +62,9 @@ struct tt_msg {
 };
 
 struct tt_mailbox;
-/* Creates a mailbox, a cross-thread queue of at most `count_max` messages. The posting thread calls
- * wake(ctx) when a drained mailbox becomes non-empty, at most once per drain. */
+/* Creates a mailbox, a cross-thread queue of at most `count_max` messages, not counting responses.
+ * The first post after a drain calls wake(ctx) on the posting thread, under the mailbox's lock, so
+ * `wake` (may be NULL) must not use the mailbox. */
 struct tt_mailbox *tt_mailbox_new(size_t count_max, void (*wake)(void *ctx), void *ctx);
 /* Frees a mailbox, which must be drained and closed. */
 void tt_mailbox_free(struct tt_mailbox *box);
@@ -84,7 +85,8 @@ size_t tt_mailbox_drain_awake(struct tt_mailbox *box);
 /* Prepares the consumer to sleep; it does not block. Returns true if the mailbox is empty, in which
  * case the next post wakes the consumer. Returns false if the consumer must drain it first. */
 bool tt_mailbox_sleep(struct tt_mailbox *box);
-/* Closes the mailbox, so that later posts fail with TT_ECLOSED. */
+/* Closes the mailbox, so that later posts fail with TT_ECLOSED. Queued messages remain and must
+ * still be drained. */
 void tt_mailbox_close(struct tt_mailbox *box);
 /* Returns the current number of queued messages, excluding responses, for metrics. */
 size_t tt_mailbox_count(struct tt_mailbox *box);

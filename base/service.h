@@ -9,7 +9,7 @@
 #define BASE_SERVICE_H
 
 /* Sends `state`, such as "READY=1" or "STOPPING=1", to systemd through $NOTIFY_SOCKET. Does nothing
- * if that variable is unset. */
+ * if that variable is unset. A failure is only logged. */
 void tt_service_notify(const char *state);
 
 #endif

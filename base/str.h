@@ -59,11 +59,11 @@ ptrdiff_t tt_str_find_str(struct tt_str s, struct tt_str needle);
  * Without a `sep`, *ret_part receives all of *s and *s becomes TT_STR_NONE. Returns false only if
  * *s was TT_STR_NONE (a NULL ptr), so "a," yields "a" and "" and then stops. */
 bool tt_str_cut(struct tt_str *s, char sep, struct tt_str *ret_part);
-/* Parses all of `s` as an unsigned decimal number into *ret. Returns false and leaves *ret
- * unchanged if it is malformed or out of range. */
+/* Parses all of `s` as decimal digits, without a sign or spaces, into *ret. Returns false and
+ * leaves *ret unchanged if `s` is empty, malformed or out of range. */
 bool tt_str_to_u64(struct tt_str s, uint64_t *ret);
-/* Parses all of `s` as a signed decimal number into *ret. Returns false and leaves *ret unchanged
- * if it is malformed or out of range. */
+/* Parses all of `s` as decimal digits with an optional '-' (not '+') into *ret. Returns false and
+ * leaves *ret unchanged if `s` is empty, malformed or out of range. */
 bool tt_str_to_i64(struct tt_str s, int64_t *ret);
 enum { TT_U64_DIGITS_MAX = 20 };
 /* Writes `value` in decimal, without a NUL, and returns the number of digits. */
@@ -86,16 +86,17 @@ size_t tt_base64_encode(const void *bytes, size_t size, char *out);
 /* Decodes base64 with the standard alphabet and strict padding into `out`. Returns the number of
  * bytes, or -1 if `text` is malformed or `out_size` is too small. */
 ptrdiff_t tt_base64_decode(struct tt_str text, void *out, size_t out_size);
-/* Encodes `bytes` as unpadded base64url (RFC 4648, section 5) and returns the length. `out` must be
- * large enough for padded output. */
+/* Encodes `bytes` as unpadded, NUL-terminated base64url (RFC 4648, section 5) into `out`, which
+ * needs tt_base64_encoded_size(size) + 1 bytes. Returns the length without the NUL. */
 size_t tt_base64url_encode(const void *bytes, size_t size, char *out);
-/* Decodes unpadded base64url into `out`. Returns the number of bytes, or -1 on failure. */
+/* Decodes unpadded base64url into `out`. Returns the number of bytes, or -1 if `text` is malformed
+ * or padded, or if `out_size` is too small. */
 ptrdiff_t tt_base64url_decode(struct tt_str text, void *out, size_t out_size);
 bool tt_utf8_valid(struct tt_str s);
-/* Returns the number of UTF-8 characters in `s`. */
+/* Returns the number of code points in `s`. Assumes valid UTF-8 and does not check it. */
 size_t tt_utf8_count(struct tt_str s);
-/* Returns the length (1 to 4 bytes) of the UTF-8 sequence at the start of `s`, or 0 if it is
- * invalid. */
+/* Returns the length (1 to 4 bytes) of the UTF-8 sequence at the start of `s`, or 0 if `s` is empty
+ * or the sequence is invalid or incomplete. */
 size_t tt_utf8_sequence(struct tt_str s);
 /* Truncates valid UTF-8 to at most `size` bytes without splitting a character. */
 struct tt_str tt_utf8_head(struct tt_str s, size_t size);

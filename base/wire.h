@@ -81,8 +81,9 @@ static inline bool tt_wire_maybe_varint(struct tt_wire *wire, uint8_t tag, uint6
     *ret = value;
     return true;
 }
-/* Reads an optional length-delimited protobuf field. If another tag or the end follows, returns
- * true and leaves *ret unchanged. Returns false if the field is invalid. */
+/* Reads an optional length-delimited protobuf field with `tag` into *ret, which borrows the input.
+ * If another tag or the end follows, returns true and leaves *ret unchanged. Returns false if the
+ * field is malformed or longer than `size_max`. */
 static inline bool tt_wire_maybe_bytes(struct tt_wire *wire, uint8_t tag, size_t size_max,
                                        struct tt_str *ret)
 {
@@ -104,7 +105,8 @@ static inline size_t tt_wire_varint_size(uint64_t value)
 {
     return (size_t)(70 - __builtin_clzll(value | 1)) / 7; /* significant bits / 7, rounded up */
 }
-/* Returns the encoded size of a length-delimited field, including its tag and length. */
+/* Returns the encoded size of a length-delimited field with `bytes` bytes of payload, including its
+ * one-byte tag and its length. */
 static inline size_t tt_wire_field_size(size_t bytes)
 {
     return 1 + tt_wire_varint_size(bytes) + bytes;

@@ -19,7 +19,8 @@ struct tt_work {
     struct tt_mailbox *reply;           /* retained; NULL if done is NULL */
 };
 struct tt_pool *tt_pool_new(size_t thread_max, int nice, size_t queue_max);
-/* Finishes the queued work, joins the threads and frees the pool. */
+/* Blocks until the queued work has run, then joins the threads and frees the pool. Does not wait
+ * for the `done` callbacks. Accepts NULL. */
 void tt_pool_free(struct tt_pool *pool);
 int tt_pool_submit(struct tt_pool *pool, struct tt_work *work) TT_MUST_USE;
 

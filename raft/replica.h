@@ -50,7 +50,8 @@ struct tt_replica;
 int tt_replica_new(const struct tt_replica_config *config, struct tt_replica **ret_replica,
                    struct tt_err *err) TT_MUST_USE;
 int tt_replica_start(struct tt_replica *replica, struct tt_err *err) TT_MUST_USE;
-/* Completes all pending ops, shuts Raft down cleanly and joins the core thread. */
+/* Shuts Raft down cleanly and blocks until the core thread has exited. Pending ops fail with
+ * TT_ECLOSED, or TT_ETIMEOUT if their outcome is unknown. */
 void tt_replica_stop(struct tt_replica *replica);
 void tt_replica_free(struct tt_replica *replica);
 TT_DEFINE_AUTO(tt_replica)
@@ -59,13 +60,15 @@ struct tt_store *tt_replica_store(struct tt_replica *replica);
 struct tt_proposer *tt_replica_proposer(struct tt_replica *replica);
 struct tt_cluster *tt_replica_cluster(struct tt_replica *replica);
 uint64_t tt_replica_member_id(const struct tt_replica *replica);
-/* Adds peers to accept until a member replicates a newer configuration (tt_node_introduce), as
- * reported by another server. Copies `members`. Has no effect if the replica is stopping or its
- * mailbox is full. Callable from any thread. */
+/* Allows `members`, the configuration at log index `index` as another server reported it, to
+ * connect until a committed configuration at least as new is known (tt_node_introduce). Copies
+ * `members`. Has no effect if the replica is stopping or its mailbox is full. Callable from any
+ * thread. */
 void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
                           const struct tt_member *members, size_t count);
-/* Returns the percentage of a core that taking a snapshot may use. `log_size` is the bytes logged
- * since the last snapshot, and `due_size` is the snapshot threshold. */
+/* Returns the percentage of a CPU core that taking a snapshot may use: 15 until `log_size`, the
+ * bytes logged since the last snapshot, reaches four times the snapshot threshold `due_size`, then
+ * rising linearly to 100 at six times. */
 unsigned tt_replica_snapshot_share(uint64_t log_size, uint64_t due_size);
 /* Metrics, copied about every 100 ms. */
 struct tt_replica_stats {

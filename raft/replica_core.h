@@ -122,15 +122,16 @@ struct replica_core {
 #endif
 };
 
-/* Initialises the core. Copies the strings of `config` and borrows its arrays until
- * replica_core_open returns. */
+/* Initialises the core. Copies `env` and the strings of `config`, and borrows the arrays of
+ * `config` until replica_core_open returns. */
 void replica_core_init(struct replica_core *core, const struct tt_replica_config *config,
                        const struct replica_env *env);
 /* Frees everything immediately, as in a crash. Jobs in flight must never complete afterwards. */
 void replica_core_fini(struct replica_core *core);
 /* Returns the node's configuration except for `log` and `seed`, which the owner sets. */
 struct tt_node_config replica_core_node_config(struct replica_core *core);
-/* Starts the Raft node, and reports a failure to the env.fault callback. */
+/* Starts the Raft node from the state that replica_core_open loaded; the owner must have created
+ * core->node. Reports a failure to the env.fault callback. */
 void replica_core_start(struct replica_core *core);
 /* Lets the Raft node process its queued work, then delivers the responses of completed requests.
  * Call it after each batch of inputs. */
@@ -139,27 +140,29 @@ void replica_core_turn(struct replica_core *core);
  * peers' watermarks and updates the status for other threads. Call it about every 100 ms. A leader
  * change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
-/* Completes pending ops and rejects new ones. Jobs may still be in flight; each calls env.idle when
- * it completes. */
+/* Reports any loss of leadership to the listeners, fails the pending ops (tt_node_stop) and rejects
+ * new ones. Background jobs may still be in flight; each calls env.idle when it completes. */
 void replica_core_stop(struct replica_core *core);
-/* Reports whether all of the replica's background jobs have completed. */
+/* Reports whether no snapshot job or watermark write is in flight. Ignores parked jobs. */
 bool replica_core_idle(const struct replica_core *core);
 
-/* Opens the replica's data directory, or initialises a new one, and removes old snapshots. Returns
- * TT_ECORRUPT if the data is damaged, after attempting to move it into quarantine. */
+/* Opens the replica's data directory, or initialises a new one, recovers the log, restores the
+ * newest recorded snapshot into the store and removes old snapshots. Returns TT_ECORRUPT if the
+ * data is damaged, after attempting to move it into quarantine. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
-/* Checks free disk space and transfers leadership if it is low (replica_space.c). Part of
- * housekeeping. */
+/* Reports the free disk space to the node. If this server is the leader and low on space, starts a
+ * leadership transfer to a voter that is not, at most every 5 s. Part of housekeeping. */
 void replica_space_check(struct replica_core *core);
 /* Starts a background write of each peer's highest reported term, vote and commit index if they
  * have changed, at most once a second and one write at a time. Called periodically. */
 void replica_marks_write(struct replica_core *core);
 /* Returns the callbacks through which the Raft node writes, reads and installs snapshots. */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);
-/* Adjusts the CPU share of the snapshot in progress. Part of housekeeping. */
+/* Sets the CPU share for writing snapshots from the log's current size (tt_replica_snapshot_share).
+ * Does nothing without env.pace. Part of housekeeping. */
 void replica_snapshots_pace(struct replica_core *core);
-/* Resubmits the snapshot jobs that the worker pool could not accept earlier. Call it
- * periodically. */
+/* Resubmits the snapshot install jobs that were parked because the worker pool was full. Part of
+ * housekeeping. */
 void replica_snapshots_resume(struct replica_core *core);
 void replica_snapshots_fini(struct replica_core *core);
 

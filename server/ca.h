@@ -12,8 +12,8 @@
 /* Creates a cell (a value shared between threads) that holds an empty CA bundle, for server_ca_read
  * to fill. */
 struct tt_cell *server_ca_new(void);
-/* Reads the CA certificates in the file at `path` and publishes them to other threads through
- * `cell`. On failure the cell keeps its previous value. */
+/* Reads the CA certificates in the PEM file at `path` and publishes them to other threads through
+ * `cell`. If the file is unreadable or has no certificate, the cell keeps its previous value. */
 void server_ca_read(struct tt_cell *cell, const char *path);
 
 #endif

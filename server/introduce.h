@@ -27,8 +27,9 @@ struct server_introduction {
 void server_introduction_init(struct server_introduction *introduction,
                               const struct server_options *options, struct tt_pool *pool,
                               struct tt_replica *replica, struct tt_mailbox *reply);
-/* Requests the current member list from the --join addresses, in the background, if this server has
- * had no leader for a few seconds. Call it about once a second. */
+/* Requests the current member list from the --join addresses in the background and passes it to the
+ * replica, if this server has had no leader for 3 s; repeats with backoff. Does nothing without
+ * --join or if this server was removed. Call it about once a second. */
 void server_introduction_tick(struct server_introduction *introduction,
                               const struct tt_cluster_status *status, uint64_t now_ms);
 

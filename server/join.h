@@ -18,8 +18,9 @@ struct join_response {
     size_t member_count;                      /* 0: nothing was fetched */
     uint64_t config_index;                    /* log index of this configuration */
 };
-/* Fetches the cluster's member list from the servers in options->join, a comma-separated list of
- * https URLs. `timeout_ms` covers all of them; 0 selects the client's default. */
+/* Fetches the cluster ID, the members and this server's member ID from the servers in
+ * options->join, a comma-separated list of https URLs; blocks. `timeout_ms` covers all of them; 0
+ * selects the client's default. Returns TT_ENOTFOUND if no member is named options->name. */
 int join_fetch(const struct server_options *options, uint64_t timeout_ms,
                struct join_response *ret_response, struct tt_err *err) TT_MUST_USE;
 

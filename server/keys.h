@@ -18,9 +18,11 @@ int server_keys_new(const struct server_options *options, struct server_keys **r
 void server_keys_free(struct server_keys *keys); /* accepts NULL */
 /* Returns the interface that encrypts Secrets, or NULL if the server has no root key. */
 const struct tt_sealer *server_keys_sealer(const struct server_keys *keys);
-/* Returns the encryption interface for controllers, or NULL without a key. */
+/* Returns the interface with which controllers encrypt and decrypt stored values, or NULL if the
+ * server has no root key. It is borrowed from `keys`. */
 const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys);
-/* Returns the contents of the --encryption-key file, or NULL without one. */
+/* Returns the trimmed contents of the --encryption-key file, borrowed from `keys`. Returns NULL
+ * without that option, even if the root key is derived from a passphrase. */
 const struct tt_secret *server_keys_root(const struct server_keys *keys);
 
 /* Checks that this server can decrypt the stored data. Returns false if an object needs a root key

@@ -14,11 +14,11 @@
 
 #include "store/store.h"
 
-/* Returns the first Raft term of a recovered or restored cluster, which is well above `last_term`,
- * the last known term of the old cluster. */
+/* Returns the first Raft term of a recovered or restored cluster: the larger of `last_term` (the
+ * old cluster's last known term) plus one million, and the Unix time in seconds. */
 uint64_t offline_term(uint64_t last_term);
 /* Returns the first store command of a recovered or restored cluster, which advances the revision
- * and deletes all join tokens. */
+ * by at least 10^12 and deletes all join tokens. The caller releases it with tt_bytes_unref. */
 struct tt_bytes *offline_bump_command(void);
 
 int offline_restore(int argc, char **argv, struct tt_err *err) TT_MUST_USE;

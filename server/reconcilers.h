@@ -29,7 +29,8 @@ struct server_reconcilers {
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
-/* Joins the threads and frees everything. Accepts a zeroed struct. */
+/* Stops the threads and frees the engines, controllers and effectors. Call it also if
+ * server_reconcilers_start failed. Accepts a zeroed struct. */
 void server_reconcilers_fini(struct server_reconcilers *reconcilers);
 
 #endif

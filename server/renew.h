@@ -33,8 +33,8 @@ void server_renewal_init(struct server_renewal *renewal, const struct server_opt
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms);
 /* Makes the next certificate renewal check due now. Call it when the certificate was replaced. */
 void server_renewal_check_soon(struct server_renewal *renewal);
-/* Starts a check that renews the server's certificate if needed. Call it when server_renewal_is_due
- * returns true. */
+/* Starts a check on the thread pool that renews the server's certificate if needed. `input` is
+ * copied. May be called only if server_renewal_is_due returns true for `now_ms`. */
 void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
                           uint64_t now_ms);
 

@@ -14,7 +14,8 @@
 struct server;
 int server_new(const struct server_options *options, struct server **ret_server,
                struct tt_err *err) TT_MUST_USE;
-/* Runs until SIGTERM, SIGINT or server_stop. */
+/* Starts Raft and the API threads, and blocks until SIGTERM, SIGINT or server_stop, after which it
+ * stops them. Returns an error only if they fail to start. */
 int server_run(struct server *server, struct tt_err *err) TT_MUST_USE;
 void server_stop(struct server *server);
 void server_free(struct server *server); /* accepts NULL */

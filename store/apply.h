@@ -36,16 +36,17 @@ bool store_apply_delete(struct tt_store *store, struct tt_str key);
  * reclaimer classifies it as rarely read. */
 struct store_item *store_row_new(const struct tt_store *store, struct tt_str key,
                                  const struct tt_value *value);
-/* Inserts a key-value item from a snapshot being restored, as it was at the compaction revision.
- * Adds no history and consumes no revision. */
+/* Inserts a sealed item from a snapshot being restored, as it was at the compaction revision, and
+ * takes its reference. Its key must be absent. Adds no history and consumes no revision. */
 void store_apply_row(struct tt_store *store, struct store_item *item);
 /* Returns the hash of a store state (hash.h), which cluster members compare to detect
  * divergence. */
 uint64_t store_state_hash(const struct store_state *state);
-/* Discards the unpublished contents that an incomplete snapshot restore left in the store. */
+/* Empties the store after an incomplete snapshot restore, freeing what was restored. The store must
+ * have been empty before the restore, with nothing published since. */
 void store_discard(struct tt_store *store);
-/* Makes the applied changes visible to readers as a new version, without notifying the
- * listeners. */
+/* Makes the applied changes visible to readers as a new version, without notifying the listeners.
+ * Does nothing if no command was applied since the last publish. */
 void store_publish_quietly(struct tt_store *store);
 
 #endif

@@ -28,8 +28,8 @@ struct store_decoder {
 };
 void store_decoder_init(struct store_decoder *decoder, size_t size_max);
 void store_decoder_fini(struct store_decoder *decoder);
-/* Unpacks `bytes` as a protobuf message of `type`. Returns NULL if it is malformed, too large or
- * has unknown fields at any depth. */
+/* Unpacks `bytes` as a protobuf message of `type`, valid until the decoder's next use. Returns NULL
+ * if it is malformed, exceeds the decoder's memory limit or has unknown fields at any depth. */
 ProtobufCMessage *store_decode(struct store_decoder *decoder,
                                const ProtobufCMessageDescriptor *type, struct tt_str bytes);
 /* Decodes a command and checks all size limits. The result points into `bytes` or the decoder's
@@ -45,8 +45,8 @@ static inline struct tt_str store_str(ProtobufCBinaryData data)
 {
     return tt_str((const char *)data.data, data.len);
 }
-/* Converts a Value message to a struct tt_value. Returns false if `message` is NULL or a field is
- * out of range. */
+/* Converts a Value message to a struct tt_value, which borrows its bytes. Returns false if
+ * `message` is NULL, or its codec, a size or the splice offset is out of range. */
 bool store_value_decode(const Tt__Value *message, struct tt_value *ret_value);
 /* Converts `value` to a Value message, which borrows its bytes. */
 void store_value_encode(const struct tt_value *value, Tt__Value *ret_message);

@@ -28,11 +28,12 @@ struct store_command {
     struct tt_compare compares[TT_TXN_COMPARES_MAX];
     struct tt_txn_op ops[TT_TXN_OPS_MAX]; /* txn.op_count entries; a delete has a zero value */
 };
-/* Parses a protobuf-encoded store command into *ret_command. Returns false, leaving *ret_command
- * unspecified, if it is invalid or not encoded exactly as store_command_write encodes it. */
+/* Parses a store command in canonical protobuf form into *ret_command, which borrows from `bytes`.
+ * Returns false, leaving *ret_command unspecified, for an invalid command, another encoding or a
+ * revision leap; store_command_decode_any then decides whether it is valid. */
 bool store_command_read(struct tt_str bytes, struct store_command *ret_command) TT_MUST_USE;
-/* Reports whether the value that results from `edit`, an operation that replaces part of a stored
- * value, stays within TT_VALUE_SIZE_MAX. */
+/* Reports whether the value that `edit` produces (the kept head, the new bytes and the kept tail)
+ * stays within TT_VALUE_SIZE_MAX. Does not read the stored value. */
 bool store_edit_fits(const struct tt_txn_op *edit);
 /* Returns the encoded size of the command for `txn`, which must respect the limits of txn.h. */
 size_t store_command_size(const struct tt_txn *txn);

@@ -28,8 +28,8 @@ struct tt_proposer *tt_direct_proposer(struct tt_direct *direct);
  * immediately. `change` fails with TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and
  * do nothing. `listen` calls `gained` immediately if the proposer is the leader. */
 struct tt_cluster *tt_direct_cluster(struct tt_direct *direct);
-/* Simulates gaining Raft leadership in a new term (`leading` is true) or losing it, and notifies
- * the listeners. */
+/* Simulates gaining Raft leadership in a new term (`leading` is true) or losing it, and calls the
+ * listeners before returning. Does nothing if the proposer is already in that state. */
 void tt_direct_lead(struct tt_direct *direct, bool leading);
 /* Fails the next `count` proposals with `code`, to test error handling. With TT_ETIMEOUT the
  * proposals are still applied; with other codes they are not. */

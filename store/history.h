@@ -49,7 +49,8 @@ struct store_history {
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
 /* Drops the changes up to and including `revision`, where compacted < revision <=
- * history->revision. Returns the number of bytes released. */
+ * history->revision, and retires the chunks that are fully dropped. Returns the sum of
+ * store_history_bytes over the dropped changes. */
 uint64_t store_history_compact(struct store_history *history, struct store_tree_writer *writer,
                                uint64_t revision);
 /* Drops all changes and advances to `revision`, which must not be below the newest one; the next
@@ -59,18 +60,18 @@ uint64_t store_history_leap(struct store_history *history, struct store_tree_wri
 /* Returns the change recorded at `revision`, which must exist and not be compacted. */
 const struct store_change *store_history_get(const struct store_history *history,
                                              uint64_t revision);
-/* Returns the block of consecutive changes that contains `revision`, which must not be
- * compacted. */
+/* Returns the chunk (a block of consecutive changes) that contains `revision`, which must exist and
+ * not be compacted. */
 struct store_chunk *store_history_chunk(const struct store_history *history, uint64_t revision);
-/* Returns how many bytes a change counts towards the history's size limit: the memory that only the
- * history retains. `prev` is the item that the change replaced, or NULL for a create. */
+/* Returns how many bytes a change counts towards the history's size limit: STORE_HISTORY_OVERHEAD
+ * plus the key and value size of `prev`, the item that it replaced (NULL for a create). */
 uint64_t store_history_bytes(const struct store_item *prev);
 /* Adds all of the history's memory (its chunks of changes and their directory) to `list`, to be
  * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
-/* Returns the revision to compact to, in whole chunks, so that at least `bytes_over` bytes are
- * released and no retained chunk is older than `time_ms_min`. Returns history->compacted if no
- * compaction is needed. */
+/* Returns the revision to compact to, in whole chunks, so that at least `bytes_over` bytes (or all
+ * changes) are released and each retained chunk has a change at or after the leader time
+ * `time_ms_min`. Returns history->compacted if no compaction is needed. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
                            uint64_t time_ms_min);
 

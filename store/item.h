@@ -47,9 +47,9 @@ static inline void store_garbage_push(struct store_garbage_list *list, struct st
 }
 /* Moves all nodes of `from` to the end of `to`. */
 void store_garbage_join(struct store_garbage_list *to, struct store_garbage_list *from);
-/* Frees a store node that no version can reach. If it is a chunk of history, also releases the
- * items it owns that were created after the write batch `batch`. Its other items go to `keep`,
- * because older versions may still have them in their trees. */
+/* Frees a node that the writer has retired; for an item, drops one reference. For a history chunk,
+ * also releases the items it owns that were created after the write batch `batch`. The chunk's
+ * other items go to `keep`, because older versions may still have them in their trees. */
 void store_garbage_free(struct store_node *node, uint64_t batch, struct store_garbage_list *keep);
 void store_garbage_list_free(struct store_garbage_list *list);
 
@@ -75,8 +75,8 @@ struct store_item *store_item_new(struct tt_str key, const struct tt_value *valu
 /* Completes a new item by setting its revisions and computing its hash. Call it once, before the
  * item is shared. */
 void store_item_seal(struct store_item *item, uint64_t create_revision, uint64_t mod_revision);
-/* Returns the bytes that an item's key and value contribute to the store's size
- * (tt_version_bytes). */
+/* Returns the total length of an item's key, encryption key ID and value, which is its contribution
+ * to tt_version_bytes. */
 static inline uint64_t store_item_bytes(const struct tt_item *item)
 {
     return (uint64_t)item->key.len + item->value.key_id.len + item->value.bytes.len;

@@ -70,24 +70,28 @@ void store_clone_release_before(struct tt_version *clone, struct tt_str key);
 struct store_slot {
     _Atomic uint64_t word; /* low 48 bits: struct tt_version *; high 16: references acquired */
 };
+/* Returns a new reference to the version published in `slot`, without locking. */
 struct tt_version *store_slot_acquire(struct store_slot *slot);
 
-/* Creates a lineage, which tracks a store's successive versions in order to free their memory.
- * Publishes `state` as its first version in `slot`, where readers find it. The lineage of the
- * slot's previous version, if any, must have ended. */
+/* Creates a lineage, which tracks a store's successive versions in order to free their memory, and
+ * publishes a copy of `state` in `slot` as its first version. If `slot` holds a version, call
+ * store_lineage_end on its lineage first; the slot's reference to it is released. Borrows
+ * `reclaimer`, which may be NULL. */
 struct store_lineage *store_lineage_new(struct store_slot *slot, const struct store_state *state,
                                         uint64_t batch, struct tt_store_reclaimer *reclaimer);
-/* Makes `state` the newest version that readers get from `slot`. Takes over `retired`, the nodes
- * that the write batch `batch` removed, to free them once no version can reach them; the list is
- * left empty. */
+/* Makes a copy of `state` the newest version that readers get from `slot`. `batch` must exceed that
+ * of the previous version. Takes over `retired`, the nodes that this write batch removed, to free
+ * them once no version can reach them; the list is left empty. */
 void store_lineage_publish(struct store_lineage *lineage, struct store_slot *slot,
                            const struct store_state *state, uint64_t batch,
                            struct store_garbage_list *retired);
 /* Marks the version published in `slot` as the last of its lineage (a store's sequence of
- * versions), so that the trees and the history are freed with it. */
+ * versions), so that the trees and the history are freed with it. The version stays published until
+ * store_lineage_new replaces it. */
 void store_lineage_end(struct store_lineage *lineage, const struct store_slot *slot);
-/* Ends a store's sequence of versions and removes the published version from `slot`. The lineage
- * frees itself when its last version is released. */
+/* Ends the lineage (it calls store_lineage_end itself), empties `slot` and releases the slot's
+ * reference. Versions that readers hold stay valid. The lineage is freed with its last version,
+ * possibly within this call, so the caller must not use it again. */
 void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot);
 
 #endif

@@ -37,16 +37,17 @@ struct store_once;
 struct store_once *store_once_new(void);
 void store_once_free(struct store_once *once);
 /* Looks up the result of the already applied request `request_id` from `actor`, so that a retry is
- * not applied again. Fills *ret_record, or returns false if there is none or it has expired at
- * `time_ms`. */
+ * not applied again. Fills *ret_record, whose strings borrow from the table's entry, or returns
+ * false if there is none or it has expired at the leader time `time_ms`. */
 bool store_once_find(const struct store_once *once, struct tt_str actor, struct tt_str request_id,
                      uint64_t time_ms, struct store_once_record *ret_record);
-/* Records the result of an applied request in the exactly-once table, so that retries can return
- * it. Replaces any entry for the same request and evicts others to stay within the limits.
- * record->sequence must exceed all existing sequences. */
+/* Copies the result of an applied request into the exactly-once table, so that retries can return
+ * it. Replaces any entry for the same actor and request ID, and evicts the oldest entries to stay
+ * within the limits. record->sequence must exceed all existing sequences. */
 void store_once_add(struct store_once *once, struct store_state *state,
                     struct store_tree_writer *writer, const struct store_once_record *record);
-/* Removes at most STORE_ONCE_EXPIRE_STEP expired request results from the exactly-once table. */
+/* Removes the entries of the exactly-once table that are more than STORE_ONCE_HOURS older than
+ * state->time_ms, oldest first and at most STORE_ONCE_EXPIRE_STEP per call. */
 void store_once_expire(struct store_once *once, struct store_state *state,
                        struct store_tree_writer *writer);
 

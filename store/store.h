@@ -41,9 +41,9 @@ struct tt_store_reclaimer {
      * `cold` is NULL. */
     bool (*is_cold)(struct tt_str key, const struct tt_value *value);
 };
-/* Frees a store version that has no references left. That can involve a million items, so it sleeps
- * on the throttle `pace` (NULL: never) every few thousand, to avoid delaying the latency-sensitive
- * threads that the memory returns to. */
+/* Frees `dead`, a version with no references left, and the memory that only it retained. That can
+ * be a million items, so it sleeps on the throttle `pace` (NULL: never) every few thousand, to
+ * avoid delaying other threads. The last version of a freed or cleared store is not throttled. */
 void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace);
 
 struct tt_store *tt_store_new(void);
@@ -55,11 +55,12 @@ TT_DEFINE_AUTO(tt_store)
  * versions are freed. */
 void tt_store_reclaim_with(struct tt_store *store, struct tt_store_reclaimer *reclaimer);
 /* Starts tracking, under the identifier `mark`, the last revision at which a key with `prefix`
- * changed. Caches built from those keys read it with tt_version_marked to detect that they are
- * stale. `prefix` must be static. */
+ * changed, beginning with the current revision. Caches built from those keys read it with
+ * tt_version_marked to detect that they are stale. `prefix` must be static; empty matches no
+ * key. */
 void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_str prefix);
-/* Resets the store to empty at revision 0 and publishes that, before a snapshot is installed.
- * Listeners stay registered but are not called. */
+/* Resets the store to empty at revision 0 and publishes that; call it before installing a snapshot.
+ * Versions that readers hold stay valid. Listeners stay registered but are not called. */
 void tt_store_clear(struct tt_store *store);
 /* Applies one encoded Command from the Raft log to the store and writes its outcome to *ret. The
  * log index `index` must be strictly increasing. Readers see the result after tt_store_publish. A
@@ -68,12 +69,14 @@ void tt_store_clear(struct tt_store *store);
  * level. */
 int tt_store_apply(struct tt_store *store, uint64_t index, struct tt_str command,
                    struct tt_apply_result *ret, struct tt_err *err) TT_MUST_USE;
-/* Validates a command from another server before it enters the log. Returns TT_ECORRUPT if
- * tt_store_apply would reject it, and TT_EFORBIDDEN if it is not a transaction. Runs on the
- * writer's thread. */
+/* Validates a command from another server before it enters the log, without applying it or
+ * evaluating its compares. Returns TT_ECORRUPT if it is malformed or needs a higher feature level
+ * than the store's, and TT_EFORBIDDEN if it is not a transaction. Runs on the writer's thread. */
 int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err *err) TT_MUST_USE;
+/* Makes the applied commands visible to readers as a new version and calls the listeners. Does
+ * nothing if no command was applied since the last publish. */
 void tt_store_publish(struct tt_store *store);
-/* Registers a listener that is called after each publish. Borrows the listener. */
+/* Registers a listener that is called after each publish. Borrows it until tt_store_unlisten. */
 void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener);
 void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listener);
 /* Returns the rolling hash of the applied state, which is equal on members at the same index. */
@@ -82,7 +85,8 @@ uint64_t tt_store_hash(const struct tt_store *store);
  * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
 enum { TT_FEATURE_LEVEL_MAX = 2 /* highest level that this build supports */ };
 uint32_t tt_store_feature_level(const struct tt_store *store);
-/* Encodes a store command that discards the change history up to and including `revision`. */
+/* Encodes a store command that discards the change history up to and including `revision`. Applying
+ * it has no effect if that revision is already compacted or in the future. */
 struct tt_bytes *tt_command_compact(uint64_t revision);
 /* Encodes a store command that raises the cluster's feature level, which determines the command
  * features that may be used. Applying it has no effect if `level` is not above the current
@@ -92,8 +96,9 @@ struct tt_bytes *tt_command_feature_level(uint32_t level);
  * revision forward and discards the history. Recovery and restore use it to force clients that saw
  * a lost revision to relist. */
 struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
-/* Writes the leader's time into a command just before it is appended; apply makes the time
- * monotonic. The fixed-width field is overwritten in place, so the bytes must not be shared yet. */
+/* Writes the leader's time into an encoded command just before it is appended; apply makes the time
+ * monotonic. The field is overwritten in place, so the bytes must not be shared yet. Returns
+ * TT_ECORRUPT if the command does not begin with the timestamp field. */
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms,
                      struct tt_err *err) TT_MUST_USE;
 /* Returns the revision to compact to when the history exceeds 64 MiB or 5 minutes of leader time,
@@ -103,8 +108,8 @@ uint64_t tt_store_compaction_due(const struct tt_store *store);
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
  * incrementally into an empty store. */
 struct tt_snapshot_writer;
-/* Creates a writer that serializes the store version `version` as a snapshot stream, and keeps the
- * version's contents alive. */
+/* Creates a writer that serializes `version` as a snapshot stream. The writer keeps the version's
+ * contents alive by itself, so the caller may release its reference immediately. */
 struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version);
 /* Reduces a snapshot's memory use: makes the writer release items that it has written and the store
  * has since replaced, after each sixteenth of the items instead of at the end. A release can take
@@ -123,7 +128,8 @@ struct tt_snapshot_reader *tt_snapshot_reader_new(struct tt_store *empty_store);
  * empties the store and returns TT_ECORRUPT, as do all later calls. */
 int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str bytes,
                             struct tt_err *err) TT_MUST_USE;
-/* Verifies that the snapshot is complete and that its hash matches, then publishes the state. */
+/* Publishes the restored state and calls the store's listeners; call it once, after the last feed.
+ * Returns TT_ECORRUPT, leaving the store empty, if the stream is incomplete or a feed failed. */
 int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader, struct tt_err *err) TT_MUST_USE;
 /* Frees the reader. Leaves the store empty unless tt_snapshot_reader_finish succeeded. */
 void tt_snapshot_reader_free(struct tt_snapshot_reader *reader);

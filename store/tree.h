@@ -60,18 +60,20 @@ _Static_assert(STORE_TREE_INNER_MAX <= UINT8_MAX && STORE_TREE_LEAF_MAX < UINT8_
                "node indexes fit in a path");
 
 struct store_item *store_tree_get(const struct store_tree *tree, struct tt_str key);
-/* Starts looking up `key`: records its position in *ret_path and prefetches the item, so that the
- * caller can do other work before store_tree_find_end. The path also serves a later put. */
+/* Starts looking up `key`: records its likely position in *ret_path and prefetches the item, so
+ * that the caller can do other work. Call store_tree_find_end before using the path. */
 void store_tree_find_begin(const struct store_tree *tree, struct tt_str key,
                            struct store_tree_path *ret_path);
-/* Completes the lookup that store_tree_find_begin started. Returns the item for `key`, or NULL. */
+/* Completes the lookup that store_tree_find_begin started for the same `key`, in the unchanged
+ * tree. Returns the borrowed item, or NULL if the key is absent. May be called repeatedly. */
 struct store_item *store_tree_find_end(struct store_tree_path *path, struct tt_str key);
 /* Inserts `item`, taking its initial reference. Returns the replaced item, which the caller must
  * retire, or NULL. */
 struct store_item *store_tree_put(struct store_tree *tree, struct store_tree_writer *writer,
                                   struct store_item *item);
-/* Inserts `item` at `path`, which must have been found for its key in the unchanged tree. Takes the
- * item's initial reference and returns the replaced item, which the caller must retire, or NULL. */
+/* Inserts `item` at `path`, which store_tree_find_end must have completed for its key in the
+ * unchanged tree. Takes the item's initial reference and returns the replaced item, which the
+ * caller must retire, or NULL. */
 struct store_item *store_tree_put_at(struct store_tree *tree, struct store_tree_writer *writer,
                                      const struct store_tree_path *path, struct store_item *item);
 /* Removes `key`. Returns its item, which the caller must retire, or NULL if the key is absent. */
@@ -85,7 +87,8 @@ void store_tree_retire(struct store_tree_writer *writer, struct store_node *node
 uint64_t store_tree_rank(const struct store_tree *tree, struct tt_str key);
 /* Adds everything reachable from the tree's root to `list`, to be freed later. */
 void store_tree_collect(const struct store_tree *tree, struct store_garbage_list *list);
-/* Reports whether the key order, counts and occupancy of every tree node are valid. For tests. */
+/* Reports whether every tree node has ordered keys, correct item counts and search hints, and a
+ * size between one item (two children for an inner node) and its capacity. For tests. */
 bool store_tree_valid(const struct store_tree *tree);
 
 struct store_tree_cursor {

@@ -29,14 +29,14 @@ struct tree_keys {
     tree_key_at *at;
 };
 
-/* Starts searching a tree node for `key`, using only the hints: four cached bytes of each key. If
- * an entry's hint matches, returns its index and sets *ret_maybe. Otherwise `key` is absent, and
- * the result is the index of the first greater key. */
+/* Starts searching a tree node for `key`, using the hints: the keys' common prefix and four cached
+ * bytes of each key. If a hint matches, sets *ret_maybe and returns the first such index, for
+ * tree_hints_confirm. Otherwise `key` is absent, and the result is its insert position. */
 size_t tree_hints_guess(const struct tree_hints *hints, const struct tree_keys *keys,
                         struct tt_str key, bool *ret_maybe);
-/* Completes a search of a tree node by comparing full keys, starting at the candidate `guess` from
- * tree_hints_guess. Returns the index of the first key that is not less than `key`, and sets
- * *ret_found if it is equal. */
+/* Completes a search of a tree node by comparing full keys. Call it only if tree_hints_guess set
+ * *ret_maybe, with its result as `guess`. Returns the index of the first key that is not less than
+ * `key`, and sets *ret_found if it is equal. */
 size_t tree_hints_confirm(const struct tree_hints *hints, const struct tree_keys *keys,
                           struct tt_str key, size_t guess, bool *ret_found);
 /* Searches a tree node's sorted keys. Returns the index of the first key that is not less than

@@ -22,15 +22,15 @@ static inline struct store_inner *tree_inner(struct store_node *node)
     return TT_CONTAINER_OF(node, struct store_inner, node);
 }
 /* Returns a modifiable leaf for *slot (copy-on-write): the leaf itself if the current write batch
- * created it, and otherwise a copy that replaces it in *slot. */
+ * created it. Otherwise retires the leaf and returns a copy, which replaces it in *slot. */
 struct store_leaf *tree_leaf_writable(struct store_tree_writer *writer, struct store_node **slot);
 /* Returns a modifiable inner node for *slot (copy-on-write): the node itself if the current write
- * batch created it, and otherwise a copy that replaces it in *slot. */
+ * batch created it. Otherwise retires the node and returns a copy, which replaces it in *slot. */
 struct store_inner *tree_inner_writable(struct store_tree_writer *writer, struct store_node **slot);
 /* Returns the first index whose key is not less than `key`, and sets *ret_found if it is equal. */
 size_t tree_leaf_find(const struct store_leaf *leaf, struct tt_str key, bool *ret_found);
 struct tt_str tree_leaf_key(const void *leaf, size_t i);
-/* Returns separator key `i` of an inner tree node, the boundary between two adjacent children. */
+/* Returns separator key `i` of an inner tree node, the boundary between children i and i + 1. */
 struct tt_str tree_inner_key(const void *inner, size_t i);
 static inline struct tree_keys tree_leaf_keys(const struct store_leaf *leaf)
 {
@@ -53,8 +53,8 @@ static inline void tree_inner_hint(struct store_inner *inner)
 /* Returns the index of the child whose range contains `key`. */
 size_t tree_inner_find(const struct store_inner *inner, struct tt_str key);
 uint32_t tree_node_items(struct store_node *node);
-/* Creates the shortest key that is greater than `left` and at most `right`, to separate two
- * adjacent tree nodes. */
+/* Creates the separator for two adjacent tree nodes: the shortest prefix of `right` that is greater
+ * than `left`. `left` must sort before `right`. */
 struct store_separator *tree_separator_new(struct store_tree_writer *writer, struct tt_str left,
                                            struct tt_str right);
 

@@ -4,7 +4,7 @@
  *
  * Ownership: everything is borrowed until tt_txn_encode returns.
  * Thread: any.
- * Errors: TT_ETOOLARGE if a limit below is exceeded. */
+ * Errors: TT_ETOOLARGE if a limit below is exceeded; TT_EBADREQUEST for invalid input. */
 #ifndef STORE_TXN_H
 #define STORE_TXN_H
 
@@ -48,17 +48,18 @@ struct tt_txn {
     struct tt_str verb;          /* create, update, patch, delete, ...; for audit */
     struct tt_str request_id;    /* unique per actor; empty: no exactly-once retry */
 };
-/* Converts a put into an edit that carries only the changed bytes, which shrinks the log and
- * replication traffic because most writes change a small part of a large object. The transaction
- * must contain `compare`, for the put's key, and no earlier operation on that key. Leaves the put
- * unchanged if the saving is small, either value is not JSON, `version` does not hold the key at
+/* Converts a put, in place, into an edit that carries only the changed bytes (borrowed from the
+ * put's value), which shrinks the log and replication traffic. The transaction must contain
+ * `compare`, for the put's key, and no earlier operation on that key. Leaves the put unchanged if
+ * it would save fewer than 128 bytes, either value is not JSON, `version` does not hold the key at
  * the compared revision, the splice offset or the bytes before it change, or the cluster's feature
  * level does not allow edits. */
 void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
-/* Encodes `txn` as a protobuf Command in *ret_command, ready to be proposed to Raft. Operations
- * apply in order and each consumes the next revision, except that a delete of an absent key changes
- * nothing and consumes none (add a compare where that matters). */
+/* Encodes `txn` as a protobuf Command in *ret_command (one reference), ready to be proposed to
+ * Raft. Returns TT_ETOOLARGE if it exceeds a limit, and TT_EBADREQUEST for an empty key or an
+ * invalid operation. Operations apply in order and each consumes the next revision, except that a
+ * delete or edit of an absent key changes nothing (add a compare where that matters). */
 int tt_txn_encode(const struct tt_txn *txn, struct tt_bytes **ret_command,
                   struct tt_err *err) TT_MUST_USE;
 

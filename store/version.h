@@ -101,8 +101,9 @@ TT_DEFINE_AUTO(tt_scan)
  * empty `to` means no upper bound. */
 uint64_t tt_version_count_range(const struct tt_version *version, struct tt_str from,
                                 struct tt_str to);
-/* Writes the smallest key that is greater than every key with `prefix`, for use as `to`. If there
- * is none, the result is empty, which means no upper bound. */
+/* Replaces the contents of the initialised `ret_buf` with the smallest key that is greater than
+ * every key with `prefix`, for use as `to`. If there is none, the result is empty (no upper
+ * bound). */
 void tt_key_prefix_end(struct tt_str prefix, struct tt_buf *ret_buf);
 
 /* One change in the history. Watches are built from these. */
@@ -115,8 +116,8 @@ struct tt_history_cursor {
     uint64_t next_revision; /* of the next change to return */
     uint64_t opaque[2];     /* chunk hint */
 };
-/* Positions a cursor after `after_revision` (0: at the oldest retained change). Returns TT_EEXPIRED
- * if a later change was compacted. */
+/* Positions a cursor after `after_revision` (0: at the oldest retained change), which may be in the
+ * future. Returns TT_EEXPIRED if it is not 0 and a later change was compacted. */
 int tt_history_seek(const struct tt_version *version, uint64_t after_revision,
                     struct tt_history_cursor *ret_cursor, struct tt_err *err) TT_MUST_USE;
 /* Stores the next change, which borrows from the version, in *ret_change and advances the cursor.

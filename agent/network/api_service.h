@@ -9,6 +9,8 @@
 #include "agent/network/services.h"
 #include "api/client/kubeconfig.h"
 
+/* Adds the Service default/kubernetes to `services`, with `servers` as the endpoints of port
+ * 443. */
 void api_service_set(struct services *services, const struct tt_endpoint *servers, uint32_t count);
 
 #endif

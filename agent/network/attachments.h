@@ -40,14 +40,15 @@ int attachments_new(const char *directory, struct attachments **ret_table,
                     struct tt_err *err) TT_MUST_USE;
 /* Frees the table of pod IP allocations but keeps its files on disk. Accepts NULL. */
 void attachments_free(struct attachments *table);
-/* Sets the CIDR from which new pod IPs are allocated. Its first host address is reserved for the
- * node. */
+/* Sets the CIDR from which new pod IPs are allocated; existing allocations are kept. Its first host
+ * address is reserved for the node. `range` must have at least four addresses. */
 void attachments_set_range(struct attachments *table, struct tt_cidr range);
 /* Returns the node's own IPv4 address in the pod CIDR, which is the pods' gateway, or 0 if no CIDR
  * is set. */
 uint32_t attachments_gateway(const struct attachments *table);
 /* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
- * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. */
+ * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. A new
+ * allocation fails with TT_EUNAVAILABLE until attachments_set_range has been called. */
 int attachments_add(struct attachments *table, struct tt_str sandbox,
                     const struct attachment_pod *pod, yyjson_val *ports,
                     const struct attachment **ret_entry, struct tt_err *err) TT_MUST_USE;

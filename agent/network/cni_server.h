@@ -40,7 +40,8 @@ struct cni_server {
  * server->handle and server->ctx first. */
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,
                      struct tt_err *err) TT_MUST_USE;
-/* Closes the CNI server's listener and connections. Closing completes before the loop exits. */
+/* Closes the CNI server's listener and connections. Call only if cni_server_start succeeded.
+ * Closing is asynchronous, so `server` must stay valid until the loop exits. */
 void cni_server_close(struct cni_server *server);
 
 #endif

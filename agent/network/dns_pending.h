@@ -29,8 +29,9 @@ struct dns_forward {
 struct dns_pending {
     struct dns_forward all[DNS_PENDING_MAX]; /* unordered */
 };
-/* Returns a cleared entry for tracking a DNS query from `client` that is forwarded upstream,
- * evicting another query if necessary. */
+/* Returns a cleared entry for tracking a DNS query from `client` that is forwarded upstream; never
+ * NULL. Evicts the oldest query of a client at its limit, or a random one if the table is full. The
+ * entry counts as free until the caller sets until_ms. */
 struct dns_forward *dns_pending_alloc(struct dns_pending *pending,
                                       const struct sockaddr_in *client);
 void dns_pending_fini(struct dns_pending *pending);

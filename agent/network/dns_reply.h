@@ -25,8 +25,9 @@ enum dns_outcome {
 };
 /* Resets `out` and writes the response to the DNS message `query` there. The result specifies
  * whether to send `out` to the client, forward `query` upstream or ignore it; for DNS_ALIAS, `out`
- * instead holds a query for the CNAME target, to send upstream. `size_max` is the client's UDP size
- * limit, or 0 for none; a longer response is replaced by one with the TC bit set. */
+ * instead holds a query for the CNAME target, to send upstream. `size_max` is the UDP size limit,
+ * which the query's EDNS size can raise to 1232, or 0 for none; a longer response is replaced by
+ * one with the TC bit set. */
 enum dns_outcome dns_reply(const struct services *services, struct tt_str query, size_t size_max,
                            struct tt_buf *out);
 /* Builds in `out` the DNS response to a client's `query` for an ExternalName Service, from the

@@ -23,8 +23,12 @@ struct dns_stream {
     struct tt_list connections;
     size_t connection_count;
 };
+/* Starts listening on `address`. Set stream->services, upstream and ctx first. Call
+ * dns_stream_close even if this function fails. */
 int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
                      const struct sockaddr_in *address, struct tt_err *err) TT_MUST_USE;
+/* Closes all connections and the listener. `closed` receives the listener's handle, whose `data` is
+ * `stream`. */
 void dns_stream_close(struct dns_stream *stream, uv_close_cb closed);
 
 #endif

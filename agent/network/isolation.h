@@ -19,8 +19,8 @@ void isolation_free(struct isolation *isolation); /* accepts NULL */
 /* Records the NetworkIsolation object (compiled NetworkPolicies) of the namespace `ns` for the next
  * isolation_apply. Empty `json` means that it was deleted, which lifts isolation. */
 void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str json);
-/* Marks the NetworkPolicy rules of the namespace of `pod` (namespace/name) for reapplying, after
- * the pod is added or removed. */
+/* Marks the NetworkPolicy rules of the namespace of `pod` (namespace/name) for reapplying. Call
+ * when the pod is added or removed. Does nothing if the namespace has no NetworkIsolation. */
 void isolation_touch(struct isolation *isolation, struct tt_str pod);
 /* Reports whether there are NetworkPolicy changes that isolation_apply has not applied yet. */
 bool isolation_is_dirty(const struct isolation *isolation);
@@ -32,6 +32,8 @@ struct isolation_target {
     const char *table;                /* nftables table name */
     bool is_new;                      /* the ruleset is empty; apply everything */
 };
+/* Writes the nftables rules of changed namespaces, or of all if target->is_new is set, to
+ * target->rules. The caller must then call ruleset_commit. */
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
                     struct tt_err *err) TT_MUST_USE;
 

@@ -29,7 +29,8 @@ int netlink_open(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
 int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *err) TT_MUST_USE;
 void netlink_close(struct netlink *netlink);
 
-/* Starts a message. `flags` are NLM_F_* flags; `body` is the fixed header of this message type. */
+/* Starts a new request, discarding the previous one. `flags` are NLM_F_* flags, to which
+ * NLM_F_REQUEST and NLM_F_ACK are added; `body` is the fixed header of this message type. */
 void netlink_begin(struct netlink *netlink, uint16_t type, uint16_t flags, const void *body,
                    size_t size);
 void netlink_attr(struct netlink *netlink, uint16_t type, const void *value, size_t size);

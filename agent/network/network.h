@@ -27,7 +27,8 @@ struct network_config {
 int network_new(const struct network_config *config, struct network **ret_network,
                 struct tt_err *err) TT_MUST_USE;
 /* Sets the container runtime's CNI plugin and configuration directories, where the pod network
- * installs its files. Call whenever the runtime becomes ready. The strings are copied. */
+ * installs its files. The network is not set up before the first call. Call whenever the runtime
+ * becomes ready. The strings are copied. */
 void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
 struct network_request {
@@ -45,15 +46,18 @@ struct network_request {
     struct tt_timer wait;    /* keeps the caller's loop alive; logs delays */
 };
 /* Requests from the network thread the Service environment variables for containers in
- * request->namespace. Calls request->done with the result in request->variables. */
+ * request->namespace. Set that, request->loop and request->done first. Calls `done` with the result
+ * in request->variables, which the caller frees with tt_buf_fini. */
 void network_get_env(struct network *network, struct network_request *request);
 enum { NETWORK_DRAIN_S = 4 };
 /* Calls request->done once no Service routes to the pod IP request->address any more, or after at
- * most NETWORK_DRAIN_S seconds. */
+ * most NETWORK_DRAIN_S seconds. Does not block. Set request->loop, done and address first. */
 void network_wait_drained(struct network *network, struct network_request *request);
-/* Removes the CNI configuration, so that the runtime falls back to its other configurations. */
+/* Removes tutti's CNI configuration file from `config_dir`, if it exists, so that the container
+ * runtime falls back to its other configurations. The plugin binary is kept. */
 void network_uninstall(const char *config_dir);
-/* Stops the network thread. Running pods keep their connectivity. Accepts NULL. */
+/* Stops the network thread and frees `network`. Running pods keep their connectivity. Accepts
+ * NULL. */
 void network_free(struct network *network);
 
 #endif

@@ -22,7 +22,8 @@ struct overlay_node {
 /* Creates the VXLAN interface, replacing an existing one that has a different local address. An
  * existing one with the same address is left unchanged, including its MTU. */
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err) TT_MUST_USE;
-/* Adds the route to `node`'s pods. `gateway` is the source address for this node's own packets. */
+/* Adds or replaces the VXLAN route and neighbour entries for the pods of `node`. `gateway` is the
+ * source address for this node's own packets and must not be 0. Call overlay_set_up first. */
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err) TT_MUST_USE;
 /* Removes the VXLAN route and neighbour entries for the pods of `node`, if they exist. */
 void overlay_remove(const struct overlay_node *node);

@@ -16,8 +16,9 @@ struct peers;
 struct peers *peers_new(void);
 /* Frees the table of other nodes but keeps their routes in the kernel. Accepts NULL. */
 void peers_free(struct peers *peers);
-/* Records the pod CIDR and address of the other node `name`. `node` is NULL if the Node was deleted
- * or has no CIDR or address yet. Returns true if peers_apply has work to do. */
+/* Records the pod CIDR and address of the other node `name`. `node` is copied; it is NULL if the
+ * Node was deleted or has no CIDR or address yet. Returns true if this node's routes need an update
+ * by peers_apply. */
 bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node);
 
 struct peers_local {
@@ -26,8 +27,9 @@ struct peers_local {
     struct ruleset *rules;    /* receives the peers' rules; the caller commits */
     const char *table;        /* nftables table name */
 };
-/* Updates the kernel's routes to the pods of the other nodes that have changed. `own` describes
- * this node; set `is_new` if it changed since the last call. */
+/* Updates the kernel's routes to the pods of the other nodes that have changed, and records their
+ * nftables rules in own->rules, which the caller must commit. `own` describes this node. With
+ * `is_new`, as for a new ruleset, adds the routes and rules of all nodes again. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
 
 #endif

@@ -8,12 +8,13 @@
 
 #include "base/str.h"
 
-/* Installs the CNI plugin and its configuration in the container runtime's directories. `socket` is
- * the path of the CNI server (cni_server.h). */
+/* Installs the CNI plugin (tutti-cni, from this executable's directory) and its configuration in
+ * the container runtime's directories. Also installs the plugin as "loopback" if that is missing.
+ * `socket` is the path of the CNI server (cni_server.h). */
 int plugin_files_install(const char *plugin_dir, const char *config_dir, const char *socket,
                          struct tt_err *err) TT_MUST_USE;
-/* Removes the CNI configuration from `config_dir`, so that the container runtime falls back to its
- * other configurations. */
+/* Removes tutti's CNI configuration file from `config_dir`, if it exists, so that the container
+ * runtime falls back to its other configurations. The plugin binary is kept. */
 void plugin_files_uninstall(const char *config_dir);
 
 #endif

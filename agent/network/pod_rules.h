@@ -17,6 +17,8 @@ void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE]);
 /* Appends the nftables commands that create the base sets, maps and chains of `table`, for a node
  * with the pod CIDR `range` and the address `gateway`. */
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out);
+/* Records the pod's nftables rules for host ports and hairpin traffic, under its sandbox ID, for
+ * the next ruleset_commit. */
 int pod_rules_put(struct ruleset *ruleset, const char *table, const struct attachment *pod,
                   struct tt_err *err) TT_MUST_USE;
 void pod_rules_drop(struct ruleset *ruleset, struct tt_str sandbox);

@@ -27,7 +27,9 @@ int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, s
 /* Marks the group of nftables rules identified by `kind` and `name` for removal by the next
  * ruleset_commit. Does nothing if there is no such group. */
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name);
-/* Applies the recorded rule changes to the kernel's nftables table atomically. */
+/* Applies the recorded rule changes to the kernel's nftables table atomically. Replaces the whole
+ * table on the first call and if the incremental update fails. On error, the changes stay recorded
+ * for the next call. */
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
 
 #endif

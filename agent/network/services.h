@@ -18,7 +18,8 @@ void services_free(struct services *services); /* accepts NULL */
 /* Adds or updates a Service in the node's table. A NULL `object` deletes it. */
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object);
-/* Adds or updates an EndpointSlice in the node's table. A NULL `object` deletes it. */
+/* Adds or updates an EndpointSlice in the node's table. A NULL `object` deletes it. Only IPv4
+ * slices with the label kubernetes.io/service-name are kept, and only their ready endpoints. */
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
 /* The result of looking up a Service by name. */
@@ -30,8 +31,8 @@ struct services_name {
  * does not exist. */
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name);
-/* Writes the ready endpoint addresses of a Service to `out` and returns their number. A non-empty
- * `host` selects only the endpoints with that hostname. */
+/* Writes up to `count_max` ready endpoint addresses of a Service to `out` and returns the number
+ * written. A non-empty `host` selects only the endpoints with that hostname. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max);
 /* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service. */
@@ -54,12 +55,13 @@ enum { SERVICES_VARIABLES_MAX = 2048 };
  * Covers the API Service and, unless `ns` is "", the namespace's Services with a cluster IP, sorted
  * by name. Returns the number of Services omitted because of the limit. */
 size_t services_variables(const struct services *services, struct tt_str ns, struct tt_buf *out);
-/* Reports whether a Service with a cluster IP routes to the endpoint `address`. */
+/* Reports whether `address` is a ready endpoint of any Service with a cluster IP, according to the
+ * table. The kernel's rules may not reflect the table yet. */
 bool services_route_to(const struct services *services, uint32_t address);
 /* Returns the borrowed "namespace/name" of the Service with this cluster IP, or NULL. */
 const char *services_owner(const struct services *services, uint32_t address);
-/* Reports whether any Service has changed since services_apply last generated the nftables
- * rules. */
+/* Reports whether any Service or EndpointSlice has changed since the last successful
+ * services_apply. */
 bool services_are_dirty(const struct services *services);
 /* Writes the nftables rules of changed Services to `rules`, or of all Services if `is_new` is set.
  * The caller must then call ruleset_commit. */

@@ -34,7 +34,9 @@ struct env_context {
  * final values, and stores them in `config`. */
 int env_resolve(const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
-/* Resolves the fieldRef `path` against the pod. *ret_value is allocated in the arena. */
+/* Resolves the downward API fieldRef `path`, such as "status.podIP" or "metadata.labels['app']",
+ * against the pod. *ret_value is allocated in the arena, and is "" for a missing label or
+ * annotation. Those two need context->budget. Returns TT_EBADREQUEST for an unsupported path. */
 int env_field(const struct env_context *context, struct tt_str path, struct tt_arena *arena,
               const char **ret_value, struct tt_err *err) TT_MUST_USE;
 

@@ -26,13 +26,16 @@ struct expander {
 };
 void expander_init(struct expander *expander, struct tt_arena *arena);
 void expander_fini(struct expander *expander);
-/* Defines `variable` for later $(NAME) expansions, shadowing any earlier one with the same name. */
+/* Defines `variable` for later $(NAME) expansions, shadowing any earlier one with the same name,
+ * and counts its size towards the container's total limit. Borrows `variable` until
+ * expander_fini. */
 int expander_add(struct expander *expander, const struct rt_env *variable,
                  struct tt_err *err) TT_MUST_USE;
 /* Reports whether `variable` is the latest definition of its name. */
 bool expander_is_newest(const struct expander *expander, const struct rt_env *variable);
-/* Expands the $(NAME) references in an environment variable's value into *ret_text. Its size counts
- * towards the container's total limit later, in expander_add. */
+/* Expands the $(NAME) references in an environment variable's value into *ret_text. Undefined
+ * references stay unchanged, and "$$" becomes "$". Its size counts towards the container's total
+ * limit later, in expander_add. */
 int expander_value(const struct expander *expander, struct tt_str text, const char **ret_text,
                    struct tt_err *err) TT_MUST_USE;
 /* Expands the $(NAME) references in one element of a container's command or arguments into

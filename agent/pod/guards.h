@@ -19,12 +19,13 @@ struct guards {
     const char *unsafe_sysctls; /* comma-separated allowlist; "" or NULL = none */
 };
 
-/* Checks that this node can enforce the pod-level security settings, and returns TT_EBADREQUEST if
- * not. Call before creating the sandbox. */
+/* Returns TT_EBADREQUEST if the pod sets hostUsers: false, os.name: windows,
+ * supplementalGroupsPolicy: Strict, or a sysctl that would affect the node or is unsafe and not
+ * allowlisted. Call before creating the sandbox. */
 int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err *err) TT_MUST_USE;
-/* Checks that this node can enforce a container's security settings and that the container, with
- * its resolved `image`, satisfies runAsNonRoot. Sets config->seccomp_profile. Returns
- * TT_EBADREQUEST if a check fails. */
+/* Checks that the container, with its resolved `image`, satisfies runAsNonRoot, and that this node
+ * has the AppArmor, SELinux and seccomp support that it requests. Sets config->seccomp_profile for
+ * a Localhost profile. Returns TT_EBADREQUEST if a check fails. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

@@ -70,10 +70,11 @@ void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 /* Reports whether the terminated instance `ended` is to be restarted, now or after a backoff. */
 bool plan_restarts(const struct pod *pod, const struct pod_container *container,
                    const struct rt_container *ended);
-/* Returns the backoff to wait before restarting the terminated instance `ended`. */
+/* Returns the backoff between the exit of the instance `ended` and its restart: its backoff_ms, or
+ * 0 if it ran for at least PLAN_BACKOFF_RESET_MS. */
 uint64_t plan_restart_delay_ms(const struct rt_container *ended);
-/* The outcome of a pod, which determines its phase: active until its containers have terminated
- * permanently. */
+/* The outcome of a pod, which determines its phase: active until all regular containers have exited
+ * with no restart pending, or an init container has failed with none pending. */
 enum plan_outcome { PLAN_ACTIVE, PLAN_SUCCEEDED, PLAN_FAILED };
 enum plan_outcome plan_outcome_of(const struct pod *pod, const struct rt_pod *observed);
 

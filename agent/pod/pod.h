@@ -59,11 +59,11 @@ struct pod *pod_ref(struct pod *pod);
 void pod_unref(struct pod *pod); /* accepts NULL */
 /* Returns the index of the named container, or container_count if there is none. */
 size_t pod_find(const struct pod *pod, struct tt_str container);
-/* Returns the pod's effective requests: the larger of all long-running containers combined and any
- * one init container plus the sidecars that precede it. */
+/* Returns the pod's effective CPU and memory requests. Each is the larger of the sum over all
+ * regular and sidecar containers, and any one init container plus the sidecars that precede it. */
 struct pod_resources pod_requests(const struct pod *pod);
-/* Reads a container's resources.<kind>.<name>, in millicores for cpu. Returns false if it is
- * absent. */
+/* Reads a container's resources.<kind>.<name>, where `kind` is "requests" or "limits", in
+ * millicores for cpu and base units (bytes) otherwise. Returns false if it is absent or invalid. */
 bool pod_quantity(const struct pod_container *container, const char *kind, const char *name,
                   int64_t *ret_value);
 /* Returns a securityContext field of the container, falling back to the pod's, or NULL. */
@@ -75,7 +75,8 @@ struct pod_apparmor {
     struct tt_str type;    /* RuntimeDefault, Localhost, Unconfined or "" */
     struct tt_str profile; /* profile name, for Localhost */
 };
-/* Returns the container's AppArmor profile from its fields, or else from the legacy annotation. */
+/* Returns the AppArmor profile from the securityContext of the container, else of the pod, else
+ * from the legacy annotation. Its `type` is empty if none is set. */
 struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_container *container);
 /* Reports whether the two pods request a conflicting host port. */
 bool pod_ports_conflict(const struct pod *a, const struct pod *b);

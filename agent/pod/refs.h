@@ -33,9 +33,10 @@ struct ref_query {
     bool is_optional;   /* a missing object is not an error */
     struct tt_str name; /* in the referencing pod's namespace */
 };
-/* Looks up an object that `pod` references. Returns TT_OK with *ret_object NULL if it is optional
- * and missing, TT_EBUSY if it is not fetched yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if
- * the pod or the node references too many objects. */
+/* Looks up an object that `pod` references; *ret_object is borrowed until the next loop iteration.
+ * Returns TT_OK with *ret_object NULL if it is optional and missing, TT_EBUSY if it is not fetched
+ * yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if the pod or the node references too many
+ * objects. */
 int ref_find(const struct ref_source *source, const struct pod *pod, const struct ref_query *query,
              yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
 /* Gets the runtime handler of the pod's RuntimeClass, copied into the arena, or "" if the pod has
@@ -49,6 +50,7 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
 /* Starts a mark-and-sweep round over the watched objects that pods reference. Call refs_mark for
  * each pod next, and then refs_end, which stops the watches of unmarked objects. */
 void refs_begin(struct refs *refs);
+/* Marks the objects that `pod` references as in use, and starts watching those not yet watched. */
 void refs_mark(struct refs *refs, const struct pod *pod);
 void refs_end(struct refs *refs);
 struct ref_source refs_source(struct refs *refs);

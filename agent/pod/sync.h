@@ -50,9 +50,11 @@ struct sync *sync_new(const struct sync_config *config);
  * running ones have finished; closing the runtime driver cancels them. */
 void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx);
 
-/* Sets a pod's desired state, as received from the servers. `json` is borrowed. */
+/* Sets a pod's desired state from the Pod object `json`, as received from the servers, and
+ * schedules its sync. `json` is copied. An invalid object is logged and ignored. */
 void sync_pod_changed(struct sync *sync, struct tt_str json);
-/* Sets a pod's desired state from the on-disk cache. It applies until sync_pods_complete. */
+/* Sets a pod's desired state from the on-disk cache, like sync_pod_changed. sync_pods_complete
+ * drops the pod unless the servers have sent it by then. */
 void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
 /* Signals that the list of desired pods is complete, so any other pod in the runtime is an orphan.
@@ -82,8 +84,8 @@ struct sync_log_query {
     struct tt_str container; /* name; may be an init container */
     bool previous;           /* select the instance before the newest */
 };
-/* Finds the location of a container instance's log. Fails with TT_ENOTFOUND, or with TT_EBADREQUEST
- * if the instance has not started. */
+/* Finds the location of a container instance's log. Fails with TT_ENOTFOUND if the pod or container
+ * is not on this node, or with TT_EBADREQUEST if the requested instance does not exist. */
 int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                   struct sync_log *ret_log, struct tt_err *err) TT_MUST_USE;
 
@@ -99,7 +101,8 @@ struct sync_running {
     char address[64];    /* pod IP, or the node's; "" = none yet */
 };
 /* Looks up the runtime ID and address of a running container or pod sandbox. Fails with
- * TT_ENOTFOUND, or with TT_EBADREQUEST if it is not running. */
+ * TT_ENOTFOUND if the pod or container is not on this node, or TT_EBADREQUEST if it is not
+ * running. */
 int sync_find_running(const struct sync *sync, const struct sync_target *target,
                       struct sync_running *ret_running, struct tt_err *err) TT_MUST_USE;
 size_t sync_pod_count(const struct sync *sync);

@@ -137,7 +137,8 @@ uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);
 /* Reports whether the failure `err` to start a container or sandbox should be recorded as a
- * Kubernetes Event. Call before sync_slot_fail. */
+ * Kubernetes Event: never for TT_ECANCELED and TT_EEXISTS, for TT_EBUSY only after 5 s of waiting
+ * and if the slot has no failure reason yet, otherwise always. Call before sync_slot_fail. */
 bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err,
                            uint64_t mono_ms);
 /* Starts executing `action` (such as starting or stopping a container) asynchronously. Skips it,
@@ -149,7 +150,7 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action);
  * nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are running; a later pass
  * retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
-/* Cancels running httpGet and sleep hooks. */
+/* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
 /* Stops waiting for the running postStart hooks of a deleted pod, so that its containers can be
  * stopped. */
@@ -166,8 +167,9 @@ int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
  * further work. */
 bool sync_is_over_budget(const struct sync *sync);
 void sync_clean(struct sync_pod *sp);
-/* Requests the Service environment variables for a container of `pod`, and calls `done` with them
- * in `request`. Returns false, without calling `done`, if the node has no pod network. */
+/* Initializes `request` and requests the Service environment variables for a container of `pod`;
+ * only those of the API Service if enableServiceLinks is false. Calls `done` with them in
+ * `request`. Returns false, without calling `done`, if the node has no pod network. */
 bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
@@ -176,8 +178,9 @@ bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
  * cache, or TT_ECANCELED if the agent is stopping. */
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
                         struct tt_err *err) TT_MUST_USE;
-/* Calls `done` once no Service routes to the pod, or after a few seconds. Returns false, without
- * calling `done`, if the pod is not on the pod network. */
+/* Initializes `request` and calls `done` once no Service routes to the pod, or after at most
+ * NETWORK_DRAIN_S seconds. Returns false, without calling `done`, if the pod has no IP on the pod
+ * network. */
 bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
@@ -185,10 +188,12 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
  * a previous agent did not complete. Starts neither for a pod that is being deleted
  * (sync_check.c). */
 void sync_check_pod(struct sync_pod *sp);
-/* Records that the postStart hook of the instance `id` succeeded. */
+/* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
+ * succeeded, so that a restarted agent does not run it again. */
 void sync_hook_done(struct sync_pod *sp, size_t index, const char *id);
 void sync_checks_cancel(struct sync *sync);
-/* Rotates container logs that exceed the size limit (sync_rotate.c). */
+/* Starts rotating the logs of running containers that have reached 10 MiB: renames each to
+ * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
 /* Writes the pod's status to the API server if it changed. Does nothing during another request for
  * the pod or a retry backoff, or if the pod is finished or being deleted and has no sandbox or

@@ -6,8 +6,8 @@
  *
  * Ownership: owns the tokens; a result of `get` is valid until the next loop iteration.
  * Thread: the loop thread.
- * Errors: TT_EBUSY if the token is pending (retry after `changed`); otherwise the servers' error,
- * while the request is retried every few seconds. */
+ * Errors: TT_EBUSY if the token is pending (retry after `changed`); the servers' error if they
+ * rejected the request. A failed request is retried every 5 s. */
 #ifndef AGENT_POD_TOKENS_H
 #define AGENT_POD_TOKENS_H
 
@@ -42,7 +42,8 @@ struct tokens_config {
 };
 struct tokens *tokens_new(const struct tokens_config *config);
 struct token_source tokens_source(struct tokens *tokens);
-/* Renews the pods' ServiceAccount tokens that are due. Call about once a second. */
+/* Requests the ServiceAccount tokens that are due for renewal, and retries failed requests. Call
+ * about once a second. */
 void tokens_tick(struct tokens *tokens);
 /* Discards the ServiceAccount tokens of a pod. Call after the pod is deleted. */
 void tokens_drop(struct tokens *tokens, struct tt_str pod_uid);

@@ -31,13 +31,14 @@ struct hook {
     bool is_canceled;            /* httpGet and sleep only */
     enum { HOOK_IDLE, HOOK_EXEC, HOOK_HTTP_GET, HOOK_SLEEP } state;
 };
-/* Returns the container's handler for `hook_name` ("postStart" or "preStop"), or NULL if it has
- * none of a supported type. */
+/* Returns the lifecycle handler `hook_name` ("postStart" or "preStop") of the container `index`, or
+ * NULL unless it has an exec command, an httpGet or a positive sleep. */
 yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name);
 /* Returns the duration of a sleep handler, or 0 for other handlers. */
 uint64_t hook_sleep_ms(yyjson_val *action);
 int hook_start(struct hook *hook, struct tt_err *err) TT_MUST_USE;
-/* Cancels an httpGet or sleep hook. An exec hook is canceled only by closing the driver. */
+/* Cancels a running httpGet or sleep hook, whose `done` then receives TT_ECANCELED. Does nothing
+ * for an exec hook, which is canceled only by closing the driver. */
 void hook_cancel(struct hook *hook);
 
 #endif

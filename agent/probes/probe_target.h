@@ -17,11 +17,13 @@ struct probe_subject {
 };
 /* Resolves a port number or a named container port. Returns 0 if there is no such port. */
 uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port);
-/* Sets the probe's host, port, is_tls and request from the httpGet action `get`. The request text
- * is written to `request`, which must outlive the probe. */
+/* Sets the probe's host, port, is_tls and request from the httpGet action `get`. Initializes
+ * `request` with the request text; the caller frees it after the probe, and also on failure.
+ * Returns TT_ETOOLARGE if the text exceeds 8 KiB. */
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                     struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
-/* Sets the probe's host and port from the action `target`. */
+/* Sets the probe's host and port from the tcpSocket or httpGet action `target`. The host defaults
+ * to subject->pod_ip; an unknown named port yields port 0. */
 void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yyjson_val *target);
 
 #endif

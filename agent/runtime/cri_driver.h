@@ -10,7 +10,7 @@
 #include "base/loop.h"
 
 /* Creates a container runtime driver that uses CRI at `endpoint`, a unix:// URL or an absolute
- * socket path, which is copied. */
+ * socket path, which is copied. Free it with its ops->close. */
 int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver **ret_driver,
                    struct tt_err *err) TT_MUST_USE;
 

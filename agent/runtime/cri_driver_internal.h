@@ -68,7 +68,8 @@ int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
  * Call at most once. */
 void cri_watch(struct rt_driver *base, const struct rt_events *events);
 void cri_watch_close(struct cri_driver *driver);
-/* Records that a client or timer has closed, and frees the driver after the last one. */
+/* Records that one of the closing driver's HTTP clients or its timer has closed. After the last
+ * one, frees the driver and calls its `closed` callback. */
 void cri_driver_part_closed(struct cri_driver *driver);
 
 #endif

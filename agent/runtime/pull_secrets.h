@@ -10,12 +10,12 @@
 
 #include "agent/pod/env.h"
 
-/* Finds the credentials for `image`. ret_auth->user is NULL if the pod has none for its
- * registry. */
+/* Finds the registry credentials for `image` in the pod's imagePullSecrets; the longest matching
+ * registry prefix wins. Succeeds with ret_auth->user NULL if none matches. */
 int pull_secrets_find(const struct env_context *context, const char *image, struct tt_arena *arena,
                       struct rt_auth *ret_auth, struct tt_err *err) TT_MUST_USE;
-/* Returns the pull policy. As in Kubernetes, the default is Always for :latest or untagged
- * images. */
+/* Returns the container's imagePullPolicy. As in Kubernetes, the default is Always for a :latest or
+ * untagged image without a digest, and IfNotPresent otherwise. */
 enum rt_image_policy pull_policy(const struct pod_container *container);
 
 #endif

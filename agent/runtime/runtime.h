@@ -7,7 +7,7 @@
  * Ownership: the caller owns a call; it and what it points to must stay valid until `done`. The
  * caller takes ownership of the snapshot from RT_RECOVER.
  * Thread: the loop thread. `done` is called exactly once, never from within start or close.
- * Errors: TT_ENOTFOUND if the object does not exist (removal treats this as success);
+ * Errors: TT_ENOTFOUND if the object does not exist (stop and removal treat this as success);
  * TT_EUNAVAILABLE or TT_ECLOSED if the runtime is unreachable. */
 #ifndef AGENT_RUNTIME_RUNTIME_H
 #define AGENT_RUNTIME_RUNTIME_H

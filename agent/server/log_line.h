@@ -38,7 +38,8 @@ void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limi
 /* Reports whether the log output has reached its limit, filter->bytes_max. */
 bool log_filter_is_full(const struct log_filter *filter);
 
-/* Returns the file offset of the last `lines` lines, 0 if there are fewer, or -1 with errno set. */
+/* Returns the offset at which the last `lines` lines of the CRI log `fd` start; partial records
+ * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error. */
 int64_t log_tail_offset(int fd, uint64_t lines);
 
 #endif

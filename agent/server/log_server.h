@@ -18,8 +18,8 @@ struct log_server_config {
 };
 struct log_server *log_server_new(const struct log_server_config *config);
 struct port_service log_server_service(struct log_server *server);
-/* Closes and frees the log server. Close the agent's HTTPS server (port_close) first, so that no
- * streams remain. */
+/* Closes and frees the log server asynchronously, then calls `closed`. Close the agent's HTTPS
+ * server (port_close) first, so that no streams remain. */
 void log_server_close(struct log_server *server, void (*closed)(void *ctx), void *ctx);
 
 #endif

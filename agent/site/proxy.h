@@ -27,7 +27,8 @@ struct proxy_config {
 };
 int proxy_new(const struct proxy_config *config, struct proxy **ret_proxy,
               struct tt_err *err) TT_MUST_USE;
-/* Closes and frees the proxy. Call before closing the local client. */
+/* Closes the connections to the hub. Frees the proxy and calls `closed` once its requests have
+ * ended. Call before closing the local client, which cancels them. */
 void proxy_close(struct proxy *proxy, void (*closed)(void *ctx), void *ctx);
 
 #endif

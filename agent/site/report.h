@@ -20,7 +20,8 @@ struct report_config {
     const char *name;             /* site name */
 };
 struct report *report_new(const struct report_config *config);
-/* Stops sending the site's heartbeats to the hub, frees `report` and calls `closed`. */
+/* Stops sending the site's heartbeats to the hub. Frees `report` and calls `closed` once any
+ * in-flight request has finished. */
 void report_close(struct report *report, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -33,15 +33,16 @@ struct site_request {
 };
 int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
                        struct tt_err *err) TT_MUST_USE;
-/* Writes a hint on how the site's administrators can resolve the 403 Status `rejection`. Returns
- * false if there is no hint, as when the cause is not a missing permission. */
+/* Appends to `text` a hint on how the site's administrators can resolve the 403 Status JSON
+ * `rejection`. Returns false if there is no hint, as when the cause is not a missing permission. */
 bool site_request_hint(const struct site_request *request, struct tt_str rejection,
                        struct tt_buf *text);
 /* Logs a write or session for the site's administrators; reads are not logged. `status` is the HTTP
  * status of the response. */
 void site_request_log(const struct site_request *request, int status);
 void site_request_fini(struct site_request *request); /* accepts a zeroed struct */
-/* Writes a Status for `err` to `buf` and returns its HTTP status code. */
+/* Replaces the content of `buf` with the Kubernetes Status JSON for `err`, and returns its HTTP
+ * status code. */
 int site_request_error(struct tt_buf *buf, const struct tt_err *err);
 
 #endif

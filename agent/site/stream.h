@@ -25,11 +25,13 @@ struct stream_config {
     void *ctx;
 };
 /* Starts serving a watch, followed log or session from the local cluster and relaying it to the
- * hub. Takes ownership of `request`. The hub client must not be closing. */
+ * hub. Takes over the strings of `request` and zeroes it. Never returns NULL. The hub client must
+ * not be closing. */
 struct stream *stream_start(const struct stream_config *config, struct site_request *request);
 /* Returns the ID of the hub's request that the stream responds to. */
 uint64_t stream_id(const struct stream *stream);
-/* Stops the stream asynchronously; its `ended` callback follows. Further calls have no effect. */
+/* Cancels the stream's requests. Once they have finished, the stream calls `ended` and frees
+ * itself. Further calls before that have no effect. */
 void stream_stop(struct stream *stream);
 
 #endif

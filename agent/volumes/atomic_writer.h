@@ -16,13 +16,15 @@ struct atomic_writer_file {
     unsigned mode;       /* permission bits; the umask is ignored */
     unsigned group;      /* owning group; 0 = unchanged */
 };
-/* Atomically replaces the content of `directory` with `files`, unless it is already the same. */
+/* Atomically replaces the content of `directory` with `files` by switching its ..data symlink,
+ * unless the last commit had the same files. Creates `directory` if it is missing. */
 int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
                          size_t count, struct tt_err *err) TT_MUST_USE;
-/* Writes one file in place at `path`, without fsync, so it may not survive a node crash. */
+/* Creates or overwrites the file at `path` with the content, mode and group of `file`; file->path
+ * is ignored. The write is neither atomic nor synced, and fails if `path` is a symlink. */
 int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
                              struct tt_err *err) TT_MUST_USE;
-/* Reports whether content has been committed to `directory`. */
+/* Reports whether `directory` has the ..data symlink that atomic_writer_commit creates. */
 bool atomic_writer_has_content(const char *directory);
 /* Reports whether `path` is relative and has no component that is empty, "." or starts with
  * "..". */

@@ -17,10 +17,12 @@ struct collected {
 /* Returns the volume's configMap, secret, projected or downwardAPI source, or NULL for other
  * types. */
 yyjson_val *collect_source(yyjson_val *volume);
-/* Reports whether the volume contains a Secret or a service account token. */
+/* Reports whether `volume` is a secret volume, or a projected volume with a secret or
+ * serviceAccountToken source. */
 bool collect_is_secret(yyjson_val *volume);
 /* Collects the paths and contents of the files of a ConfigMap, Secret, projected or downward API
- * volume. On failure, *ret_files holds those collected so far. */
+ * volume into `arena`. context->budget must be set. On failure, *ret_files holds those collected so
+ * far. */
 int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
                   struct collected *ret_files, struct tt_err *err) TT_MUST_USE;
 

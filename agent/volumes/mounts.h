@@ -32,8 +32,10 @@ struct mount_parts {
 int mounts_plan(const char *root, const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct mount_parts *ret_parts,
                 struct tt_err *err) TT_MUST_USE;
+/* Creates the files and subPath bind mounts that mounts_plan listed. Call volumes_apply first. */
 int mounts_apply(const struct mount_parts *parts, struct tt_err *err) TT_MUST_USE;
-/* Unmounts and removes a pod's mount targets, if any. Never touches a volume's files. */
+/* Unmounts and removes what mounts_apply created in ROOT/pods/UID/parts: the subPath bind mounts
+ * and the hosts and termination message files, if any. Never touches a volume's files. */
 int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
 /* Formats the host path of a container instance's termination message file. */
 int mounts_message_path(const char *root, const char *uid, const char *container, uint32_t attempt,

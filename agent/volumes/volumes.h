@@ -19,28 +19,34 @@
 
 enum { VOLUMES_PATH_SIZE = 512 };
 
-/* Formats the pod's directory, ROOT/pods/UID. `root` must be absolute and exist. */
+/* Formats the pod's directory, ROOT/pods/UID, without accessing it. `root` must be absolute.
+ * Returns TT_EBADREQUEST if `uid` is not a valid path segment or the path is too long. */
 int volumes_pod_path(const char *root, const char *uid, char out[VOLUMES_PATH_SIZE],
                      struct tt_err *err) TT_MUST_USE;
-/* Formats the pod's log directory, ROOT/logs/NAMESPACE_POD_UID. `root` must be absolute and
- * exist. */
+/* Formats the pod's log directory, ROOT/logs/NAMESPACE_POD_UID, without accessing it. `root` must
+ * be absolute. Returns TT_EBADREQUEST for an invalid path segment or a path that is too long. */
 int volumes_log_path(const char *root, const char *ns, const char *pod, const char *uid,
                      char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
-/* Formats the directory of the pod's volume `name`. */
+/* Formats the directory of the pod's volume `name`, ROOT/pods/UID/volumes/NAME. Returns
+ * TT_EBADREQUEST if `name` is not a valid path segment or the path is too long. */
 int volumes_path(const char *root, const struct pod *pod, struct tt_str name,
                  char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
 /* The desired content of a pod's volumes, as built by volumes_plan. */
 struct volumes;
-/* Computes the desired content of a pod's volumes, for volumes_apply to write. */
+/* Computes the desired content of a pod's volumes, for volumes_apply to write. The caller frees
+ * *ret_plan with volumes_free. An object, token or claim that is not available yet is not an error
+ * here; see volumes_apply. */
 int volumes_plan(const char *root, const struct env_context *context, struct volumes **ret_plan,
                  struct tt_err *err) TT_MUST_USE;
 /* Wipes the secrets in `plan` and frees it. Accepts NULL. */
 void volumes_free(struct volumes *plan);
 TT_DEFINE_AUTO(volumes)
 /* Creates the pod's directory, missing volumes and log directories, and updates the volumes'
- * content. Idempotent. */
+ * content. Idempotent. A volume whose source was not available yet keeps its content, or fails with
+ * TT_EBUSY if it has none. */
 int volumes_apply(const struct volumes *plan, struct tt_err *err) TT_MUST_USE;
-/* Removes a pod's files, logs and mounts. Succeeds if there are none. */
+/* Removes a pod's mounts, directory and logs. The data of its hostPath and PersistentVolumeClaim
+ * volumes is kept. Succeeds if there is nothing to remove. */
 int volumes_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -23,8 +23,10 @@ struct tt_async_review {
     size_t in_flight; /* calls in flight; do not free until 0 */
     bool is_busy;     /* a call hit a concurrency limit; retry later */
 };
-/* Sends the pending webhook calls in async->reviews.pending, which must not be empty, and calls
- * async->done once all have completed. On failure (TT_EBUSY, TT_ETIMEOUT), `done` is not called. */
+/* Sends the webhook calls in async->reviews.pending, which must not be empty; no call may be in
+ * flight. Calls async->done once none is in flight any more; the caller then runs admission again.
+ * A concurrency limit (async->is_busy) or the deadline can leave calls unanswered. Returns TT_EBUSY
+ * or TT_ETIMEOUT, without calling `done`, if no call could be sent. */
 int tt_async_review_start(struct tt_async_review *async, struct tt_err *err) TT_MUST_USE;
 /* Sets `err` to a message for the client that too many requests are waiting for webhooks, and
  * returns TT_EBUSY. */

@@ -17,8 +17,8 @@ int admission_chain_status_update(struct tt_admission *admission, struct tt_obje
                                   const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 int admission_chain_validate(const struct tt_admission *admission, const struct tt_object *object,
                              struct tt_err *err) TT_MUST_USE;
-/* Runs the on_delete and then the check_unused callbacks of the admission plugins for an object
- * that is being deleted. Returns the first error, which rejects the deletion. */
+/* Runs the on_delete and then the check_unused callbacks for an object that a client deletes.
+ * on_delete may modify `object`. Returns the first error, which rejects the deletion. */
 int admission_chain_delete(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_delete_options *options, struct tt_err *err) TT_MUST_USE;
 int admission_chain_check_unused(struct tt_admission *admission, const struct tt_object_ref *ref,

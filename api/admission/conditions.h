@@ -30,9 +30,10 @@ struct tt_evaluation {
     struct tt_arena *arena;                        /* the admission's arena */
     uint64_t *budget;                              /* remaining cost budget of the whole request */
 };
-/* Prepares `evaluation` for running CEL expressions against an admission request, by setting the
- * variables object, oldObject and request. `as` is the API version in which the object is
- * presented. */
+/* Initializes `evaluation` for running CEL expressions against an admission request: sets the
+ * variables object, oldObject and request. `as` is the API version that `request` names; the
+ * objects are not converted. admission->reviews must not be NULL, because it holds the cost
+ * budget. */
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err) TT_MUST_USE;
@@ -43,7 +44,8 @@ int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel
 int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
                      bool *ret_result, struct tt_err *err) TT_MUST_USE;
 /* Evaluates the CEL match conditions of a webhook or policy and sets *ret_matches to whether all
- * are true. A false condition takes precedence over errors in other conditions. */
+ * are true (true if there are none). A false condition yields TT_OK even if others fail to
+ * evaluate. Otherwise returns the last evaluation error, and *ret_matches is meaningless. */
 int tt_conditions_match(const struct tt_conditions *conditions,
                         const struct tt_evaluation *evaluation, bool *ret_matches,
                         struct tt_err *err) TT_MUST_USE;

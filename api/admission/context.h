@@ -12,8 +12,9 @@
 /* Returns the store key of the object `ref`, allocated in the admission's arena, or an empty string
  * if the reference is invalid. */
 struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref);
-/* Calls `each` for every stored object under a list prefix. Stops at the first result other than
- * TT_OK and returns it. */
+/* Calls `each`, in key order, for every stored object of prefix->resource in prefix->ns ("" for all
+ * namespaces). Stops at the first result other than TT_OK and returns it. Does not make the write
+ * conditional on the objects. */
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                    int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),
                    void *ctx, struct tt_err *err) TT_MUST_USE;
@@ -21,9 +22,9 @@ int admission_each(const struct tt_admission *admission, const struct tt_object_
  * admitted conditional on that object staying unchanged. */
 int admission_read(struct tt_admission *admission, const struct tt_item *item,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* Looks up the stored object `ref`, parses it into *ret_root, and makes the write being admitted
- * conditional on that object staying unchanged. Sets *ret_root to NULL if the object does not
- * exist. */
+/* Looks up the stored object `ref`, which must not be encrypted, parses it into *ret_root, and
+ * makes the write being admitted conditional on that object staying unchanged. If it does not
+ * exist, sets *ret_root to NULL and returns TT_OK without adding a condition. */
 int admission_find(struct tt_admission *admission, const struct tt_object_ref *ref,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_name to the name of the default class (such as a StorageClass): the newest object in
@@ -33,11 +34,12 @@ int admission_default_class(struct tt_admission *admission, const struct tt_obje
                             const char *annotation, struct tt_str *ret_name,
                             struct tt_err *err) TT_MUST_USE;
 /* Makes the write being admitted conditional on the roles and bindings in `rows`, which granted a
- * permission, staying unchanged. Returns false if the write has too many conditions or one of these
- * objects has already changed. */
+ * permission, staying unchanged. Returns false if the write has too many conditions or already
+ * depends on another revision of one of these objects. */
 bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rbac_grant *rows);
-/* Returns true if the caller of the request being admitted has every permission; false otherwise or
- * if there is no caller (admission->subject is NULL). */
+/* Reports whether the caller of the request being admitted may use every verb on every resource,
+ * cluster-wide. If so, makes the write conditional on the granting role and binding staying
+ * unchanged. Returns false if admission->subject is NULL. */
 bool admission_is_superuser(struct tt_admission *admission);
 /* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
  * arena is full. */
@@ -45,9 +47,9 @@ yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_va
 /* Returns the resource and name that start a rejection message, such as `pods "web"`. */
 const char *admission_title(const struct tt_object *object, struct tt_arena *arena);
 
-/* Rejects the request being admitted: sets `err` to `code` and `text` and returns the error code.
- * The full text is also kept in admission->reviews, because `err` may truncate it. A NULL text
- * means that the arena is full. */
+/* Rejects the request being admitted: sets `err` to `code` and `text` and returns `code`. Also
+ * stores the pointer `text` in admission->reviews, which must not be NULL, because `err` may
+ * truncate it; allocate it in the admission's arena. A NULL text yields a generic message. */
 int admission_reject(struct tt_admission *admission, int code, const char *text,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -11,10 +11,11 @@
 
 #include "api/admission/review.h"
 
-/* Calls the conversion webhook to convert a custom resource to its other API versions, and stores
- * the results in object->versions. `stored` is the item in admission->version that the object
- * replaces, or NULL for a create. If the content is unchanged, reuses the stored conversions
- * without calling the webhook. */
+/* Sets object->versions to a custom resource's other API versions, as its conversion webhook
+ * returns them; clears it if the kind has no such webhook. `stored` is the item in
+ * admission->version that the object replaces, or NULL for a create. If the content is unchanged,
+ * reuses the stored conversions. Returns TT_EPENDING if the webhook must be called first, or
+ * TT_EUNAVAILABLE if it must but admission->reviews is NULL. */
 int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_item *stored, struct tt_err *err) TT_MUST_USE;
 

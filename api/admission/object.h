@@ -41,21 +41,23 @@ struct tt_admission {
     size_t extra_op_count; /* pending extra_ops are treated as stored */
 };
 
-/* Admits a new object. Every create, by a client or by the control plane, goes through this
- * function. It applies defaults and server-set fields, runs the mutating webhooks and the plugins
- * (plugin.h), validates the schema, checks the Namespace and the authorizer's constraints
- * (admission->grant), runs the validating policies and webhooks, and charges the ResourceQuotas.
- * Modifies the decoded `object` in place. The caller must make the write conditional on the key
- * being unused. */
+/* Admits a new object, whether a client or the control plane creates it. Applies defaults and
+ * server-set fields, runs the mutating webhooks and the plugins (plugin.h), validates the schema,
+ * checks the Namespace and the authorizer's constraints (admission->grant), runs the validating
+ * policies and webhooks, and charges the ResourceQuotas. Modifies `object` in place. Returns
+ * TT_EPENDING if webhooks must be called first (review.h). The caller must set admission->causes,
+ * and make the write conditional on the key being unused. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err) TT_MUST_USE;
 /* Runs the first admission stage of an update from `old` to `object`: tt_object_prepare_update,
- * then the mutating webhooks. Modifies `object` in place. */
+ * then the mutating webhooks. Modifies `object` in place. Returns TT_EPENDING if a webhook must be
+ * called first (review.h). */
 int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_object *old, enum tt_object_part part,
                      struct tt_err *err) TT_MUST_USE;
-/* Runs the last stage of an update, after schema validation: the validating plugins, policies and
- * webhooks. */
+/* Runs the last stage of an update, after schema validation: the plugins' validate callbacks (only
+ * for TT_PART_MAIN), the policies and the validating webhooks. Returns TT_EPENDING if webhooks must
+ * be called first (review.h). */
 int tt_admit_validate(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part,
                       struct tt_err *err) TT_MUST_USE;
@@ -97,11 +99,13 @@ int tt_admit_own_event_update(const struct tt_admission *admission, const struct
                               struct tt_err *err) TT_MUST_USE;
 /* Checks that a node agent's new Event is named after the involved object and does not exceed the
  * per-object limit. Also adds a write of a per-node key to the transaction, which serializes the
- * node's Event creates. */
+ * node's Event creates. Like the other tt_admit_own_event functions, does nothing unless
+ * admission->grant.event_node is set. */
 int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_object *event,
                               struct tt_err *err) TT_MUST_USE;
-/* Reports whether the caller is authorized for `request`, and makes the write being admitted
- * conditional on the granting roles and bindings staying unchanged. */
+/* Reports whether admission->subject, which must not be NULL, is authorized for `request`, and
+ * makes the write being admitted conditional on the granting roles and bindings staying unchanged.
+ * Also returns false if that condition cannot be added. */
 bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_request *request);
 
 /* Returns the Pod Security level whose violation by the object's pods causes a warning: the
@@ -110,10 +114,11 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                              const struct tt_object *object);
 
-/* Checks that the pod's PodDisruptionBudget allows an eviction, charges the budget and adds the
- * DisruptionTarget condition to the pod (eviction.c). Does nothing for a pod that is pending,
- * finished or being deleted; an unready pod that the budget's unhealthyPodEvictionPolicy allows is
- * not charged. Fails if several budgets select the pod. Call it before tt_admit_delete. */
+/* Checks that the pod's PodDisruptionBudget, if any, allows an eviction (else TT_EBUSY), charges it
+ * and adds the DisruptionTarget condition to `pod` (eviction.c). Does nothing for a pod that is
+ * pending, finished or being deleted; an unready pod that the budget's unhealthyPodEvictionPolicy
+ * allows is not charged. Fails if several budgets select the pod. Call it before
+ * tt_admit_delete. */
 int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod,
                       struct tt_err *err) TT_MUST_USE;
 
@@ -143,12 +148,14 @@ int tt_admit_removal(struct tt_admission *admission, const struct tt_object_ref 
                      struct tt_err *err) TT_MUST_USE;
 
 /* Makes the write being admitted conditional on the store key `key` still being at `mod_revision`
- * (0 means absent). Repeated keys are recorded once; repeating a key with a different revision
- * returns TT_ECONFLICT. Returns TT_ETOOLARGE beyond TT_ADMISSION_COMPARES_MAX conditions. */
+ * (0 means absent). Borrows `key` for the life of the admission. A repeated key is recorded once,
+ * and returns TT_ECONFLICT if its revision differs. Returns TT_ETOOLARGE beyond
+ * TT_ADMISSION_COMPARES_MAX conditions. */
 int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint64_t mod_revision,
                          struct tt_err *err) TT_MUST_USE;
 /* Adds a write of another store key to the transaction being admitted, conditional on that key
- * being unchanged. A later change to the same key replaces the earlier one. */
+ * being unchanged. A later change to the same key replaces the earlier one. Copies `change` but
+ * borrows its key and value. Returns TT_ETOOLARGE beyond TT_ADMISSION_EXTRA_OPS_MAX keys. */
 int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
                         struct tt_err *err) TT_MUST_USE;
 

@@ -79,8 +79,8 @@ struct tt_admission_plugin {
 ADMISSION_PLUGINS(ADMISSION_PLUGIN_DECLARE)
 #undef ADMISSION_PLUGIN_DECLARE
 
-/* Returns true if the plugin declares the resource. It is inline because every write calls it for
- * each plugin; most calls end after comparing one length. */
+/* Reports whether plugin->resources lists the resource `plural` of the API group `group`. Inline,
+ * because every write calls it for each plugin. */
 static inline bool admission_plugin_matches(const struct tt_admission_plugin *plugin,
                                             struct tt_str group, struct tt_str plural)
 {

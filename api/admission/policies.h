@@ -41,16 +41,21 @@ struct tt_policies {
 };
 /* Reports whether the store key belongs to a ValidatingAdmissionPolicy or to a binding of one. */
 bool tt_policies_is_key(struct tt_str key);
-/* Adds the ValidatingAdmissionPolicy or binding `root`, stored under `key`, to `policies`. Call it
- * in key order, so that policies precede their bindings. */
+/* Compiles the ValidatingAdmissionPolicy or binding `root`, stored under `key`, and adds it to
+ * `policies`, which borrows `root` from then on. Call it in key order, so that policies precede
+ * their bindings: a binding whose policy has not been added is ignored. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
 
-/* Evaluates the ValidatingAdmissionPolicies that match a request. Returns an error if one of them
- * denies it. */
+/* Evaluates the bound ValidatingAdmissionPolicies that match a request. A failed validation returns
+ * an error if the binding's action is Deny, and adds a warning if it is Warn. An evaluation error
+ * counts as a failed validation unless failurePolicy is Ignore. admission->reviews must not be
+ * NULL. */
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
-/* Checks that the user who writes a policy or binding may read the parameters that it refers to. */
+/* Checks that the user who writes a policy or binding may get all objects of its paramKind in all
+ * namespaces, or of all kinds if the paramKind is unknown; returns TT_EFORBIDDEN otherwise. Accepts
+ * an object without parameters and any write by the control plane. */
 int admission_policy_authorize(struct tt_admission *admission, const struct tt_object *object,
                                struct tt_err *err) TT_MUST_USE;
 

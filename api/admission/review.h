@@ -36,10 +36,11 @@ struct tt_reviews {
 /* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
  * never sent, and resets the expression budget and the rejection message. Keeps completed calls. */
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks);
-/* Removes one unsent webhook call from `reviews` and returns it; the caller then owns it. Returns
- * NULL if there is none. */
+/* Removes one unsent webhook call from `reviews` and returns it, or NULL if there is none. The
+ * caller sends it and then passes it to tt_reviews_complete. */
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
-/* Discards all webhook calls and their responses, when the request moves on to other objects. */
+/* Frees all pending and completed webhook calls and resets the count and size that are charged
+ * against the limits. `reviews` remains usable, such as for the request's next object. */
 void tt_reviews_clear(struct tt_reviews *reviews);
 /* Records a finished webhook call in `reviews`, so that the next admission attempt can use its
  * response. Takes ownership of `call`. */
@@ -62,7 +63,8 @@ struct tt_webhook_options {
 int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call *probe,
                        const struct tt_webhook_options *options, struct tt_err *err) TT_MUST_USE;
 
-/* Sets call->endpoint from a clientConfig. Returns false if the call's arena is full. */
+/* Copies the URL or Service reference and the decoded caBundle of the clientConfig `client` into
+ * call->endpoint. The port defaults to 443. Returns false if the call's arena is full. */
 bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client) TT_MUST_USE;
 
 /* Runs the mutating webhooks in order, and again those that allow reinvocation if the object
@@ -77,8 +79,8 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
 int tt_review_validate(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 /* Runs the mutating webhooks, the policies and the validating webhooks for a request without a
- * mutable object: a deletion, a CONNECT, or a subresource with its own body type. Returns
- * TT_EPENDING if webhooks must be called first. */
+ * mutable object: a deletion, a CONNECT, or a subresource with its own body type. A returned patch
+ * counts as a failed call. Returns TT_EPENDING if webhooks must be called first. */
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 

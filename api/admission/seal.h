@@ -13,7 +13,8 @@
 
 enum { TT_SEAL_KEY_ID_SIZE = 64 };
 struct tt_sealer {
-    /* Encrypts `plain`. `aad` is the object's store key, so a value that is moved to another key
+    /* Encrypts `plain`, appends the ciphertext to `sealed` and writes the ID of the encryption key
+     * to `ret_key_id`. `aad` is the object's store key, so a value that is moved to another key
      * cannot be decrypted. */
     int (*seal)(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain,
                 struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE],
@@ -26,7 +27,7 @@ struct tt_sealer {
 
 struct tt_seal_ring;
 /* Initializes *ret_sealer to encrypt and decrypt stored values with the keys of `ring`
- * (lib/tls/seal.h). Retains the ring, which must already be set up. */
+ * (lib/tls/seal.h). Borrows the ring, which must already be set up and must outlive the sealer. */
 void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring);
 
 /* Returns the JSON text of a stored object: the item's own bytes, or a decrypted copy in the arena,
@@ -34,9 +35,10 @@ void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring
  * TT_EUNAVAILABLE. */
 int tt_item_text(const struct tt_item *item, const struct tt_sealer *sealer, struct tt_arena *arena,
                  struct tt_str *ret_text, struct tt_err *err) TT_MUST_USE;
-/* Encrypts in place the JSON `value` that is about to be stored under `key`, if its kind is
- * encrypted at rest and the value may contain secrets. The ciphertext is allocated in the arena,
- * which is marked as holding a secret. Leaves other values unchanged. */
+/* Replaces the JSON `value` that is about to be stored under `key` with its ciphertext, if its kind
+ * is encrypted at rest (tt_kind_is_sealed). The ciphertext is allocated in the arena, which is
+ * marked as holding a secret. Leaves other values, and Deliveries without secrets, unchanged.
+ * Returns TT_EUNAVAILABLE if encryption is needed and `sealer` is NULL. */
 int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct tt_str key,
                   struct tt_value *value, struct tt_err *err) TT_MUST_USE;
 struct tt_kind;

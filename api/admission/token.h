@@ -5,8 +5,8 @@
  * Thread: any.
  * Errors: TT_ENOTFOUND if a bound object was deleted; TT_EUNAVAILABLE if this server cannot decrypt
  * a Secret. */
-#ifndef API_ADMISSION_PLUGINS_TOKEN_H
-#define API_ADMISSION_PLUGINS_TOKEN_H
+#ifndef API_ADMISSION_TOKEN_H
+#define API_ADMISSION_TOKEN_H
 
 #include "api/admission/seal.h"
 #include "api/auth/account_token.h"
@@ -19,8 +19,9 @@ struct tt_token_source {
     struct tt_arena *arena;         /* borrowed; holds parsed objects */
     uint64_t wall_ms;               /* Unix time */
 };
-/* Looks up an object of the core group. Sets *ret_object to NULL if it does not exist or its
- * deletion grace period has expired. */
+/* Looks up an object of the core API group by its plural `resource`, and decrypts and parses it
+ * into *ret_object. Returns TT_OK with *ret_object NULL if it does not exist or its
+ * deletionTimestamp passed more than TT_TOKEN_SKEW_S ago. */
 int tt_token_find(const struct tt_token_source *source, const char *resource, struct tt_str ns,
                   struct tt_str name, yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
 /* Checks that every object that the token is bound to exists with the expected uid. The node in a

@@ -3,7 +3,7 @@
  * Admission creates the call (review.c), with all its data in a dedicated arena. The webhook caller
  * (api/webhook/) fills in the response.
  *
- * Ownership: the call and its arena are transferred to the caller by `call` and returned by `done`.
+ * Ownership: `call` transfers the call and its arena to the webhook caller; `done` returns them.
  * Thread: submit from any thread. `done` runs once, on the thread that drains `reply`, never from
  * within `call`.
  * Errors: `call` returns TT_EBUSY or TT_ECLOSED without taking ownership. All other errors are

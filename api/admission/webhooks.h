@@ -34,7 +34,8 @@ struct tt_webhooks {
     uint64_t changed_at;         /* tt_version_marked at the time of loading */
 };
 /* Reloads the admission webhooks and policies from the store snapshot `version` if one of their
- * configurations has changed. Zero `webhooks` before the first call. */
+ * configurations has changed. Zero `webhooks` before the first call. A reload invalidates all
+ * pointers into the set, and a failed one leaves the set empty. */
 int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
@@ -50,8 +51,9 @@ static inline bool tt_webhooks_any(const struct tt_webhooks *webhooks)
 int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admission,
                      const struct tt_review *review, const struct tt_kind **ret_as,
                      struct tt_err *err) TT_MUST_USE;
-/* Checks that every server will be able to load `object`, a webhook or policy configuration that
- * passed schema validation. */
+/* Test-loads `object`, a webhook configuration, policy or binding that passed schema validation,
+ * together with the stored ones. Returns TT_EFORBIDDEN if it fails to load or if together they
+ * exceed the memory limit. Does not change the active webhooks. */
 int admission_webhooks_try(const struct tt_admission *admission, const struct tt_object *object,
                            struct tt_err *err) TT_MUST_USE;
 

@@ -40,8 +40,10 @@ struct tt_account_token {
  * from the key. */
 int tt_account_token_sign(const struct tt_token_key *key, const struct tt_account_token *token,
                           struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
-/* Parses a token and verifies its signature, issuer, validity period and form. Returns TT_ENOTFOUND
- * if its key is no longer live or is not in `keys`, which may be older than the token. */
+/* Parses the JWT `text` into *ret_token and verifies its signature, issuer, validity period and
+ * form. The caller must check the audience and the bound objects (tt_token_check). Returns
+ * TT_ENOTFOUND if its key is no longer live or is not in `keys`, which may be older than the
+ * token. */
 int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *keys,
                           struct tt_str text, uint64_t wall_ms, struct tt_account_token *ret_token,
                           struct tt_err *err) TT_MUST_USE;

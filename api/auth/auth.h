@@ -63,8 +63,8 @@ struct tt_auth_grant {
     struct tt_str event_node;  /* if set, an Event must be about this node or its pods */
     struct tt_rbac_grant rows; /* granting rows; binding is NULL for a fixed rule */
 };
-/* Reports whether RBAC determines the subject's permissions, which is not the case for
- * administrators, servers and agents. */
+/* Reports whether RBAC determines the subject's permissions: true only for a user (including a
+ * ServiceAccount) outside the group tutti:admins. */
 bool tt_auth_uses_rbac(const struct tt_subject *subject);
 /* The sources of permissions. Either may be NULL, and then grants nothing. */
 struct tt_auth_basis {
@@ -73,11 +73,13 @@ struct tt_auth_basis {
 };
 /* Reports whether the subject may make the request described by `attributes`, whose verb or
  * resource may be unknown to this server, as in an access review. Sets *ret_rows to the stored role
- * and binding that grant it. */
+ * and binding that grant it; its members are NULL if the request is denied or a fixed rule allows
+ * it. */
 bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
                     const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
-/* Authorizes a routed API request. On success, sets *ret_grant to the constraints that admission
- * must enforce on the body. Returns TT_EFORBIDDEN or TT_EUNAUTHORIZED if the request is denied. */
+/* Authorizes a routed API request. On success, sets *ret_grant (optional) to the constraints that
+ * admission must enforce on the body. Denies with TT_EUNAUTHORIZED if the subject is anonymous, and
+ * with TT_EFORBIDDEN otherwise. */
 int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;
@@ -85,8 +87,9 @@ int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request 
 /* Reports whether the stored pod is bound to the node. */
 bool tt_auth_pod_on_node(struct tt_version *version, struct tt_str ns, struct tt_str name,
                          struct tt_str node);
-/* Reports whether a pod in the namespace that is bound to the node references the Secret or
- * ConfigMap. */
+/* Reports whether a pod in `ns` that is bound to `node` references the Secret (if `resource` is
+ * "secrets") or ConfigMap (otherwise) `name` in a volume, env, envFrom or imagePullSecrets. Scans
+ * all pods of the namespace. Returns false if `version` is NULL. */
 bool tt_auth_node_references(struct tt_version *version, struct tt_str node, struct tt_str resource,
                              struct tt_str ns, struct tt_str name);
 

@@ -20,9 +20,12 @@ struct tt_jwt {
     struct tt_str claims;                 /* JSON; not verified yet */
     uint8_t signature[TT_SIGNATURE_SIZE]; /* over signed_text */
 };
+/* Decodes the token `text` into *ret_jwt and checks its header. Does not verify the signature: pass
+ * the key named by ret_jwt->key_id to tt_jwt_verify. */
 int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_jwt,
                  struct tt_err *err) TT_MUST_USE;
-/* Verifies the token's signature with `key` and returns its claims as a JSON object. */
+/* Verifies that the parsed token names `key` and was signed with it, and sets *ret_claims to its
+ * claims, a JSON object. Checks no claim, not even the expiry. */
 int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt,
                   const struct tt_signing_key *key, yyjson_mut_val **ret_claims,
                   struct tt_err *err) TT_MUST_USE;

@@ -41,10 +41,13 @@ struct tt_rbac_grant {
     const struct tt_item *role;    /* the bound role */
     const struct tt_item *part;    /* aggregated ClusterRole that has the rule, or NULL */
 };
+/* Reports whether a role bound to the subject or one of its groups allows the request. Sets
+ * *ret_grant only if so. Ignores the fixed rules of auth.h, such as that for tutti:admins. */
 bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject,
                     const struct tt_rbac_request *request, struct tt_rbac_grant *ret_grant);
-/* Calls `found` for each role bound to the subject, cluster-wide or in `ns` (which may be ""),
- * until it returns false. */
+/* Calls `found` for each role bound to the subject or one of its groups, cluster-wide or in `ns`
+ * (which may be ""), until it returns false. An aggregated ClusterRole yields one call per
+ * ClusterRole that it aggregates (grant->part). */
 void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx);
 

@@ -120,7 +120,7 @@ static inline uint32_t rbac_subject_id(uint32_t id, bool is_group)
 {
     return id * 2 + (is_group ? 1 : 0);
 }
-/* Returns the ID under which `text` is interned in `space`, or 0 if it occurs in no RBAC rule. */
+/* Returns the ID under which `text` is interned in `space`, or 0 if no rule or binding has it. */
 uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space space,
                           struct tt_str text);
 /* Returns the hash table entry with this key, or NULL if there is none. */

@@ -49,8 +49,8 @@ bool tt_subject_from_peer(struct tt_arena *arena, const struct tt_peer_identity 
                           struct tt_subject *ret_subject) TT_MUST_USE;
 /* Builds a subject from names, as given in reviews and impersonation. system:node:NAME in the group
  * system:nodes is an agent, system:server:NAME in system:servers is a server, system:site:NAME in
- * system:sites is a site, and system:anonymous is anonymous. `groups` must be complete, and is
- * retained. */
+ * system:sites is a site, system:anonymous is anonymous, and any other is a user. Adds no group,
+ * not even system:authenticated. The subject borrows `user` and `groups`. */
 void tt_subject_from_names(struct tt_str user, const struct tt_str *groups, uint32_t group_count,
                            struct tt_subject *ret_subject);
 bool tt_subject_in_group(const struct tt_subject *subject, struct tt_str group);

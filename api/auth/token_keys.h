@@ -34,9 +34,9 @@ struct tt_token_keys;
  * https URL. */
 int tt_token_keys_new(struct tt_str issuer, uint64_t wall_ms, struct tt_token_keys **ret_keys,
                       struct tt_err *err) TT_MUST_USE;
-/* Creates a copy of `keys` with a new signing key. An empty `issuer` keeps the current one. Drops
- * keys whose tokens have all expired, or all old keys if `distrust` is set. Returns TT_ECONFLICT if
- * TT_TOKEN_KEYS_MAX keys are still needed. */
+/* Creates a copy of `keys` with a new signing key and the previous one retired. An empty `issuer`
+ * keeps the current one. Drops keys that are no longer live, or all old keys if `distrust` is set.
+ * Returns TT_ECONFLICT if the result would exceed TT_TOKEN_KEYS_MAX keys. */
 int tt_token_keys_rotate(const struct tt_token_keys *keys, struct tt_str issuer, bool distrust,
                          uint64_t wall_ms, struct tt_token_keys **ret_keys,
                          struct tt_err *err) TT_MUST_USE;
@@ -55,7 +55,8 @@ size_t tt_token_keys_count(const struct tt_token_keys *keys);
 const struct tt_token_key *tt_token_keys_at(const struct tt_token_keys *keys, size_t index);
 /* Returns the key with this ID, or NULL. */
 const struct tt_token_key *tt_token_keys_find(const struct tt_token_keys *keys, struct tt_str id);
-/* Reports whether tokens signed by the key can still be valid at `wall_ms`. */
+/* Reports whether tokens signed by the key can still be valid at `wall_ms`: the key is active or
+ * was retired less than TT_TOKEN_TTL_S_MAX ago. */
 bool tt_token_key_is_live(const struct tt_token_key *key, uint64_t wall_ms);
 /* Appends the public keys that are live at `wall_ms` (tt_token_key_is_live) as a JWK Set (RFC
  * 7517). */

@@ -81,18 +81,21 @@ struct tt_api_call {
 
 int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_client **ret_client,
                       struct tt_err *err) TT_MUST_USE;
-/* Closes the client and cancels every call with TT_ECANCELED. The client is freed after `closed`
- * has run on the loop. */
+/* Closes the client and cancels every call, whose `done` receives TT_ECANCELED. Later calls
+ * `closed` (optional) on the loop and frees the client. Call it only once. */
 void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx), void *ctx);
-/* Creates a client TLS context from the kubeconfig's credentials, for connections outside this
- * client. */
+/* Creates an HTTP/2 client TLS context from the kubeconfig's CA, certificate and key; the caller
+ * owns the reference. Returns TT_EBADREQUEST if one of the three is missing. */
 int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context **ret_tls,
                       struct tt_err *err) TT_MUST_USE;
 /* Returns the index of the kubeconfig endpoint that the next call tries first: the last one that
  * responded with success, or the next one after a failure. */
 uint32_t tt_api_client_endpoint(const struct tt_api_client *client);
+/* Starts `call`, which must not be running; `done` runs later, never from within this function.
+ * Returns TT_ECANCELED, without calling `done`, if the client is closing. */
 int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call,
                       struct tt_err *err) TT_MUST_USE;
+/* Cancels a running call, whose `done` still runs. Does nothing if the call is not running. */
 void tt_api_call_cancel(struct tt_api_call *call);
 /* Pauses or resumes receiving the response of a running call (see tt_http_call_pause). */
 void tt_api_call_pause(struct tt_api_call *call, bool paused);
@@ -104,7 +107,8 @@ struct tt_api_resource {
     const char *resource; /* "pods" */
 };
 /* Appends a path such as "/api/v1/namespaces/NS/pods/NAME/SUB?QUERY". The namespace, name,
- * subresource and query may be empty. The query is appended verbatim. */
+ * subresource and query may be empty. Path segments are percent-encoded; the query is appended
+ * verbatim. */
 void tt_api_path(struct tt_buf *buf, const struct tt_api_resource *resource,
                  struct tt_str namespace, struct tt_str name, struct tt_str subresource,
                  struct tt_str query);
@@ -125,9 +129,10 @@ struct tt_api_result {
 int tt_api_blocking_call(struct tt_api_blocking *blocking, const char *method, struct tt_str path,
                          struct tt_str body, struct tt_api_result *ret_result,
                          struct tt_err *err) TT_MUST_USE;
-/* Runs `call` and blocks until it completes. All its fields except `done` and `ctx` apply. `data`
- * runs on the loop's thread; because the wrapper uses `ctx`, embed the call in a struct to reach
- * other state. */
+/* Runs `call`, overwriting its `done` and `ctx`, and blocks until it completes. Returns an error
+ * for a transport failure or a non-2xx response. The caller must release ret_result->body in every
+ * case. The other callbacks run on the loop's thread; embed the call in a struct to give them
+ * state. */
 int tt_api_blocking_run(struct tt_api_blocking *blocking, struct tt_api_call *call,
                         struct tt_api_result *ret_result, struct tt_err *err) TT_MUST_USE;
 TT_DEFINE_AUTO(tt_api_blocking)

@@ -46,15 +46,15 @@ struct tt_informer_config {
  * reports changes through the config's callbacks. */
 int tt_informer_new(const struct tt_informer_config *config, struct tt_informer **ret_informer,
                     struct tt_err *err) TT_MUST_USE;
-/* Stops the informer. No callback other than `closed` runs afterwards, and the informer is then
- * freed. */
+/* Stops the informer; no callback of its config runs afterwards. Later frees it and calls `closed`
+ * (optional) on the loop. Call it only once. */
 void tt_informer_close(struct tt_informer *informer, void (*closed)(void *ctx), void *ctx);
 /* Reports whether the informer has completed its first list. */
 bool tt_informer_is_synced(const struct tt_informer *informer);
 uint64_t tt_informer_resource_version(const struct tt_informer *informer);
 size_t tt_informer_count(const struct tt_informer *informer);
-/* Looks up a cached object. Returns false if it is absent. The result is borrowed until the next
- * loop iteration. */
+/* Looks up a cached object, or returns false if it is absent. The strings of *ret_object are
+ * borrowed until the next loop iteration, and its `json` is empty unless keep_json is set. */
 bool tt_informer_get(const struct tt_informer *informer, struct tt_str namespace,
                      struct tt_str name, struct tt_informer_object *ret_object);
 

@@ -46,7 +46,8 @@ int tt_kubeconfig_load(const char *path, const char *context, struct tt_kubeconf
 int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *context,
                         struct tt_kubeconfig **ret_config, struct tt_err *err) TT_MUST_USE;
 void tt_kubeconfig_free(struct tt_kubeconfig *config);
-/* Parses "https://host:port". The port defaults to 443. */
+/* Parses "https://host[:port]", with an IPv6 host in brackets. The port defaults to 443. Returns
+ * TT_EBADREQUEST for another scheme or a path other than "/". */
 int tt_endpoint_parse(struct tt_str url, struct tt_endpoint *ret_endpoint,
                       struct tt_err *err) TT_MUST_USE;
 TT_DEFINE_AUTO(tt_kubeconfig)

@@ -14,17 +14,17 @@
 
 enum { TT_SITE_USER_SIZE_MAX = 512, TT_SITE_HANDSHAKE_MAX = 8 };
 
-/* Checks that the user, path and Accept value of a request that the hub proxies to a site are safe
- * to use in HTTP headers and a request line. `path` includes the query, and `accept` may be empty.
- * Returns TT_EBADREQUEST if not. */
+/* Checks that the user, path and Accept value of a request that the hub proxies to a site are
+ * printable ASCII. `user` must have 1 to TT_SITE_USER_SIZE_MAX bytes. `path` includes the query,
+ * and must start with "/" and have no spaces. `accept` may be empty. */
 int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
                           struct tt_err *err) TT_MUST_USE;
-/* Validates the method, content type and Tutti-Request-Id (`key`) of a request that the hub proxies
- * to a site. `type` and `key` may be empty. Returns TT_EBADREQUEST if one is invalid. */
+/* Checks that a request that the hub proxies to a site uses GET, POST, PUT, PATCH or DELETE, and
+ * that its content type and Tutti-Request-Id (`key`) are empty or printable ASCII. */
 int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str key,
                          struct tt_err *err) TT_MUST_USE;
-/* Validates the Upgrade header of a session (such as exec) that the hub proxies to a site. An empty
- * `upgrade` means no session. Returns TT_EBADREQUEST if it is invalid. */
+/* Checks that the Upgrade header of a request that the hub proxies to a site is "websocket" or
+ * "SPDY/3.1" in any letter case (a session, such as exec), or is empty (no session). */
 int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err) TT_MUST_USE;
 /* Appends one of a session's protocol negotiation headers as a "name: value" line. */
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header);

@@ -17,7 +17,9 @@ struct tt_agent_endpoint {
     char node[TT_AGENT_HOST_SIZE]; /* the Node's name */
     uint16_t port;                 /* from its daemon endpoint */
 };
-/* Finds the agent of the node that the pod is bound to in `version`. */
+/* Sets *ret_endpoint to the address of the agent on the pod's node, as that Node reports it in
+ * `version`. Prefers its InternalIP, then its ExternalIP, then its Hostname. Parses the Node in
+ * `arena`. */
 int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
                            struct tt_agent_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
 /* Formats the identity URI that the agent's certificate must have, so that no other machine can

@@ -17,7 +17,7 @@ struct tt_pod_port_query {
     struct tt_arena *arena;     /* borrowed */
     bool is_service;            /* false for a Pod */
     struct tt_str ns, name;     /* of the Service or Pod */
-    struct tt_str port;         /* number or name; "" for the only port */
+    struct tt_str port;         /* number or name; "": a Service's only port, a Pod's first or 80 */
 };
 struct tt_pod_port {
     struct tt_str pod;              /* name, in the query's namespace */

@@ -26,10 +26,11 @@ extern const struct api_feature api_cluster_feature, api_upgrade_feature, api_cr
     api_watch_feature;
 
 /* Builds one transaction that creates the built-in objects missing from `version`: the Namespaces
- * default, kube-system, kube-public and kube-node-lease, the default roles and bindings, the
- * StorageClass local, the system PriorityClasses and the first token signing key. If none is
- * missing, builds the command that raises a new cluster to its initial feature level, if needed.
- * Sets *ret_command to NULL if there is nothing to do. */
+ * default, kube-system, kube-public and kube-node-lease, the roles and bindings of api/auth/roles/,
+ * the StorageClass local, the system PriorityClasses and the first token signing key. It also adds
+ * missing rules to those roles. If nothing is missing, builds the command that raises a new cluster
+ * to its initial feature level, if needed. The caller owns and proposes *ret_command, which is NULL
+ * if there is nothing to do. */
 int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *version,
                              struct tt_bytes **ret_command, struct tt_err *err) TT_MUST_USE;
 

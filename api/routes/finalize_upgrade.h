@@ -8,9 +8,9 @@
 
 #include "store/proposer.h"
 
-/* Sets *ret_level to the highest feature level that every cluster member supports, which is at
- * least the current one. Fails with TT_ENOTLEADER if this server is not the leader, and with
- * TT_EUNAVAILABLE if a member is unreachable, because it might return with any release. */
+/* Sets *ret_level to the highest feature level that every cluster member supports. Returns
+ * TT_ENOTLEADER if this server is not the leader. Returns TT_EUNAVAILABLE if a member does not
+ * support the current level, or is unreachable, because it might return with any release. */
 int api_upgrade_level(const struct tt_cluster_status *status, uint32_t *ret_level,
                       struct tt_err *err) TT_MUST_USE;
 

@@ -73,7 +73,8 @@ struct tt_api_worker_config {
     struct tt_http_limits limits; /* zero members use defaults; response backlog: 256 KiB */
     uint32_t tunnels_max;         /* agent connections for sessions and proxying; 0 = 256 */
 };
-/* Creates a worker and its listeners. Call it before the loop runs. */
+/* Creates a worker and its listeners. Call it before the loop runs, at most TT_API_WORKERS_MAX
+ * times. A failure is not cleaned up, so the process must then exit. */
 int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *config,
                       struct tt_api_worker **ret_worker, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_api_worker_port(const struct tt_api_worker *worker);

@@ -37,9 +37,10 @@ struct api_bearers {
 void api_bearers_init(struct api_bearers *bearers);
 void api_bearers_fini(struct api_bearers *bearers);
 
-/* Authenticates the request by the bearer token in its Authorization header and sets rq->subject.
- * If `version` is NULL, uses the newest local store version; TT_ENOTFOUND then means that it may be
- * stale, and the caller must retry with an up-to-date one (api_barrier). */
+/* Authenticates the request by the token in its Authorization header (Bearer, or the Basic password
+ * on routes that allow it) and sets rq->subject and rq->bearer. If `version` is NULL, uses the
+ * newest local store version; TT_ENOTFOUND then means that it may be stale, and the caller must
+ * retry with an up-to-date one (api_barrier). */
 int api_bearer_identify(struct api_request *rq, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 /* Reports whether this cluster signed the request's token, for any audience, and the token is
@@ -49,7 +50,9 @@ bool api_bearer_is_ours(struct api_request *rq);
 /* Releases the request's reference to its bearer token. Call it when the request ends. Does nothing
  * if the request has no token. */
 void api_bearer_release(struct api_request *rq);
-/* Checks that the token of an authenticated request is still valid in this version. */
+/* Checks that the request's token (rq->bearer, which must be set) is still valid in `version`.
+ * Returns TT_EUNAUTHORIZED if it has expired, or TT_ENOTFOUND if its signing key or an object that
+ * it is bound to is gone. */
 int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
                        struct tt_err *err) TT_MUST_USE;
 
@@ -63,18 +66,20 @@ int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,
 int api_token_read(struct tt_api_worker *worker, struct tt_version *version, struct tt_arena *arena,
                    struct tt_str text, struct tt_account_token *ret_token,
                    struct tt_err *err) TT_MUST_USE;
-/* Reports whether the token's audiences include this API server. */
+/* Reports whether the token's audiences include its own issuer, which is the API server's
+ * audience. */
 bool api_token_has_api_audience(const struct tt_account_token *token);
-/* Builds the token's subject, which borrows from `token` and allocates in the arena. Returns false
- * if the arena is full. */
+/* Builds the token's subject: the user system:serviceaccount:NS:NAME with the ServiceAccount
+ * groups, and the token's ID, pod and node as extras. It borrows from `token` and allocates in the
+ * arena. Returns false if the arena is full. */
 bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *token,
                        struct tt_subject *ret_subject) TT_MUST_USE;
 /* Decrypts and parses the ServiceAccount token signing keys stored in `item`. The caller owns
- * *ret_keys. */
+ * *ret_keys. Returns TT_EUNAVAILABLE if `sealer` is NULL. */
 int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
                            struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
 /* Builds the transaction operation that stores the token signing keys, encrypted. Its data is
- * allocated in the arena. */
+ * allocated in the arena. `sealer` must not be NULL. */
 int api_token_keys_put(const struct tt_sealer *sealer, const struct tt_token_keys *keys,
                        struct tt_arena *arena, struct tt_txn_op *ret_op,
                        struct tt_err *err) TT_MUST_USE;

@@ -22,25 +22,28 @@ struct api_dialect {
     void (*free)(void *state); /* frees the worker's dialect_state */
 };
 
-/* Serves `http` as an internal API request on behalf of `rq`, and passes the result to the
- * on_response callback of rq->dialect. The strings of `http` must live as long as `rq`. */
+/* Serves `http` as an internal API request with the identity of `rq`, and passes the response or
+ * error to the on_response callback of rq->dialect, possibly before returning. Reuses `rq` and
+ * resets rq->op. `http` and its strings must live as long as `rq`. Streaming is not supported. */
 void api_subrequest(struct api_request *rq, const struct tt_http_request *http);
 /* Suspends the request until the store is past `revision` or `wait_ms` has elapsed, then calls
  * `resume` with the current store version. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err));
-/* Responds to the client and ends the request. */
+/* Sends the final response to the dialect's client, with a new x-amzn-requestid header, and ends
+ * the request. Unlike the api_respond functions, it does not go through on_response. */
 void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type,
                          struct tt_str body);
 
-/* Authenticates a request by its AWS Signature Version 4 and sets rq->subject. If `version` is
- * NULL, uses the newest local store version; TT_ENOTFOUND then means that the caller must retry
- * with an up-to-date one. */
+/* Authenticates a request by its AWS Signature Version 4 and sets rq->subject to the access key's
+ * ServiceAccount. If `version` is NULL, uses the newest local store version; TT_ENOTFOUND then
+ * means that the caller must retry with an up-to-date one. */
 int api_signature_identify(struct api_request *rq, struct tt_version *version,
                            struct tt_err *err) TT_MUST_USE;
-/* Checks that the access key named by a signed request is valid, without verifying the signature.
- * Used before the body has arrived, and after the request has waited. */
+/* Checks that the access key named by a signed request and its ServiceAccount exist in `version`
+ * (else TT_EUNAUTHORIZED), without verifying the signature. Used before the body has arrived, and
+ * after the request has waited. */
 int api_signature_confirm(struct api_request *rq, struct tt_version *version,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -36,12 +36,14 @@ int api_row_key(struct api_request *rq, struct tt_str table, struct tt_str id,
  * (`role`). */
 int api_name_row(struct api_request *rq, enum tt_role role, const char *name,
                  struct tt_str *ret_key, struct tt_err *err) TT_MUST_USE;
-/* Builds the store keys that are all absent while no server or node uses `name`. A write that
- * claims the name must be conditional on them. */
+/* Builds the three store keys that are all absent while no server or node uses `name`: its server
+ * registration, its agent registration and its Node. A write that claims the name must be
+ * conditional on them. */
 int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_keys[API_NAME_ROWS],
                   struct tt_err *err) TT_MUST_USE;
 /* Checks that a joining server or node may take `name`. Returns TT_EEXISTS, with a remedy, if the
- * store has a record of the name (api_name_rows), a cluster member has it, or it is revoked. */
+ * store has a record of the name (api_name_rows), a cluster member has it, or it is revoked. `role`
+ * affects only the message. */
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
 

@@ -44,9 +44,11 @@ void api_rbac_fini(struct tt_api *api);
  * or CustomResourceDefinitions have changed in the newest store version. Does nothing during a
  * build or after api_rbac_close. Callable from any thread. */
 void api_rbac_refresh(struct tt_api *api);
-/* Returns true if an index built at `revision` includes every RBAC change of the version. */
+/* Reports whether an RBAC index built at `revision` includes every change to roles and bindings in
+ * `version`. */
 bool api_rbac_covers(const struct tt_version *version, uint64_t revision);
-/* Reports whether the RBAC index and the registry are up to date with the newest version. */
+/* Reports whether the RBAC index and the registry of kinds are both up to date with the newest
+ * local store version. */
 bool api_rbac_is_current(struct tt_api *api);
 
 /* Returns the newest RBAC index (compiled roles and bindings), borrowed until the worker handles
@@ -58,12 +60,15 @@ const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                    int (*resume)(struct api_request *rq, struct tt_version *version,
                                  struct tt_err *err));
-/* Returns true if the registry lacks custom resource definitions of `version`; the request then
- * waits. `resume` must take a new registry snapshot. */
+/* Suspends the request and returns true if the registry of kinds lacks a CustomResourceDefinition
+ * change of `version`; `resume` later continues with the same version and must take a new registry
+ * snapshot. Returns false if the request can proceed. */
 bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
-/* Authorizes the request again if it was authorized with rules older than those of `version`. */
+/* Authorizes the request again (api_authorize) if it was authorized with an RBAC index older than
+ * the roles and bindings of `version`. Otherwise returns TT_OK, also if it has not been authorized
+ * yet or does not use RBAC. Call api_rbac_wait first. */
 int api_rbac_confirm(struct api_request *rq, struct tt_version *version,
                      struct tt_err *err) TT_MUST_USE;
 enum { API_RBAC_ROWS_MAX = 19 }; /* 3 for the permission, 16 for impersonation */

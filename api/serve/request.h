@@ -98,9 +98,10 @@ struct api_request {
 void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
-/* Calls `resume` with a version that satisfies the request's resourceVersion: the newest local one
- * for "0", at least N for N, or a linearizable one if it is absent (or "0" while the local store is
- * empty). Fails the request if N is not reached within API_READ_WAIT_MS. */
+/* Calls `resume`, possibly before returning, with a version that satisfies the request's
+ * resourceVersion: the newest local one for "0", at least N for N, or a linearizable one if it is
+ * absent (or "0" while the local store is empty). Fails the request if N is not reached within
+ * API_READ_WAIT_MS. The handler must then return TT_OK. */
 void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err));
@@ -111,19 +112,22 @@ struct api_outcome {
 };
 /* Proposes the write `command` to the cluster at the end of the loop iteration, taking ownership of
  * it. Calls `result` once with the outcome, unless the client has disconnected. If the submission
- * is rejected (such as TT_EBUSY), the request fails without calling `result`. */
+ * is rejected (such as TT_EBUSY), the request fails without calling `result`. The handler must then
+ * return TT_OK. */
 void api_propose(struct api_request *rq, struct tt_bytes *command,
                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
                                struct tt_err *err));
-/* Handles the return value `code` of a request handler: if it is an error, sends `err` to the
- * client. */
+/* Passes `err` to api_fail if the handler's return value `code` is an error. Does nothing for
+ * TT_OK. */
 void api_settle(struct api_request *rq, int code, struct tt_err *err);
 
 /* Responds with `err` as a Kubernetes Status and ends the request. If the response is already
  * streaming, aborts it instead. For an internal request (api_subrequest), passes the Status to the
  * dialect instead. */
 void api_fail(struct api_request *rq, const struct tt_err *err);
-/* Responds with a JSON body and ends the request. */
+/* Responds with a JSON body and rq->warnings as Warning headers, and ends the request. In an
+ * internal request (api_subrequest), this and the other api_respond functions pass the response to
+ * the dialect instead. */
 void api_respond_json(struct api_request *rq, int http_status, struct tt_str body);
 /* Responds with a body of the given content type and ends the request. */
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
@@ -146,7 +150,9 @@ int api_respond_item(struct api_request *rq, const struct tt_item *item,
  * (201). */
 void api_respond_success(struct api_request *rq, int http_status, struct tt_str name,
                          struct tt_str uid);
-/* Starts a streaming response with status 200 and the given content type. */
+/* Starts a streaming response with status 200 and the given content type. `on_drain` is called when
+ * a client that fell behind can accept more. The request stays open until api_stream_end or
+ * api_stream_abort, a disconnect, or the loss of its permission (api_stream_revoke). */
 void api_stream_begin(struct api_request *rq, const char *content_type,
                       void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 /* Starts a stream by upgrading the connection to another protocol (status 101). */
@@ -174,31 +180,36 @@ struct tt_issues *api_request_causes(struct api_request *rq);
 int api_object_key(struct api_request *rq, struct tt_str name, struct tt_str *ret_key,
                    struct tt_err *err) TT_MUST_USE;
 struct tt_object_ref api_ref(const struct api_request *rq, struct tt_str name);
-/* Returns the object's name as used in messages, such as `deployments.apps "x"`, allocated in the
- * arena. */
+/* Returns the request's resource followed by `name`, as used in messages, such as `deployments.apps
+ * "x"`. The text is in the request's arena, and is "the object" if that is full. */
 const char *api_object_title(struct api_request *rq, struct tt_str name);
 int api_not_found(struct api_request *rq, struct tt_str name, struct tt_err *err);
 bool api_is_dry_run(const struct api_request *rq);
-/* Returns the request body as JSON, converting it from protobuf or YAML. Returns TT_EMEDIATYPE for
- * other content types. */
+/* Sets *ret_json to the request body as JSON, converted from protobuf or YAML if necessary. A JSON
+ * body is borrowed and not validated. Returns TT_EMEDIATYPE for other content types. */
 int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
-/* Converts a YAML body to JSON, regardless of its content type. Uses the worker's scratch arena
- * without resetting it. */
+/* Converts the first YAML document of the body to JSON in the request's arena, regardless of the
+ * content type. Uses the worker's scratch arena without resetting it. */
 int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
-/* Validates a parsed body that is not of the route's kind against the shared type `type_name` (a
- * full name). Handles unknown fields according to `validation`, and checks the body's kind if it
- * has one. */
+/* Validates `doc`, a parsed body that is not of the route's kind, against the built-in type with
+ * the full name `type_name`, such as "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions". Handles
+ * unknown fields according to `validation`. Returns TT_EBADREQUEST if the body has a kind that
+ * differs from the name's last component. */
 int api_check_body(struct api_request *rq, const char *type_name, yyjson_mut_doc *doc,
                    enum tt_field_validation validation, struct tt_err *err) TT_MUST_USE;
-/* Authenticates the request and sets rq->subject (identify.c, the only authenticator entry point).
- * If `version` is NULL, uses the newest local version; TT_ENOTFOUND then means that the caller must
- * retry with an up-to-date one. */
+/* Authenticates the request and sets rq->subject and rq->uses_rbac: by signature on a dialect's
+ * listener, otherwise by client certificate, else by bearer token, else as anonymous. If `version`
+ * is NULL, uses the newest local version; TT_ENOTFOUND then means that the caller must retry with
+ * an up-to-date one. */
 int api_identify(struct api_request *rq, struct tt_version *version,
                  struct tt_err *err) TT_MUST_USE;
-/* Applies the impersonation headers, replacing rq->subject with the impersonated subject. */
+/* Replaces rq->subject with the subject that the Impersonate-* headers name, if there are any, and
+ * sets rq->claims. Does not check the permission to impersonate; api_authorize does. Returns
+ * TT_EBADREQUEST for invalid headers. */
 int api_impersonate(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Checks that the real caller may impersonate the identity that the request's impersonation headers
- * (`claims`) name. */
+/* Checks that the real caller may impersonate each user, group, uid and extra value in `claims`,
+ * and records the granting roles and bindings for api_claims_rows. Returns TT_EFORBIDDEN if not, or
+ * TT_EUNAUTHORIZED for an anonymous caller. */
 int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
                          struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_rows to the store keys and revisions of the roles and bindings that granted the

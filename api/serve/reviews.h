@@ -33,8 +33,9 @@ struct api_reviews {
  * is exempt: it comes from an agent, server or site, or is for the group TT_REVIEW_GROUP. */
 int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
-/* Sends the request's pending admission webhook calls. When all have completed, calls `resume` with
- * the newest local store version, or fails the request if a call was rejected as busy. */
+/* Sends the request's pending webhook calls; call it only after admission returned TT_EPENDING.
+ * When all have completed, calls `resume` with the newest local store version, or fails the request
+ * if a call was rejected as busy. If it returns an error, `resume` is not called. */
 int api_reviews_send(struct api_request *rq,
                      int (*resume)(struct api_request *rq, struct tt_version *version,
                                    struct tt_err *err),
@@ -42,8 +43,9 @@ int api_reviews_send(struct api_request *rq,
 /* Discards the request's admission webhook calls and responses, when it moves on to other
  * objects. */
 void api_reviews_clear(struct api_request *rq);
-/* Makes a webhook's full rejection message, which the error may have truncated, the message of the
- * response. */
+/* Makes the full message of a webhook's or policy's rejection, which the error may have truncated,
+ * the message of the error response, by replacing rq->causes. Does nothing if there was no such
+ * rejection. Call it before the request fails. */
 void api_reviews_set_message(struct api_request *rq);
 /* Detaches the admission webhook state from a request that has ended. The state lives until its
  * last call returns. */

@@ -23,26 +23,28 @@ struct api_revocations {
     uint64_t checked_ms; /* monotonic time of the last load */
 };
 
-/* Reloads the certificate revocations from `version` if their number has changed or the refresh
- * interval has passed, and closes the connections of revoked clients. */
+/* Reloads the certificate revocations from `version` into the server's TLS contexts and closes this
+ * worker's connections of revoked clients. Does so only if their number has changed, or every 2 s
+ * while there are any. Ignores a version older than the last one checked. */
 void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *version);
 /* Computes the ID of the store's revision history, which scopes the revisions in certificates and
  * revocations. It changes after a recovery or restore (new cluster ID), and when a cluster is
  * recreated with the same CA (new uid of kube-system). */
 void api_store_id(const struct tt_api *api, struct tt_version *version, char out[TT_STORE_ID_SIZE]);
-/* Reports whether the certificate is revoked in this version, by serial or by identity. */
+/* Reports whether the certificate is revoked in `version`, by its serial or by a revocation of its
+ * identity that covers it (tt_revocation_covers). `store_id` is the result of api_store_id. */
 bool api_is_revoked(struct tt_version *version, const char *store_id,
                     const struct tt_peer_identity *peer);
 /* Returns the revision at which the identity was revoked, or 0 if it is not revoked. */
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name);
-/* Initializes `from` and `to` with the range of store keys that holds all certificate
- * revocations. */
+/* Initializes the buffers `from` and `to` (exclusive) with the range of store keys that holds all
+ * certificate revocations. The caller must release both with tt_buf_fini. */
 int api_revocations_range(struct tt_buf *from, struct tt_buf *to) TT_MUST_USE;
 /* Parses and returns the certificate revocation stored in `item`. `id` is the serial or
  * "<role>.<name>" from its key. */
 struct tt_revocation api_revocation_of(const struct tt_item *item, struct tt_str id);
-/* Builds the store command that revokes `id`, a certificate serial or "<role>.<name>", on behalf of
- * the request's caller. */
+/* Builds, but does not propose, the store command that revokes `id`, a certificate serial or
+ * "<role>.<name>", on behalf of the request's caller. The caller owns *ret_command. */
 int api_revocation_command(struct api_request *rq, const char *id, struct tt_bytes **ret_command,
                            struct tt_err *err) TT_MUST_USE;
 

@@ -35,11 +35,14 @@ void api_routing_init(struct api_routing *routing, const struct api_feature *con
 int api_routing_find(const struct api_routing *routing, enum tt_http_method method,
                      struct tt_str path, const struct api_route **ret_route,
                      struct tt_str *ret_rest) TT_MUST_USE;
-/* Reports whether the path accepts a token as a Basic password. */
+/* Reports whether `path` matches a route of a feature that accepts a token as the password of HTTP
+ * Basic authentication (allows_basic_auth). */
 bool api_routing_allows_basic_auth(const struct api_routing *routing, struct tt_str path);
-/* Reports whether the path is a non-resource route that overlaps the resource paths. */
+/* Reports whether `path` equals a non-resource route without a wildcard under "/apis/". Such a
+ * route takes precedence over parsing the path as a resource path. */
 bool api_routing_is_inner(const struct api_routing *routing, struct tt_str path);
-/* Returns the handler for a resource request, or NULL if there is none. */
+/* Returns the handler for a verb on `subresource` ("" for the object or collection), or NULL if
+ * there is none. A handler registered for `group` takes precedence over one for all groups. */
 api_handler api_routing_operation(const struct api_routing *routing, enum tt_verb verb,
                                   struct tt_str group, struct tt_str subresource);
 

@@ -11,13 +11,14 @@
 
 #include "api/serve/request.h"
 
-/* Parses the selectors of a list, watch or deletecollection; does nothing for other verbs. A name
- * in a watch's path is added as a field requirement. */
+/* Parses the selectors of a list, watch or deletecollection into rq->labels and rq->fields; does
+ * nothing for other verbs. A name in a watch's path is added as a metadata.name requirement. */
 int api_selectors_parse(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Returns the exact value that the field selector requires for `path`, or "" if it requires
- * none. */
+/* Returns the value that the request's field selector requires the field `path` (such as
+ * "spec.nodeName") to equal, or "" if there is no such requirement. */
 struct tt_str api_selectors_exact(const struct api_request *rq, const char *path);
-/* Reports whether the request's label and field selectors select every object. */
+/* Reports whether the label and field selectors of a list, watch or deletecollection are both
+ * empty, and so select every object. */
 bool api_selectors_all(const struct api_request *rq);
 bool api_selectors_match(const struct api_request *rq, yyjson_val *object);
 

@@ -140,9 +140,12 @@ uint64_t api_now_ms(const struct tt_api_worker *worker);
 void api_on_request(void *ctx, struct tt_http_exchange *ex);
 /* Ends the request of an exchange whose client has disconnected. */
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
+/* Checks the token or access key of a request whose large body has not arrived yet, and lets the
+ * HTTP server accept the body if it is valid. api_on_request authenticates the request again. */
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
 /* Routes and authorizes the HTTP request rq->http for the authenticated caller rq->subject, and
- * runs its handler. Returns TT_OK if the request was responded to or is waiting. */
+ * runs its handler. Returns TT_OK if the request was responded to or is waiting. The caller must
+ * send any error to the client (api_settle). */
 int api_serve(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
 /* Creates the API request for an HTTP exchange, in the exchange's arena. Returns NULL if the arena
@@ -160,13 +163,14 @@ void api_reads_submit(struct tt_api_worker *worker);
  * (worker->corked). */
 void api_writes_submit(struct tt_api_worker *worker);
 /* Resumes the requests that wait for a store revision that `version` has reached. If `tick` is set,
- * also handles those whose deadline has passed. */
+ * also handles those past their deadline: api_wait requests resume, and others fail with
+ * TT_ETIMEOUT. */
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
 /* Frees the pools of read batches and proposals. */
 void api_pools_free(struct tt_api_worker *worker);
 
-/* Returns true if a node agent's permission for this request depends on stored pods, and so can be
- * lost while the request is open. */
+/* Reports whether the request is a node agent's request for Secrets or ConfigMaps. That permission
+ * depends on the node's pods, and so can be lost while the request is open. */
 bool api_guard_needed(const struct api_request *rq);
 
 /* Ends the streaming responses whose clients are no longer authorized in `version`. */
@@ -175,8 +179,9 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
  * API_BEARER_RECHECK_MS. */
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
-/* Reserves one of the limited connections to node agents until the request ends. Returns TT_EBUSY
- * if the total or the per-client limit is reached. */
+/* Reserves one of this worker's slots for connections to node agents, until the request ends or
+ * calls api_tunnel_release. The request must not hold one already. Returns TT_EBUSY if all slots
+ * are taken or the client holds half of them. */
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Releases the agent connection that api_tunnel_acquire reserved for the request, if any. */
 void api_tunnel_release(struct api_request *rq);
@@ -197,9 +202,9 @@ void *api_state(const struct tt_api_worker *worker, const struct api_feature *fe
 void api_worker_hold(struct tt_api_worker *worker);
 /* Undoes one api_worker_hold. A stopping worker finishes once all are undone. */
 void api_worker_release(struct tt_api_worker *worker);
-/* Makes the worker run its features' `publish` hooks on every commit, until a matching
- * api_worker_unlisten. Otherwise they run only periodically, because waking a thread costs more
- * than a commit. */
+/* Makes the worker run its features' `publish` hooks after every commit, until a matching
+ * api_worker_unlisten. Otherwise commits may not wake the worker, because waking a thread costs
+ * more than a commit. */
 void api_worker_listen(struct tt_api_worker *worker);
 /* Undoes one api_worker_listen, which made the `publish` hooks run on every commit. */
 void api_worker_unlisten(struct tt_api_worker *worker);

@@ -61,25 +61,30 @@ struct states_subrequest {
     bool is_metadata_only;                  /* request only metadata */
     void (*next)(struct states_call *call); /* handles the response */
 };
+/* Sends an internal API request for a workflow.tutti.dev resource in call->ns, then calls
+ * request->next, possibly before returning, with call->http_status and call->out set. If the
+ * request is too large, responds with an error instead. */
 void states_send(struct states_call *call, const struct states_subrequest *request);
 /* Reads this server's local state, which may be slightly stale. A 404 must be confirmed with a
  * linearizable read. */
 #define STATES_LOCAL_READ "?resourceVersion=0"
 
-/* Responds to the Step Functions call with status 200 and `result` as JSON. A NULL result means
- * that building it ran out of memory. */
+/* Responds to the Step Functions call with status 200 and `result` as JSON. A NULL `result` means
+ * that building it ran out of memory, and yields a 500 InternalFailure. */
 void states_respond(struct states_call *call, yyjson_mut_val *result);
-/* Responds to the Step Functions call with an error. `type` is the error name that the AWS SDKs
+/* Responds to the Step Functions call with a 400 error. `type` is the error name that the AWS SDKs
  * know, and `fmt` formats the message. */
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...) TT_PRINTF(3, 4);
-/* Responds to the Step Functions call with the error of its last internal API request. */
+/* Responds to the Step Functions call with the message of its last internal API request, and the
+ * error name for that HTTP status (such as AccessDeniedException for 403; ValidationException by
+ * default). */
 void states_forward_error(struct states_call *call);
 /* Responds to a Step Functions delete operation with the outcome of its internal DELETE request. A
  * missing object counts as deleted. */
 void states_respond_deleted(struct states_call *call);
 /* Responds to a Step Functions list operation with the page that its internal GET request returned,
- * as the array member `name`. `add` appends the entry for an object, if any, and returns false if
- * out of memory. */
+ * as the array member `name` plus nextToken, or forwards that request's error. `add` appends the
+ * entry for an object, if any, and returns false if out of memory. */
 void states_respond_list(struct states_call *call, const char *name,
                          bool (*add)(const struct states_call *call, yyjson_val *object,
                                      yyjson_mut_val *list));
@@ -90,13 +95,15 @@ struct tt_str states_text(const struct states_call *call, const char *member);
  * Returns false after responding with an error if it is out of range. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
-/* Converts the request's maxResults and nextToken (at most `token_max` characters) to the query of
- * a Kubernetes list in `query`. Returns false after responding with an error. */
+/* Appends the request's maxResults and nextToken (at most `token_max` characters) to `query` as
+ * "?limit=N[&continue=TOKEN]", for a Kubernetes list. Returns false after responding with an
+ * error. */
 bool states_page(struct states_call *call, size_t token_max, struct tt_buf *query);
-/* Returns the timestamp at a path such as "metadata.creationTimestamp" as a number of seconds, or
- * NULL if there is none. */
+/* Returns the timestamp at the path `dotted` of `object`, such as "metadata.creationTimestamp", as
+ * a JSON number of Unix seconds with milliseconds, or NULL if there is none. */
 yyjson_mut_val *states_time(const struct states_call *call, yyjson_val *object, const char *dotted);
 yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms);
+/* Returns a JSON string that contains `value` serialized, or NULL if out of memory. */
 yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value);
 
 /* Parses the request field `member` as an ARN of type `kind` ("stateMachine") into call->arn and
@@ -104,14 +111,15 @@ yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *val
  * start with "arn:", otherwise with the error `missing`. */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing);
-/* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
- * Returns false after responding with an error. */
+/* Parses the request field `member` as the ARN of a state machine, version or alias into call->arn,
+ * title, machine, version and alias. Does not check that it exists. Fails like states_parse_arn. */
 bool states_parse_target(struct states_call *call, const char *member, const char *missing);
 /* Responds that the resource call->arn does not exist, with the error name `type` and a message
  * such as "State Machine Does Not Exist: 'arn:...'". */
 void states_fail_missing(struct states_call *call, const char *type);
-/* Checks that `title` is a valid Step Functions resource name. Returns false after responding with
- * InvalidName. */
+/* Checks that `title` is a valid Step Functions name: 1 to 80 bytes of UTF-8 without spaces,
+ * control characters, brackets, wildcards or the other punctuation that AWS forbids. Returns false
+ * after responding with InvalidName. */
 bool states_check_name(struct states_call *call, struct tt_str title);
 /* Returns the Kubernetes object name for the Step Functions name `title`: the title itself if it is
  * a valid object name and `salt` is "", otherwise a name derived from both. */
@@ -119,7 +127,8 @@ struct tt_str states_object_name(const struct states_call *call, struct tt_str t
                                  struct tt_str salt);
 
 /* Finds the execution whose ARN is in the request's member `member`, then calls `found` with
- * call->object and call->name set. */
+ * call->object and call->name set. If there is none, responds with an error (ExecutionDoesNotExist)
+ * instead. */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
 /* Waits up to 5 minutes for the execution call->name to end, then calls `found` with call->object
@@ -141,9 +150,10 @@ bool states_check_description(struct states_call *call, struct tt_str descriptio
 /* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
  * with the same name. */
 bool states_is_owned(const struct states_call *call, yyjson_val *version);
-/* Waits for the removal of the object just read if it belongs to an earlier state machine with the
- * same name: returns true, and calls `retry` after the removal or the timeout. Returns false if the
- * read failed, the object belongs to call->object, or the wait has already timed out. */
+/* Waits up to 10 s in total for the removal of call->out, the version or alias just read, if it
+ * belongs to an earlier state machine with the same name: returns true, and calls `retry` after the
+ * removal or the timeout. Returns false, without responding, if the read failed, the object belongs
+ * to call->object, or the wait has already timed out. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
 /* Sends an internal GET request for the version or alias of call->machine that the ARN named, with
  * the URL suffix `suffix` (may be NULL). `next` handles the response. */
@@ -170,9 +180,11 @@ bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec
 /* Reports whether the logging configuration of the StateMachine `machine` equals the request's
  * loggingConfiguration, which includes both being absent. */
 bool states_has_logging(const struct states_call *call, yyjson_val *machine);
-/* Returns the loggingConfiguration of a StateMachine, for a response. */
+/* Returns the loggingConfiguration of a StateMachine for a response, with the level OFF if it has
+ * none, or NULL if out of memory. */
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine);
-/* Returns the request's tags as a JSON object, or NULL if out of memory. */
+/* Converts the request's `tags`, a list of {key, value}, to a JSON object that maps keys to values.
+ * It is empty if there are none. Returns NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
 /* Sends an internal API request for the Activity named by activityArn and calls `next` with the
  * response. If the ARN is invalid, responds with an error and never calls `next`. */

@@ -14,7 +14,8 @@ struct states_shape {
 };
 extern const struct states_shape states_shapes[]; /* ends with a NULL name */
 
-/* Returns the response shape for a Task's Resource, or NULL if the operation is unknown. */
+/* Returns the response schema (in the notation of mock.c) of the AWS operation that a Task's
+ * Resource names, such as "arn:aws:states:::lambda:invoke", or NULL if states_shapes lacks it. */
 const char *states_mock_shape(struct tt_str resource);
 
 struct states_mock {
@@ -22,7 +23,8 @@ struct states_mock {
     char error[200]; /* the validation error */
 };
 /* Validates a mocked task result against `shape`, the response schema of an AWS operation
- * (states_mock_shape). Returns false and sets mock->error if it does not match. */
+ * (states_mock_shape). Returns false and sets mock->error if it does not match. Unknown fields are
+ * accepted, and required fields are enforced only if mock->is_strict is set. */
 bool states_mock_validate(struct states_mock *mock, const char *shape, yyjson_mut_val *value);
 
 #endif

@@ -29,8 +29,9 @@ struct test_state {
     void (*done)(struct test_state *test_state); /* called when the task completes */
 };
 
-/* Finds the state that a TestState request is to run and validates the request. Returns false after
- * responding with an error. */
+/* Finds the state that a TestState request is to run, sets test->name, state, defined and type, and
+ * validates the request's mock, options and context. Returns false after responding with an
+ * error. */
 bool test_state_validate(struct test_state *test);
 
 bool test_state_is_map(const struct test_state *test);
@@ -43,8 +44,9 @@ yyjson_mut_val *test_state_result(const struct test_state *test);
  * `done` with test->result or test->error set. If the Execution cannot be created, responds with an
  * error and does not call `done`. */
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test_state));
-/* Adds the request and response of an executed HTTP task to data at inspection level TRACE, without
- * anything that credentials add. Adds nothing at other levels, or for other or mocked tasks.
+/* Adds the members "request" (built from the task's resolved `parameters`) and "response" (if there
+ * was one) of an executed HTTP task to the inspection data `data`, without anything that
+ * credentials add. Adds nothing for other or mocked tasks, or unless inspectionLevel is TRACE.
  * Returns false if out of memory. */
 bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data,
                          yyjson_mut_val *parameters);

@@ -28,9 +28,10 @@ struct tt_watch;
 
 /* The destination of a watch's events. */
 struct tt_watch_sink {
-    /* Writes one event as a complete, shared line. Returns TT_EBUSY if nothing was written; call
-     * tt_watch_drained once the sink can accept more. Any other error means that the client
-     * disconnected. last marks the final event for a stalled client, which uses reserved space. */
+    /* Writes one event as a complete, shared line. On success, the sink must release `part`.
+     * Returns TT_EBUSY if nothing was written; call tt_watch_drained once the sink can accept more.
+     * Any other error means that the client disconnected. `last` marks the final event of a stalled
+     * or expired watch, which uses reserved space. */
     int (*write)(void *ctx, const struct tt_http_part *part, bool last);
     /* Called when the watch ends; the watch is freed afterwards. Not called after
      * tt_watch_cancel. */
@@ -68,15 +69,17 @@ struct tt_watch_config {
 struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
                                           const struct tt_clock *clock,
                                           uint32_t watches_per_client_max);
-/* Frees the broadcaster. Call tt_broadcaster_close first. */
+/* Frees the broadcaster. Remaining watches are freed without calling `ended`, so call
+ * tt_broadcaster_close first. Accepts NULL. */
 void tt_broadcaster_free(struct tt_broadcaster *broadcaster);
-/* Creates a watch. Events flow after tt_watch_run, which the caller invokes once the stream has
- * begun. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
+/* Creates a watch that sends nothing until the caller, once the response stream has begun, calls
+ * tt_watch_run. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
  * compacted, and TT_EBADREQUEST for an invalid selector. */
 int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
-/* Resumes a watch that was blocked by a slow client, once its sink accepts events again. */
+/* Tells the watch that its sink, which returned TT_EBUSY, accepts events again; tt_broadcaster_work
+ * then sends the missed ones. Does nothing if the watch is not blocked. */
 void tt_watch_drained(struct tt_watch *watch);
 /* Stops and frees the watch without calling its sink's `ended` callback. */
 void tt_watch_cancel(struct tt_watch *watch);
@@ -85,9 +88,14 @@ void tt_watch_cancel(struct tt_watch *watch);
  * robin. Returns true if work remains; call again soon, from the loop's idle phase. */
 bool tt_broadcaster_work(struct tt_broadcaster *broadcaster);
 bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
+/* Sends the changes since the last published revision to the live watches. Does nothing if
+ * `version` is not newer. */
 void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);
+/* Sends the bookmarks that are due, and ends the watches that are stalled or past their deadline.
+ * Call it periodically with the monotonic time. */
 void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms);
-/* Ends every watch at server shutdown. Clients resume on another server. */
+/* Ends every watch and calls its sink's `ended` callback, at server shutdown. Does not free the
+ * broadcaster. */
 void tt_broadcaster_close(struct tt_broadcaster *broadcaster);
 size_t tt_broadcaster_count(const struct tt_broadcaster *broadcaster);
 

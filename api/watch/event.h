@@ -48,6 +48,8 @@ void watch_context_set(struct watch_context *context, const struct tt_change *ch
 /* Frees the decrypted text, parsed objects and encoded watch events that are cached for the current
  * store change. */
 void watch_context_clear(struct watch_context *context);
+/* Returns the event that a watch with `filter` sees for the current change (watch_context_set). An
+ * object that starts or stops matching is ADDED or DELETED. WATCH_NONE means no event. */
 enum watch_event watch_context_event(struct watch_context *context,
                                      const struct watch_filter *filter);
 /* Returns the node that the changed pod is bound to after the change, or "", without parsing the
@@ -63,8 +65,9 @@ struct watch_form {
     enum tt_table_include include; /* for tables: includeObject */
     bool columns;                  /* for tables: column definitions; first event only */
 };
-/* Returns a reference to the current change encoded as one line of a watch response, with the type
- * `event` and the format `form`, or NULL if it cannot be encoded. */
+/* Returns the current change encoded as one line of a watch response, with the type `event` (not
+ * WATCH_NONE) and the format `form`, or NULL if it cannot be encoded. WATCH_DELETED carries the
+ * object's previous state. The caller owns the returned reference. */
 struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_event event,
                                     const struct watch_form *form);
 

@@ -23,8 +23,8 @@ struct tt_webhooks_config {
 };
 int tt_webhook_caller_new(const struct tt_webhooks_config *config,
                           struct tt_webhook_caller **ret_caller, struct tt_err *err) TT_MUST_USE;
-/* Ends all webhook calls and rejects new ones. No responses are posted after it returns. Accepts
- * NULL. */
+/* Cancels all webhook calls, which complete with TT_EBUSY, rejects new ones and waits for the
+ * webhook thread to exit. No responses are posted after it returns. Accepts NULL. */
 void tt_webhook_caller_stop(struct tt_webhook_caller *caller);
 /* Stops the webhook caller and frees it. Accepts NULL. */
 void tt_webhook_caller_free(struct tt_webhook_caller *caller);

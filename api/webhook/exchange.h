@@ -22,8 +22,8 @@ struct webhook_exchange_config {
     void *ctx;
 };
 struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_config *config);
-/* Cancels an HTTPS request to a webhook, which then fails asynchronously through its `ended`
- * callback. Further calls have no effect. */
+/* Ends the exchange with the code TT_EBUSY; `ended` runs in a later loop iteration. Does nothing if
+ * the result is already decided. Do not call it after `ended`. */
 void webhook_exchange_cancel(struct webhook_exchange *exchange);
 
 #endif

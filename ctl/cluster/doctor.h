@@ -18,7 +18,8 @@ struct ctl_doctor_input {
     uint64_t now_s;               /* Unix time */
 };
 /* Diagnoses the cluster from the collected status, metrics and nodes. Appends the problems found to
- * `text`, most severe first, and returns their number. */
+ * `text`, with suggested next steps, in the order quorum, servers, versions, nodes. Returns their
+ * number. */
 uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text);
 
 #endif

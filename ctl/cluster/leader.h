@@ -9,7 +9,8 @@
 #include "ctl/common/session.h"
 
 /* Opens a session to the leader, or to another server if no leader is reachable. *ret_status
- * receives that server's response for /tutti/v1/cluster. */
+ * receives that server's parsed response for /tutti/v1/cluster. On success, the caller frees
+ * both. */
 int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_session,
                     struct ctl_response *ret_status, struct tt_err *err) TT_MUST_USE;
 

@@ -19,7 +19,8 @@ struct ctl_listing {
 int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listing,
                    struct tt_err *err) TT_MUST_USE;
 /* Fetches all pages of the API collection at `path` and merges them into one List in ret->doc;
- * ret->body is not set. `path` must end in "?" or "&". */
+ * ret->body is not set. `path` must end in "?" or "&". Pass a zeroed `ret`, and release it with
+ * ctl_response_fini. */
 int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
              struct tt_err *err) TT_MUST_USE;
 

@@ -48,7 +48,8 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns the line number in the manifest file of the object's `field`
- * ("spec.containers[0].image"), or of the field's nearest existing ancestor. */
+ * ("spec.containers[0].image"), or of the field's nearest existing ancestor. For JSON input, always
+ * returns object->line. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
 
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);

@@ -20,6 +20,7 @@ int ctl_session_open_at(const struct ctl_common *common, struct tt_str address,
                         struct ctl_session **ret, struct tt_err *err) TT_MUST_USE;
 void ctl_session_free(struct ctl_session *session); /* accepts NULL */
 TT_DEFINE_AUTO(ctl_session)
+/* Returns the value of --namespace, or else the kubeconfig context's namespace; borrowed. */
 struct tt_str ctl_session_namespace(const struct ctl_session *session);
 const struct tt_kubeconfig *ctl_session_kubeconfig(const struct ctl_session *session);
 
@@ -47,16 +48,18 @@ static inline void ctl_response_auto_(struct ctl_response *response)
 }
 #define CTL_AUTO_RESPONSE __attribute__((cleanup(ctl_response_auto_)))
 /* Sends the request to the API server and stores the status and unparsed body in `ret`, which must
- * be initialized; its previous contents are freed. A non-2xx status is returned as an error.
- * Returns TT_OK if request->data stops the stream. */
+ * be zeroed or hold an earlier response, which is freed. Release `ret` even on failure. A non-2xx
+ * status is returned as an error. Returns TT_OK if request->data stops the stream. */
 int ctl_send(struct ctl_session *session, const struct ctl_request *request,
              struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
-/* Sends the request to the API server and parses the 2xx response body as JSON into ret->doc, which
- * is never NULL on success. Any other status is returned as an error. */
+/* Sends the request like ctl_send and parses the 2xx response body as JSON into ret->doc, which is
+ * never NULL on success. Any other status is returned as an error. `ret` must be zeroed or hold an
+ * earlier response; release it even on failure. */
 int ctl_send_json(struct ctl_session *session, const struct ctl_request *request,
                   struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
 /* Sends a GET request for `path` to the API server and parses the 2xx response body as JSON into
- * ret->doc, which is never NULL on success. Any other status is returned as an error. */
+ * ret->doc, which is never NULL on success. Any other status is returned as an error. `ret` must be
+ * zeroed or hold an earlier response; release it even on failure. */
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
             struct tt_err *err) TT_MUST_USE;
 #endif

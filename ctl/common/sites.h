@@ -15,7 +15,7 @@ struct ctl_sites_query {
     const char *accept; /* NULL: JSON */
     /* Receives each page of the results, one site after another. */
     void (*page)(void *ctx, const char *site, yyjson_val *root);
-    /* Called after the last page of the initial list and of each relist. Required with `event`. */
+    /* Called after the initial lists and after each relist. Required with `event`, else unused. */
     void (*listed)(void *ctx);
     /* Receives each change after the lists, including from sites that become available again. A
      * site that cannot resume its watch is relisted first. Returns false to stop. NULL disables the

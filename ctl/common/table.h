@@ -28,7 +28,7 @@ void ctl_table_u64(struct ctl_table *table, uint64_t value);
  * and excluding omitted rows. */
 size_t ctl_table_row_count(const struct ctl_table *table);
 /* Appends all rows to `buf`, reports any omitted rows on standard error, and clears the table.
- * Column widths are kept, so that later rows line up. */
+ * Columns never shrink in later writes, but a wider cell widens its column from then on. */
 void ctl_table_write(struct ctl_table *table, struct tt_buf *buf);
 
 #endif

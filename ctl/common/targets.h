@@ -32,7 +32,8 @@ struct tt_str ctl_target_namespace(const struct ctl_session *session,
                                    const struct ctl_selection *selection,
                                    const struct ctl_resource *resource);
 /* Appends the collection's path and "?fieldSelector=...&labelSelector=...&", ready for further
- * parameters. If the target has a name, the query selects only that object. */
+ * parameters; unset selectors are omitted. If the target has a name, the query selects only that
+ * object and ignores the selectors in `selection`. */
 void ctl_collection_path(const struct ctl_session *session, const struct ctl_selection *selection,
                          const struct ctl_target *target, struct tt_buf *path);
 

@@ -30,7 +30,8 @@ int ctl_workload_each(struct ctl_workload *workload, void *ctx,
  * whose pods are replaced when the template changes. */
 int ctl_workload_check_rollout(const struct ctl_workload *workload, const struct ctl_target *target,
                                struct tt_err *err) TT_MUST_USE;
-/* Initialises `path` with the API path of the target. */
+/* Initialises `path` with the API path of the target in the session's namespace. The caller frees
+ * it with tt_buf_fini. */
 void ctl_workload_path(const struct ctl_workload *workload, const struct ctl_target *target,
                        struct tt_buf *path);
 int ctl_workload_patch(struct ctl_workload *workload, struct tt_str path, const char *content_type,

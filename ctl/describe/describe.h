@@ -20,8 +20,8 @@ struct ctl_description {
     uint64_t now_ms;       /* wall clock, for ages */
 };
 /* Appends to `path` the API path that lists the objects related to `object`: the ReplicaSets of a
- * Deployment, the non-terminated Pods of a Node, or the Pods of another workload. Appends nothing
- * for other kinds. */
+ * Deployment, the non-terminated Pods of a Node, or the Pods of a ReplicaSet, StatefulSet,
+ * DaemonSet or Job. Appends nothing for other kinds. */
 void ctl_describe_related(yyjson_val *object, struct tt_buf *path);
 void ctl_describe(const struct ctl_description *d);
 

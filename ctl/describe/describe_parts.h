@@ -30,7 +30,8 @@ void describe_text(const struct ctl_description *d, const char *label, yyjson_va
 void describe_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
 /* Adds the timestamp `val` and its age to the page under `label`, unless it is missing. */
 void describe_time(const struct ctl_description *d, const char *label, yyjson_val *val);
-/* Adds the map `val` to the page under `label`, as key=value pairs. */
+/* Adds the map `val` to the page under `label`, one key=value per line, or "<none>" if it is
+ * empty. */
 void describe_pairs(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_annotations(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_annotations_if_any(const struct ctl_description *d, const char *label,
@@ -43,7 +44,8 @@ void describe_conditions(const struct ctl_description *d, const char *label, yyj
 void describe_containers(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_volumes(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_tolerations(const struct ctl_description *d, const char *label, yyjson_val *val);
-/* Adds the Pod template `val` to the page under `label`: its labels, annotations and Pod spec. */
+/* Adds the Pod template `val` to the page as the section `label`: its labels, annotations, service
+ * account, containers, volumes, priority class, node selector and tolerations. */
 void describe_template(const struct ctl_description *d, const char *label, yyjson_val *val);
 
 /* Adds a field to the page that counts, by phase, the Pods in d->related that the object `val`

@@ -14,8 +14,9 @@ struct ctl_event_query {
     bool with_namespace;  /* leading NAMESPACE column */
     bool with_object;     /* OBJECT column */
 };
-/* Lists the matching Events and appends them as a table, or appends nothing if there are none.
- * Unless it is NULL, `ret_version` receives the resourceVersion from which to watch. */
+/* Lists the matching Events and appends them to `buf` as a table, oldest first, or appends nothing
+ * if there are none. Appends the resourceVersion from which to watch to `ret_version`, an
+ * initialized buffer, unless it is NULL. */
 int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *query,
                      struct tt_buf *buf, struct tt_buf *ret_version,
                      struct tt_err *err) TT_MUST_USE;
@@ -26,7 +27,8 @@ void ctl_events_path(const struct ctl_event_query *query, struct tt_buf *path);
 yyjson_val *ctl_events_last(yyjson_val *events);
 /* Appends a summary of the Event, such as "FailedMount, 12s ago: no such volume". */
 void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf);
-/* Appends one Event as a table row without a header. */
+/* Appends one Event as a table row without a header. `query` only selects the columns; they are not
+ * aligned with those of other calls. */
 void ctl_event_line(const struct ctl_event_query *query, yyjson_val *event, struct tt_buf *buf);
 /* Appends the age of an RFC 3339 time, such as "5m12s", or "<unknown>" if `time` is invalid.
  * `now_ms` is wall-clock time. */

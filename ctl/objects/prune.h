@@ -24,7 +24,8 @@ void ctl_prune_free(struct ctl_prune *prune); /* accepts NULL */
  * later prune could not find an object that does not match. */
 int ctl_prune_check(const struct ctl_prune *prune, const struct ctl_manifest *manifest,
                     struct tt_err *err) TT_MUST_USE;
-/* Marks an object as present in a manifest, so that it is kept and its namespace is searched. */
+/* Marks an object as present in a manifest, so that ctl_prune_run keeps it and searches its
+ * namespace. `ns` is "" for a cluster-scoped object. The strings are copied. */
 int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource, struct tt_str ns,
                    struct tt_str name, struct tt_err *err) TT_MUST_USE;
 

@@ -17,8 +17,9 @@ struct ctl_companion {
     int fd;    /* the piped descriptor: stdin or stdout */
     int saved; /* duplicate of the original descriptor */
 };
-/* Starts a child process and connects this process's `fd` (STDIN_FILENO or STDOUT_FILENO) to it
- * with a pipe. `words` is the child's NULL-terminated argv; words[0] is searched for in PATH. */
+/* Starts a child process and replaces this process's `fd` with a pipe: STDIN_FILENO then reads the
+ * child's output, or STDOUT_FILENO writes to its input. `words` is the child's NULL-terminated
+ * argv; words[0] is searched for in PATH. On success, call ctl_companion_finish afterwards. */
 int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int fd,
                         struct tt_err *err) TT_MUST_USE;
 /* Restores the standard input or output that was piped to the child process, which closes the pipe,

@@ -37,8 +37,9 @@ struct ctl_link {
 };
 int ctl_link_open(struct ctl_link *link, struct tt_err *err) TT_MUST_USE;
 void ctl_link_fini(struct ctl_link *link); /* accepts a zeroed link */
-/* Opens the SPDY stream `id` on the connection to the pod. `headers` holds streamtype and any other
- * headers that the protocol requires. */
+/* Opens the SPDY stream `id`, which the caller chooses, on the connection to the pod. Call only
+ * after the `opened` callback. `headers` holds streamtype and any other headers that the protocol
+ * requires. */
 void ctl_link_stream(struct ctl_link *link, uint32_t id, const struct tt_http_header *headers,
                      size_t header_count);
 void ctl_link_send(struct ctl_link *link, uint32_t id, struct tt_str bytes, bool is_end);

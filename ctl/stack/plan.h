@@ -19,10 +19,12 @@ struct ctl_plan_request {
     bool is_whole; /* include unchanged resources and dependencies */
 };
 /* Requests a plan (the changes that applying the request's objects and Stacks would make) from the
- * API server. The plan is the root of ret->doc. */
+ * API server. The plan is the root of ret->doc. Pass a zeroed `ret`, and release it even on
+ * failure. */
 int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
                    struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the plan contains any change, including an impossible one. */
+/* Reports whether the plan's summary counts any action other than "unchanged", including changes
+ * that the server would reject. */
 bool ctl_plan_has_changes(yyjson_val *plan);
 /* Returns the exit code for a plan: CTL_IMPOSSIBLE if any change is rejected, otherwise CTL_CHANGES
  * if there are changes, otherwise 0. */
@@ -52,9 +54,10 @@ void ctl_saved_plan_fini(struct ctl_saved_plan *saved); /* accepts a zeroed stru
 int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
                    struct ctl_session *session, uint64_t *ret_revision,
                    struct tt_err *err) TT_MUST_USE;
-/* Verifies that the saved changes of one manifest object are still valid, by planning it with the
- * objects that precede it and comparing only its own changes. *ret_revision receives the revision
- * at which this was true. Returns TT_ECONFLICT if they are stale. */
+/* Verifies that the saved changes of `object`, which must point into manifest->items, are still
+ * valid, by planning it with the objects that precede it and comparing only its own changes.
+ * *ret_revision receives the revision at which this was true. Returns TT_ECONFLICT if they are
+ * stale. */
 int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
                           const struct ctl_object *object, struct ctl_session *session,
                           uint64_t *ret_revision, struct tt_err *err) TT_MUST_USE;

@@ -18,7 +18,7 @@ struct ctl_call {
  * use with the ctl_call_* request helpers. */
 struct ctl_call ctl_call_of(const struct ctl_args *args);
 /* Initialises `path` with the API path of the workflow collection `plural`, such as "executions",
- * in the session's namespace. */
+ * in the session's namespace. The caller frees it with tt_buf_fini. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
 /* Sends `body` as a merge patch to the object named call->name in the workflow collection `plural`.
  * `subresource` is "/status" or "". */

@@ -35,12 +35,14 @@ struct tt_asl_diagnostics {
 };
 
 struct tt_asl_machine;
-/* Validates a whole definition and creates its state machine. Returns TT_EINVALID with at least one
- * diagnostic if the definition is invalid. */
+/* Validates a JSON definition and creates its state machine, which the caller frees. `diagnostics`
+ * must be empty, with its arena set. Returns TT_EINVALID and records the problems there if the
+ * definition is invalid. */
 int tt_asl_machine_new(struct tt_str definition, struct tt_asl_diagnostics *diagnostics,
                        struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
-/* Creates the state machine for a stored definition, which an earlier version may have accepted.
- * Skips the checks that were added later and that execution does not depend on. */
+/* Creates a state machine like tt_asl_machine_new, for a stored definition that an earlier version
+ * may have accepted. Skips checks that execution does not depend on: those of Version, of
+ * ProcessorConfig's members and that HeartbeatSeconds is below TimeoutSeconds. */
 int tt_asl_machine_load(struct tt_str definition, struct tt_asl_diagnostics *diagnostics,
                         struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
 void tt_asl_machine_free(struct tt_asl_machine *machine);
@@ -172,8 +174,9 @@ int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
                 const struct tt_asl_signal *signal, struct tt_asl_outcome *ret,
                 struct tt_err *err) TT_MUST_USE;
 
-/* Returns the first entry of a state's Retry or Catch list that matches `error`, and stores its
- * position in *ret_index. Returns NULL and leaves *ret_index unchanged if none matches. */
+/* Returns the first entry of a Retry or Catch list whose ErrorEquals matches `error`, by name or
+ * through States.ALL or States.TaskFailed, and stores its position in *ret_index. Returns NULL and
+ * leaves *ret_index unchanged if none matches, as is always the case for States.Runtime. */
 yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t *ret_index);
 
 #endif

@@ -39,7 +39,8 @@ void asl_report(struct asl_check *c, const struct asl_location *loc, const char 
  * loading a stored definition, which an earlier version may have accepted. */
 void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message);
 
-/* Reports a valid language feature that tutti does not support. */
+/* Adds a diagnostic at `loc`, marked is_unsupported, for a valid language feature that tutti lacks.
+ * The definition is rejected, as for any other diagnostic. */
 void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
                             const char *message);
 /* Adds a diagnostic for each duplicate JSON object member in the definition. Returns true if it
@@ -48,7 +49,8 @@ bool asl_report_duplicates(struct asl_check *c);
 /* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
 size_t asl_syntax_error_line(struct tt_str text);
 
-/* Validates a state machine, a branch or an item processor (check.c). */
+/* Validates a state machine, branch or item processor and all its states, adding a diagnostic for
+ * each problem. `loc` is NULL at the top level; `is_processor` allows ProcessorConfig. */
 void asl_check_machine(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *machine,
                        bool is_processor);
 /* ---- check_state.c ---- */
@@ -68,7 +70,8 @@ bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjs
 bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
 bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,
                            yyjson_mut_val *path);
-/* Validates that `path` is a JSONPath or an intrinsic function that returns a string. Adds a
+/* Validates that `path` is a JSONPath or a call of States.ArrayGetItem, Base64Encode, Base64Decode,
+ * Format, JsonToString, Hash or UUID, the intrinsic functions that may return a string. Adds a
  * diagnostic and returns false otherwise. */
 bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
 void asl_check_template(struct asl_check *c, const struct asl_location *loc,

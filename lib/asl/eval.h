@@ -54,15 +54,16 @@ bool asl_spend(struct asl_eval *e, size_t amount);
 /* Returns `val`, first recording an out-of-memory error if it is NULL. */
 yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
 
-/* Creates a string value from a copy of `text`. */
+/* Creates a JSON string from a copy of `text`. Records an error and returns NULL if the arena is
+ * exhausted. */
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);
 /* Returns the number of values in `val`, including itself. Stops counting at `count_max`. */
 size_t asl_count(yyjson_mut_val *val, size_t count_max);
 /* Estimates the size of `val` as JSON, ignoring escapes. Returns more than `size_max` if the value
  * is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);
-/* Returns `val` as JSON for use in a message, truncated before the first chunk of text that would
- * exceed `size_max` bytes. Returns "" if the arena is full. */
+/* Returns `val` as JSON in the arena, for use in a message. Text longer than `size_max` bytes is
+ * truncated, possibly well before the limit. Returns "" if the arena is full. */
 struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t size_max);
 
 #endif

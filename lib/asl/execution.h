@@ -139,7 +139,8 @@ void asl_ready(struct asl_execution *x, struct asl_thread *t, enum asl_phase pha
 /* Removes and returns the first thread of the ready queue, or NULL if the queue is empty. */
 struct asl_thread *asl_take_ready(struct asl_execution *x);
 
-/* Creates an empty JSON object for the details of an execution history event. */
+/* Creates an empty JSON object, such as the details of a history event. Sets is_full and returns
+ * NULL if the arena is exhausted. */
 yyjson_mut_val *asl_details(struct asl_execution *x);
 void asl_put(struct asl_execution *x, yyjson_mut_val *details, const char *key,
              yyjson_mut_val *val);
@@ -159,13 +160,14 @@ void asl_state_event(struct asl_execution *x, struct asl_thread *t, const char *
 
 /* Initializes `e` to evaluate the fields of the thread's state, with the thread's input as "$". */
 void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e);
-/* Sets the Map item in the context object ("$$"), for evaluating ItemSelector. */
+/* Sets $$.Map.Item.Index and $$.Map.Item.Value in a copy of the context object of `e`, for
+ * evaluating ItemSelector. Does nothing if the definition does not use "$$". */
 void asl_eval_item(struct asl_execution *x, struct asl_eval *e, size_t index, yyjson_mut_val *item);
 
 /* ---- save.c ---- */
 
-/* Parses the execution's input into x->input, which is NULL on error. An empty input is read as
- * {}. */
+/* Parses x->info.input ("" means {}) into x->input. Returns the parser's error and sets x->input to
+ * NULL if it is not valid JSON or has duplicate members. */
 int asl_read_input(struct asl_execution *x, struct tt_err *err) TT_MUST_USE;
 int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err) TT_MUST_USE;
 int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err) TT_MUST_USE;

@@ -8,7 +8,8 @@
 
 #include "lib/asl/execution.h"
 
-/* Returns the part of the current state's input that its InputPath selects, or NULL on error. */
+/* Returns the part of the current state's input that its InputPath selects: all of it if InputPath
+ * is absent, and {} if it is null. Resets e->input to the raw input. Returns NULL on error. */
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t);
 /* Reads a non-negative integer into *ret from the current state's `field` or through "<field>Path";
  * a numeric string is accepted. Returns false on error or if neither field is present, which
@@ -18,9 +19,9 @@ bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *fiel
 /* Reports whether `val` (may be NULL) is within the size and depth limits of a payload. Records
  * States.DataLimitExceeded otherwise. Also returns false if `e` already holds an error. */
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
-/* Evaluates `assign` (may be NULL) and returns the thread's updated variables in *ret_variables.
- * They take effect in the next state, so the rest of this state still sees the old values. Returns
- * false on error. */
+/* Evaluates the Assign template `assign` (may be NULL) and returns the thread's variables merged
+ * with the result in *ret_variables. The caller stores them in t->scope.variables when the state
+ * exits, so the rest of the state sees the old values. Returns false on error. */
 bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables);
 
@@ -29,12 +30,13 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
  * is NULL, fails the state with the error in `e` instead. */
 void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                yyjson_mut_val *result);
-/* Exits the state with `output` unchanged and moves to `next`. Ends the thread if next.ptr is
- * NULL. */
+/* Emits the StateExited event and queues the thread to enter the state `next` with `output` as its
+ * input. Ends the thread with that output if next.ptr is NULL. */
 void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
                     struct tt_str next);
 
-/* Schedules a retry of the failed state if a retrier allows one, and returns whether it did. */
+/* Schedules a retry of the failed state, after its backoff, if the first Retry entry that matches
+ * `error` has attempts left. Returns whether it did. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
 /* Passes a state's final failure to the matching catcher, or fails the thread if there is none. */
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
@@ -46,7 +48,8 @@ void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
  * rules. States.Runtime is never retried or caught. */
 void asl_raise_eval(struct asl_execution *x, struct asl_thread *t, const struct asl_eval *e);
 
-/* Ends the whole execution with `status` and emits the corresponding event. */
+/* Ends the whole execution with the terminal `status` and emits its event, such as ExecutionFailed.
+ * Does not cancel outstanding tasks. */
 void asl_finish(struct asl_execution *x, enum tt_asl_status status, struct tt_str error,
                 struct tt_str cause);
 

@@ -27,7 +27,8 @@ void asl_task_due(struct asl_execution *x, struct asl_thread *t);
  * that waits for it. Returns TT_EBADREQUEST, with no effect, if the output is not valid JSON. */
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
                     const struct tt_asl_signal *signal, struct tt_err *err) TT_MUST_USE;
-/* Cancels the thread's outstanding task. */
+/* Adds the number of the thread's task to the step's list of cancelled tasks. Does not change the
+ * thread. */
 void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 
 /* ---- parallel.c: Parallel and Map ---- */
@@ -41,7 +42,8 @@ void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t);
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */
 void asl_rewind(struct asl_thread *t);
-/* Recomputes the saved size of Map items after loading, and queues the Maps that can start more. */
+/* Adds the estimated state size of the running Map items below `t` to x->held, and queues the Map
+ * states that can start more items. Call it once on the root thread, after asl_load. */
 void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t);
 /* Resumes the Parallel and Map states of an unsuccessful execution that asl_rewind has prepared for
  * a redrive. */

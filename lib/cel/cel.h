@@ -57,18 +57,20 @@ struct tt_cel_run {
 };
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the expression can yield `type`. False means that it cannot for any input. */
+/* Reports whether the expression might yield `type`, judging only by its outermost operation. False
+ * means that it never does; true is not a guarantee. */
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
-/* Calls `callback` for each path VARIABLE.a.b in the expression, with the field names that follow
- * the variable. `variable` is an index into the names passed to tt_cel_compile. Stops and returns
- * false as soon as the callback returns false. */
+/* Calls `callback` for each use of a variable, such as VARIABLE.a.b, with the field names selected
+ * from it (none for a bare use; an index ends the path). `variable` is an index into the names
+ * passed to tt_cel_compile. Returns false as soon as the callback does, else true. */
 bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
                       bool (*callback)(void *ctx, const struct tt_str *names, size_t count),
                       void *ctx);
 int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *run,
                 struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 
-/* Converts a JSON value to a CEL value. NULL yields a CEL null. */
+/* Converts a JSON value to a CEL value, which borrows its strings and containers. A number with an
+ * integer value, even 3.0, becomes an int. NULL yields a CEL null. */
 struct tt_cel_value tt_cel_json(yyjson_mut_val *json);
 struct tt_cel_value tt_cel_text(struct tt_str text);
 

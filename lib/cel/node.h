@@ -74,10 +74,10 @@ struct cel_run {
     struct tt_err err;          /* the most recent error */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
-/* Fails the CEL evaluation because an operator or function does not accept its operand types.
- * Returns the error code. */
+/* Records "no such overload" in `run`, for an operator or function that does not accept its operand
+ * types, and returns TT_EINVALID. */
 int cel_no_overload(struct cel_run *run);
-/* Records that the arena is exhausted and returns the error code. */
+/* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. */
 int cel_out_of_memory(struct cel_run *run);
 /* Charges `steps` to the run's budget. Returns TT_ETOOLARGE if that exhausts the budget. */
 int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
@@ -101,8 +101,8 @@ int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt
              struct tt_cel_value *ret_value, bool *ret_found) TT_MUST_USE;
 int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
               bool *ret_equal) TT_MUST_USE;
-/* Compares two CEL values and sets *ret_order to a negative, zero or positive value. Returns false
- * if they are unordered, as NaN always is. */
+/* Orders two numbers of any numeric types, or two strings, bytes values or booleans, and sets
+ * *ret_order to a negative, zero or positive value. Returns false for other types and for NaN. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
 bool cel_is_number(const struct tt_cel_value *value);
 /* Returns the name that type(x) yields for `type`. */
@@ -130,11 +130,13 @@ struct cel_function {
     int (*call)(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                 struct tt_cel_value *ret_value);
 };
-/* Returns the built-in CEL function or method called `name` that takes `count` arguments, or NULL.
- * Sets *ret_known if any function has this name. */
+/* Returns the built-in function, or with `is_method` the method, called `name` that takes `count`
+ * arguments (including a method's receiver), or NULL. Sets *ret_known to whether any function or
+ * method has this name. */
 const struct cel_function *cel_function(struct tt_str name, bool is_method, size_t count,
                                         bool *ret_known);
-/* Reports whether `name` is a Kubernetes CEL function or namespace that is not supported. */
+/* Reports whether `name` is in the fixed list of Kubernetes CEL functions and namespaces that tutti
+ * does not implement, such as "duration" and "authorizer". */
 bool cel_is_unsupported(struct tt_str name);
 /* Searches the list args[0] for the item args[1] and stores its first index, or with `is_last` its
  * last, in *ret (-1 if it is absent). Implements CEL's indexOf and lastIndexOf. */

@@ -49,7 +49,8 @@ struct tt_web_result {
     bool is_too_large;              /* the response exceeded a size limit */
     const struct tt_web_call *call; /* for tt_web_header */
 };
-/* Returns the value of a response header, or an empty string if it is absent. */
+/* Returns the value of the first response header called `name`, ignoring case, or "" if it is
+ * absent. Call it only from `done`; the value is borrowed until `done` returns. */
 struct tt_str tt_web_header(const struct tt_web_result *end, const char *name);
 
 struct tt_web_request {
@@ -81,7 +82,8 @@ struct tt_web_limits {
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
-/* Returns the memory, in bytes, that the client currently reserves for HTTP responses. */
+/* Returns the bytes reserved for response bodies: the sum of the size limits of the calls that are
+ * reading one, not the bytes received. */
 size_t tt_web_responses_size(const struct tt_web_client *client);
 /* Closes the client, which is freed once the loop has closed its handles. No call may be active,
  * and it must not be called from `done`. Accepts NULL. */
@@ -89,8 +91,8 @@ void tt_web_client_close(struct tt_web_client *client);
 
 int tt_web_start(struct tt_web_client *client, const struct tt_web_request *request,
                  struct tt_web_call **ret_call, struct tt_err *err) TT_MUST_USE;
-/* Cancels an HTTP request; its `done` callback runs in a later loop iteration. Call it only before
- * `done` has been called. */
+/* Cancels a request. `done` runs later with TT_ECANCELED, or with TT_ETIMEOUT if a request other
+ * than GET or HEAD may already have been sent. Call it only before `done` has been called. */
 void tt_web_cancel(struct tt_web_call *call);
 
 #endif

@@ -25,8 +25,8 @@ struct tt_dial_request {
 };
 int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,
                   struct tt_dial **ret_dial, struct tt_err *err) TT_MUST_USE;
-/* Cancels a pending TCP connection attempt, so that its `done` callback is not called. Close the
- * socket afterwards to abort the attempt itself. */
+/* Cancels a connection attempt whose `done` has not run, so that it never does. Do not use `dial`
+ * afterwards; it frees itself. Close the socket to abort the attempt itself. */
 void tt_dial_cancel(struct tt_dial *dial);
 
 #endif

@@ -37,8 +37,8 @@ struct http_account {
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
 struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
 void http_account_unref(struct tt_http_server *server, struct http_account *account);
-/* Charges the connection and its current resource usage to the limits of the client identity `uri`
- * from now on. */
+/* Moves the connection, with its requests and buffered bytes, from its current account to that of
+ * the authenticated identity `uri`, creating that account if needed. Checks no limits. */
 void http_account_move(struct http_conn *conn, struct tt_str uri);
 
 static inline void http_account_body(struct http_account *account, size_t added, size_t removed)

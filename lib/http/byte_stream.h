@@ -46,8 +46,9 @@ struct tt_byte_stream_config {
     struct tt_byte_stream_events events; /* copied; all four are required */
     void *ctx;                           /* retained; passed to the events */
 };
-/* Starts opening an outgoing connection as `config` specifies, and stores the stream in
- * *ret_stream. The strings in `config` are copied or consumed before this function returns. */
+/* Starts connecting as `config` specifies, and stores the stream in *ret_stream. `opened` reports
+ * success and `closed` a failure; neither runs if this function returns an error. `alpn` and
+ * `offer` are borrowed until `closed`; the other strings are needed only during the call. */
 int tt_byte_stream_connect(const struct tt_byte_stream_config *config,
                            struct tt_byte_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
 

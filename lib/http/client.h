@@ -79,20 +79,22 @@ struct tt_http_call {
 
 int tt_http_client_new(const struct tt_http_client_config *config,
                        struct tt_http_client **ret_client, struct tt_err *err) TT_MUST_USE;
-/* Cancels all calls with TT_ECANCELED and closes the client. `closed` runs on the loop once
- * everything is closed, and the client is freed after it returns. */
+/* Cancels all calls, whose `done` runs later with TT_ECANCELED, and closes the client. Call it
+ * once. `closed` (may be NULL) runs on the loop last, and the client is freed after it returns. */
 void tt_http_client_close(struct tt_http_client *client, void (*closed)(void *ctx), void *ctx);
-/* Starts the asynchronous HTTP request that `call` describes; its `done` callback runs when it
- * ends. If this function returns an error, `done` is not called. */
+/* Starts the request that `call` describes, or queues it until a stream is free. The private
+ * members of `call` must be zero before its first use. `done` runs once when the call ends, unless
+ * this function returns an error, such as TT_EBUSY if too many calls are waiting. */
 int tt_http_call_start(struct tt_http_client *client, struct tt_http_call *call,
                        struct tt_err *err) TT_MUST_USE;
-/* Cancels a call. `done` runs later with TT_ECANCELED, unless the call has already ended.
- * Idempotent. */
+/* Cancels a call, so that `done` runs later with TT_ECANCELED. Keep the call valid until then. Does
+ * nothing if the call is not running or already has a result. */
 void tt_http_call_cancel(struct tt_http_call *call);
 /* Pauses or resumes the response body. While paused, `data` still receives up to 1 MiB that is in
  * flight. Other calls are unaffected. */
 void tt_http_call_pause(struct tt_http_call *call, bool paused);
-/* Frees the collected response body. */
+/* Frees the collected response body, but not `call` itself. The call must not be running: use this
+ * function in or after `done`. */
 void tt_http_call_fini(struct tt_http_call *call);
 /* Returns the number of calls whose `done` has not run yet. */
 size_t tt_http_client_active(const struct tt_http_client *client);

@@ -63,10 +63,11 @@ struct tt_http_client {
 
 /* ---- client.c ---- */
 
-/* Finishes an HTTP request; its `done` callback runs at the end of the loop iteration. A NULL
- * `error` means that a response arrived. */
+/* Records a copy of `error` (NULL: a response arrived) and schedules the call's `done` for the end
+ * of the loop iteration. The call must already be unlinked from its connection or the wait list. */
 void http_client_end_call(struct tt_http_call *call, const struct tt_err *error);
-/* Starts queued requests on the HTTP/2 streams that are available. */
+/* Submits waiting calls, oldest first, to the connections that have free HTTP/2 streams. Opens no
+ * new connection. */
 void http_client_pump(struct tt_http_client *client);
 /* Schedules the client's deferred work, such as completion callbacks, for the end of the loop
  * iteration. */
@@ -83,7 +84,8 @@ int http_client_conn_open(struct tt_http_client *client, struct tt_err *err) TT_
  * requests. */
 uint32_t http_client_conn_free_streams(const struct http_client_conn *conn);
 void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call *call);
-/* Resets the call's stream and unlinks the call from its connection. */
+/* Cancels the call's HTTP/2 stream (RST_STREAM) and unlinks the call from its connection. The
+ * caller must then end it with http_client_end_call. */
 void http_client_conn_detach(struct tt_http_call *call);
 /* Lets the server continue a paused response, by granting the HTTP/2 flow-control window that was
  * withheld during the pause. */

@@ -29,7 +29,8 @@ void tt_http_response_free(struct tt_http_response *response); /* accepts NULL *
  * response needs more input, is complete, has switched protocols or is malformed. */
 enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
                                                   struct tt_str *input);
-/* Signals the end of the connection, which may delimit the body, and returns the final state. */
+/* Signals that the connection has closed, which may delimit the body. Returns TT_HTTP_RESPONSE_DONE
+ * if the response is complete, and TT_HTTP_RESPONSE_BROKEN otherwise. */
 enum tt_http_response_state tt_http_response_end(struct tt_http_response *response);
 /* Returns the HTTP status, or 0 if it is not known yet. */
 int tt_http_response_status(const struct tt_http_response *response);

@@ -111,8 +111,8 @@ struct tt_http_server_config {
 int tt_http_server_new(const struct tt_http_server_config *config,
                        struct tt_http_server **ret_server, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_http_server_port(const struct tt_http_server *server);
-/* Closes the listener and all connections, sending GOAWAY first and giving streams `drain_ms` to
- * finish. `closed` runs on the loop once everything is closed; the server may then be freed. */
+/* Closes the listener, drains the connections (GOAWAY) and aborts those left after `drain_ms`. Call
+ * it once. After `closed` (may be NULL) has run on the loop, the caller frees the server. */
 void tt_http_server_stop(struct tt_http_server *server, uint64_t drain_ms,
                          void (*closed)(void *ctx), void *ctx);
 void tt_http_server_free(struct tt_http_server *server);
@@ -131,7 +131,8 @@ void tt_http_server_get_stats(const struct tt_http_server *server,
  * them a few seconds later, so that an identity never outlives its certificate. Call it
  * periodically. */
 void tt_http_server_expire(struct tt_http_server *server, uint64_t wall_ms);
-/* Closes every connection whose peer identity matches `is_cut`, for revocation. */
+/* Aborts, without draining, each connection for whose client certificate `is_cut` returns true, for
+ * revocation. Skips connections without a certificate. */
 void tt_http_server_cut(struct tt_http_server *server,
                         bool (*is_cut)(void *ctx, const struct tt_peer_identity *peer), void *ctx);
 
@@ -147,10 +148,10 @@ struct tt_http_upgrade {
     void (*on_drain)(void *ctx, struct tt_http_exchange *ex); /* as for tt_http_stream_begin */
 };
 void tt_http_upgrade(struct tt_http_exchange *ex, const struct tt_http_upgrade *upgrade);
-/* Reports whether the lower-case header `name` belongs to the handshake of an upgraded protocol. */
+/* Reports whether the lower-case header `name` is sec-websocket-* or x-stream-protocol-version. */
 bool tt_http_is_handshake(struct tt_str name);
-/* Returns the value of the request's first protocol upgrade header (such as a WebSocket handshake
- * header) called `name`, or "" if there is none. */
+/* Returns the borrowed value of the first header in request->handshake with the lower-case `name`,
+ * such as "sec-websocket-key", or "" if there is none. */
 struct tt_str tt_http_handshake(const struct tt_http_request *request, const char *name);
 /* Pauses or resumes input on an upgraded connection, for backpressure. */
 void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
@@ -162,9 +163,9 @@ const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
  * connection is accounted to `identity` from then on. Does nothing if the connection is already
  * authenticated, even as another identity. */
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity);
-/* Raises the request's body size limit to that of authenticated clients, for a request that can
- * only be authenticated once it is complete. The body still counts against the memory limit of
- * unauthenticated clients. */
+/* Raises the request's body size limit to that of authenticated clients. Call it only from
+ * `preauth`, for a request that can only be authenticated once it is complete. The body still
+ * counts against the memory limit of unauthenticated clients. */
 void tt_http_allow(struct tt_http_exchange *ex);
 /* Returns an arena that lives as long as the exchange. */
 struct tt_arena *tt_http_arena(struct tt_http_exchange *ex);
@@ -183,17 +184,17 @@ struct tt_http_part {
 };
 void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_http_header *headers,
                      size_t header_count, const struct tt_http_part *parts, size_t part_count);
-/* Responds with `content_type` and a copy of `body`. */
+/* Responds with `status`, `content_type` and a copy of `body`, and ends the exchange. */
 void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *content_type,
                           struct tt_str body);
 
-/* Responds with a Kubernetes Status failure, with `message` truncated to 2048 bytes. A NULL
- * `reason` is derived from the HTTP status. Adds "Retry-After: 1" for 429 and 503. */
+/* Ends the exchange with a Kubernetes Status failure, with `message` truncated to 2048 bytes. A
+ * NULL `reason` is derived from the HTTP status. Adds "Retry-After: 1" for 429 and 503. */
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
-/* Starts a streamed response, for watches, chunked lists and logs. `on_drain` (may be NULL) runs
- * when a write that returned TT_EBUSY can be retried. */
+/* Sends the status and headers of a streamed response, which tt_http_stream_end completes.
+ * `on_drain` (may be NULL) runs when a write that returned TT_EBUSY can be retried. */
 void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           const struct tt_http_header *headers, size_t header_count,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
@@ -206,7 +207,8 @@ int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part 
  * connection's TLS write queue, which may include other responses. */
 size_t tt_http_stream_backlog(const struct tt_http_exchange *ex);
 void tt_http_stream_end(struct tt_http_exchange *ex);
-/* Aborts the response by sending RST_STREAM (HTTP/2) or closing the connection (HTTP/1.1). */
+/* Ends the exchange with RST_STREAM (HTTP/2) or by closing the connection (HTTP/1.1), discarding
+ * unsent output. `cancelled` is not called. */
 void tt_http_stream_abort(struct tt_http_exchange *ex);
 
 #endif

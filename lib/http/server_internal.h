@@ -202,12 +202,12 @@ void http_server_maybe_closed(struct tt_http_server *server);
 /* ---- exchange.c ---- */
 
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn);
-/* Releases the exchange, first calling `cancelled` if the handler has not ended the response. */
+/* Drops unsent output and pools the exchange, first calling `cancelled` if the handler has it. */
 void http_exchange_close(struct tt_http_exchange *ex);
 void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
-/* Returns the first part of the response's queued output, without removing it. */
+/* Returns the unsent bytes of the first queued response part, or TT_STR_NONE if there is none. */
 struct tt_str http_exchange_front(const struct tt_http_exchange *ex);
-/* Removes `size` bytes from the front of the response's queued output. */
+/* Removes `size` sent bytes from the queued output and releases the parts that are fully sent. */
 void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
 /* Calls on_drain if a write was rejected and the backlog has since fallen to half of
  * response_backlog_max or less. */

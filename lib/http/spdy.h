@@ -35,8 +35,8 @@ struct tt_spdy {
 };
 void tt_spdy_init(struct tt_spdy *spdy);
 void tt_spdy_fini(struct tt_spdy *spdy);
-/* Appends to `out` a SPDY frame that opens stream `id`. IDs must be odd and increasing. Accepts up
- * to TT_SPDY_HEADERS_MAX headers that total a few hundred bytes. */
+/* Appends to `out` a SPDY frame that opens stream `id`. IDs must be odd and increasing. Asserts
+ * that there are at most TT_SPDY_HEADERS_MAX headers and that they encode to at most 4 KiB. */
 void tt_spdy_open(struct tt_spdy *spdy, uint32_t id, const struct tt_http_header *headers,
                   size_t header_count, struct tt_buf *out);
 void tt_spdy_data(uint32_t id, struct tt_str bytes, bool is_end, struct tt_buf *out);

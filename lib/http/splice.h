@@ -39,9 +39,10 @@ struct tt_http_splice_events {
     void (*accepted)(void *ctx, const struct tt_http_header *headers, size_t header_count);
     void (*ended)(void *ctx, const struct tt_err *err); /* last callback; err NULL: clean close */
 };
-/* Starts proxying the upgraded request `ex` in both directions to the backend that `tunnel`
- * describes, and stores the proxy in *ret_splice. Sets the tunnel's events and, without a protocol
- * filter, takes its method, upgrade and handshake from the request. */
+/* Starts proxying the upgrade request `ex` to the backend that `tunnel` describes, and stores the
+ * proxy in *ret_splice. The caller calls tt_http_upgrade from `accepted`. Ignores the events and
+ * `ctx` of `tunnel` and, without a filter, takes its method, upgrade and handshake from the
+ * request. If this function returns an error, no event is delivered. */
 int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunnel_config *tunnel,
                          const struct tt_http_splice_events *events, void *ctx,
                          struct tt_http_splice **ret_splice, struct tt_err *err) TT_MUST_USE;

@@ -47,11 +47,13 @@ int tt_http_tunnel_rejection(const struct tt_http_tunnel *tunnel, struct tt_str 
 /* Sends a copy of `bytes` through the tunnel. Sends nothing and returns TT_EBUSY if the write queue
  * is full, or TT_ECLOSED if the tunnel is closing. Call it only after the `opened` callback. */
 int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_MUST_USE;
-/* Reports whether the caller should wait for `writable` before writing more. */
+/* Reports whether the write queue is more than half full, in which case the caller should wait for
+ * `writable` before writing more. */
 bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel);
 /* Pauses or resumes reading, for backpressure. */
 void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused);
-/* Flushes the queued bytes and closes the tunnel. Idempotent. */
+/* Starts closing the tunnel, first sending as many queued bytes as it can. `closed` runs later;
+ * until then, further calls of this function have no effect. */
 void tt_http_tunnel_close(struct tt_http_tunnel *tunnel);
 
 #endif

@@ -22,9 +22,9 @@ struct tt_unary {
     void (*done)(struct tt_unary *call, const struct tt_err *err);
     void *ctx;
 };
-/* Starts a unary gRPC call that sends `request` to the method at `path`, which must stay valid
- * until the call's `done` callback. A `timeout_ms` of 0 means no timeout. If this function returns
- * an error, `done` is not called. */
+/* Starts a unary gRPC call that sends `request` to the method at `path`, which is borrowed until
+ * `done`. Set `reply_type` and `done` first, and call tt_unary_fini before reusing `call`. A
+ * `timeout_ms` of 0 means no timeout. If this function returns an error, `done` is not called. */
 int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const char *path,
                    const ProtobufCMessage *request, uint64_t timeout_ms,
                    struct tt_err *err) TT_MUST_USE;

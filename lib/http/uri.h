@@ -31,8 +31,8 @@ struct tt_uri_path {
     bool trailing_slash;                         /* "/api/" */
 };
 
-/* Decodes %XX escapes, and '+' if `plus_is_space`, into `out`, which may alias the input. Returns
- * the size, or -1 for a bad escape, a NUL byte or a too small `out_size`. */
+/* Decodes %XX escapes, and '+' if `plus_is_space`, into `out`, which may alias the input. Writes no
+ * final NUL. Returns the size, or -1 for a bad escape, a NUL byte or a too small `out_size`. */
 ptrdiff_t tt_uri_decode(struct tt_str text, bool plus_is_space, char *out, size_t out_size);
 /* Appends `text` with all but the unreserved characters escaped, as needed for path segments and
  * query values. */

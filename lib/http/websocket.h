@@ -32,7 +32,8 @@ struct tt_websocket {
     bool is_first;                      /* no chunk of this message was delivered yet */
     char chunk[TT_WEBSOCKET_CHUNK_MAX]; /* backs the most recent chunk */
 };
-/* Computes the sec-websocket-accept value for a sec-websocket-key. */
+/* Writes the NUL-terminated sec-websocket-accept value for the client's sec-websocket-key `key`,
+ * which is not validated. */
 void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE]);
 /* Parses WebSocket frames from *input, advancing it, and returns true with the next piece of
  * payload in *ret_chunk. Returns false if more input is needed (*ret_code is TT_OK) or the input is

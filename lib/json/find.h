@@ -10,8 +10,8 @@
 
 #include "base/str.h"
 
-/* Returns a mask with bit i set if the object whose members start at text[at] has the member
- * names[i]. `count` must be 1 to 32. */
+/* Returns a mask with bit i set if an object in `text` has the direct member names[i]. `at` is the
+ * offset just after the object's '{', so 1 selects the top level. `count` must be 1 to 32. */
 unsigned tt_json_find_members(struct tt_str text, size_t at, const struct tt_str names[],
                               size_t count);
 /* Returns the string member `name` of the top-level object member `part` in the JSON `text`,
@@ -19,7 +19,9 @@ unsigned tt_json_find_members(struct tt_str text, size_t at, const struct tt_str
 struct tt_str tt_json_find_str(struct tt_str text, struct tt_str part, struct tt_str name);
 /* Returns the JSON text of the top-level member `name`, or "" if it is absent. */
 struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);
-/* Reports whether the JSON object texts `a` and `b` are identical except for the member `name`. */
+/* Reports whether the JSON objects `a` and `b` have the same bytes apart from the top-level member
+ * `name`, which either may lack. Member order matters. Returns false if only one has `name` and it
+ * is the first of several members. */
 bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name);
 
 #endif

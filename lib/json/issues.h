@@ -57,7 +57,8 @@ void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
  * TT_ISSUES_MAX entries or the arena is exhausted. */
 void tt_issues_add(struct tt_issues *issues, enum tt_issue_kind kind, struct tt_str field,
                    const char *fmt, ...) TT_PRINTF(4, 5);
-/* Copies all issues of `from`, and its rejection message, into the arena of `to`. */
+/* Appends copies of the issues of `from` to `to`, within the limits of tt_issues_add, and adds its
+ * `dropped` count. A non-empty rejection message of `from` replaces that of `to`. */
 void tt_issues_append(struct tt_issues *to, const struct tt_issues *from);
 static inline size_t tt_issues_total(const struct tt_issues *issues)
 {

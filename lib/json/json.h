@@ -13,8 +13,7 @@
  * Ownership: documents and values live in the arena and are not freed individually. Strings borrow
  * from the input only where documented.
  * Thread: one per arena.
- * Errors: TT_EBADREQUEST (malformed, with the byte offset), TT_ETOOLARGE (size, depth, arena
- * exhausted). */
+ * Errors: TT_EBADREQUEST (malformed or too deep), TT_ETOOLARGE (size, arena exhausted). */
 #ifndef LIB_JSON_JSON_H
 #define LIB_JSON_JSON_H
 
@@ -52,8 +51,8 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
 /* Parses external input into an immutable document and rejects duplicate members. */
 int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc **ret_doc,
                         struct tt_err *err) TT_MUST_USE;
-/* Copies the immutable `val` into a new mutable document in the arena, for updating stored objects.
- * The recursion is bounded by its depth. */
+/* Copies the immutable `val`, which must not be NULL, into a new mutable document in the arena.
+ * Strings are shared, not copied, so the document of `val` must outlive the result. */
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
 /* Creates an empty document without a root. Returns NULL if the arena is exhausted. */
@@ -73,7 +72,8 @@ int tt_json_check(yyjson_mut_val *val, size_t count_max, struct tt_err *err) TT_
 /* Returns the borrowed text of a string, or TT_STR_NONE if `val` is not a string. */
 struct tt_str tt_json_mut_str_of(yyjson_mut_val *val);
 struct tt_str tt_json_str_of(yyjson_val *val);
-/* Reads an integer into *ret. Returns false if `val` is not an integer in range. */
+/* Reads an integer into *ret; parsed forms such as 3.0 and 3e2 count as integers. Returns false if
+ * `val` is not an integer that fits in int64_t. */
 bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret);
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
@@ -98,7 +98,8 @@ int64_t tt_json_get_i64(yyjson_val *root, const char *dotted, int64_t fallback);
 
 /* Mutators. Names and strings are copied into the document. They return false if the arena is
  * exhausted or an intermediate value exists but is not an object. */
-/* Sets the member `name` of `obj` to `val`, replacing it in place or appending it. Returns false if
+/* Sets the member `name` of `obj` to `val`, replacing it in place or appending it. `val` is
+ * attached, not copied, so it must belong to `doc` and be in no other container. Returns false if
  * `obj` is not an object, `val` is NULL or the arena is exhausted. */
 bool tt_json_put(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                  yyjson_mut_val *val) TT_MUST_USE;
@@ -106,13 +107,13 @@ bool tt_json_put_str(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str nam
                      struct tt_str value) TT_MUST_USE;
 bool tt_json_put_i64(yyjson_mut_doc *doc, yyjson_mut_val *obj, struct tt_str name,
                      int64_t value) TT_MUST_USE;
-/* Sets the value at a dotted path such as "metadata.name", creating intermediate objects that are
- * missing or null. Returns false if any other intermediate value is not an object, `val` is NULL or
- * the arena is exhausted. */
+/* Attaches `val`, as tt_json_put does, at a dotted path such as "metadata.name", creating
+ * intermediate objects that are missing or null. Returns false if any other intermediate value is
+ * not an object, `val` is NULL or the arena is exhausted. */
 bool tt_json_set(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                  yyjson_mut_val *val) TT_MUST_USE;
-/* Sets the string at a dotted path, creating missing intermediate objects. Returns false on
- * failure. */
+/* Sets a copy of `value` at a dotted path, creating intermediate objects that are missing or null.
+ * Returns false if any other intermediate value is not an object or the arena is exhausted. */
 bool tt_json_set_str(yyjson_mut_doc *doc, yyjson_mut_val *root, const char *dotted,
                      struct tt_str value) TT_MUST_USE;
 /* Removes the member `name` and returns whether it existed. */
@@ -121,15 +122,17 @@ bool tt_json_remove_path(yyjson_mut_val *root, const char *dotted);
 /* Removes the item that the iterator returned last. Iteration continues with the following item. */
 void tt_json_remove_item(yyjson_mut_arr_iter *items);
 
-/* Reports semantic equality. Member order is ignored, and numbers are compared as text and then by
- * value if both are integers. The recursion is bounded by the documents' depth. */
+/* Reports whether two values are deeply equal, ignoring member order. Numbers are equal if they
+ * have the same text or the same integer value, so 3 equals 3.0 but 0.5 differs from 0.50. A NULL
+ * pointer equals only another NULL pointer. */
 bool tt_json_equal(yyjson_mut_val *a, yyjson_mut_val *b);
-/* Reports whether `part` is a subset of `whole`: objects in `whole` may have extra members, but
- * lists must have the same items. A null means deletion in a merge, so it is never a subset. May
- * return a false negative for large objects with very different member order. */
+/* Reports whether `part` is a recursive subset of `whole`: objects in `whole` may have extra
+ * members, even inside lists, but lists must match item by item. Returns false if `part` contains a
+ * null, which means deletion in a merge. May return a false negative for large objects with very
+ * different member order. */
 bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
-/* Reports whether a mutable value equals a parsed one. May return a false negative for large
- * objects with very different member order. */
+/* Reports whether a mutable value deeply equals a parsed one, ignoring member order. Returns false
+ * if either is NULL, and may do so for large objects with very different member order. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
 /* Appends `val` as compact, deterministic JSON with members in document order. Sets the buffer's

@@ -21,8 +21,9 @@ enum {
  * `target` itself if both `target` and `patch` are objects, and a new value otherwise. */
 int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                         yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* Applies a JSON Patch (RFC 6902) to `target`. *ret_root receives the result, which is usually
- * `target` itself. */
+/* Applies the operations of a JSON Patch (RFC 6902) to `target` in place, copying values from
+ * `patch` into `doc`. *ret_root receives `target`, unless an operation replaced or removed the
+ * root. Operations before a failing one are not rolled back. */
 int tt_json_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                   yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
 

@@ -24,8 +24,8 @@ int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct 
 bool tt_json_path_is_definite(const struct tt_json_path *path);
 bool tt_json_path_is_reference(const struct tt_json_path *path);
 
-/* Returns the value in `root` that a definite JSONPath (one that can match only one value) selects,
- * or NULL if there is none. */
+/* Returns the value in `root` that `path` selects, borrowed, or NULL if there is none. `path` must
+ * satisfy tt_json_path_is_definite. */
 yyjson_mut_val *tt_json_path_get(const struct tt_json_path *path, yyjson_mut_val *root);
 
 struct tt_json_found {
@@ -46,9 +46,9 @@ bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret);
  * is exhausted. */
 yyjson_mut_val *tt_json_share(yyjson_mut_doc *doc, yyjson_mut_val *val);
 /* Builds in *ret_root a copy of `root` with `val` at the single location that `path` names,
- * creating missing intermediate objects. The copy shares unchanged values with `root`. `path` must
- * satisfy tt_json_path_is_reference. Returns TT_ECONFLICT if an intermediate value is not an object
- * or an index is out of range. */
+ * creating missing intermediate objects. The copy shares unchanged values with `root` and attaches
+ * `val` itself, which must be in no other container. `path` must satisfy tt_json_path_is_reference.
+ * Returns TT_ECONFLICT if an intermediate value is not an object or an index is out of range. */
 int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjson_mut_val *root,
                      yyjson_mut_val *val, yyjson_mut_val **ret_root,
                      struct tt_err *err) TT_MUST_USE;

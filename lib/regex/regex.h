@@ -17,8 +17,8 @@
 struct tt_regex;
 int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
                  struct tt_err *err) TT_MUST_USE;
-/* Returns the work that compiling the pattern took, in the steps that tt_regex_matches charges to
- * its budget. */
+/* Returns the work that compiling the pattern took, in the units of the budget of tt_regex_matches.
+ * The caller charges it to its own budget. */
 uint64_t tt_regex_cost(const struct tt_regex *pattern);
 /* Reports whether the pattern matches anywhere in `text`, which must be valid UTF-8. Subtracts the
  * steps taken from the budget *work. If it returns false and *work is 0, the budget ran out and the

@@ -21,9 +21,9 @@ void tt_address_format(const struct sockaddr_storage *address, char out[TT_REMOT
 /* Returns a key for the client's network: its IPv4 address (also if IPv4-mapped) or its IPv6 /64.
  * `remote` is in the format of tt_address_format. Returns 0 if it is not an address. */
 uint64_t tt_remote_network(const char *remote);
-/* Reports whether `address` is link-local (RFC 3927, 4291) or a cloud metadata endpoint, including
- * IPv4 embedded in IPv6. These expose host secrets, so requests on behalf of users must not reach
- * them. */
+/* Reports whether `address` is link-local (169.254.0.0/16, fe80::/10) or in a fixed list of
+ * Alibaba, Azure, AWS and Google metadata addresses, including IPv4-mapped and NAT64 forms.
+ * Requests on behalf of users must not reach these. Loopback and private ranges yield false. */
 bool tt_address_is_metadata(const struct sockaddr *address);
 /* Makes a socket non-blocking and enables TCP_NODELAY, keepalive probes and a timeout for
  * unacknowledged data (0: none). The options are best effort. */

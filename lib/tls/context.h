@@ -41,8 +41,9 @@ int tt_tls_context_new(const struct tt_tls_config *config, struct tt_tls_context
                        struct tt_err *err) TT_MUST_USE;
 struct tt_tls_context *tt_tls_context_ref(struct tt_tls_context *context);
 void tt_tls_context_unref(struct tt_tls_context *context);
-/* Reloads the TLS certificate, key and CA files if their mtime, size or inode changed, and sets
- * *ret_changed accordingly. */
+/* Reloads the certificate, key and CA files if the mtime, size or inode of any changed, and on
+ * success sets *ret_changed accordingly. Only new connections use them. If a file is missing,
+ * invalid or for another cluster, returns an error and keeps the previous ones. */
 int tt_tls_context_reload(struct tt_tls_context *context, bool *ret_changed,
                           struct tt_err *err) TT_MUST_USE;
 /* Replaces the set of revocations. Later handshakes fail if a revocation covers the peer's

@@ -50,17 +50,18 @@ struct tt_peer_identity {
 };
 int tt_identity_from_cert(X509 *cert, struct tt_peer_identity *ret_identity,
                           struct tt_err *err) TT_MUST_USE;
-/* Writes the SPIFFE trust domain (the cluster name) of a CA certificate to `out`. Leaves `out`
- * unchanged on failure. */
+/* Writes the SPIFFE trust domain (the cluster name) of a CA certificate to `out`. Returns
+ * TT_EINVALID and leaves `out` unchanged if the CA has no URI SAN spiffe://<cluster>. */
 int tt_identity_domain_of_ca(X509 *ca, char out[TT_CLUSTER_NAME_SIZE],
                              struct tt_err *err) TT_MUST_USE;
 int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str name, char *out,
                        size_t out_size, struct tt_err *err) TT_MUST_USE;
 /* Returns the name of a role, such as "server" or "agent". */
 const char *tt_role_name(enum tt_role role);
-/* tt_identity_issued_format writes the dnQualifier text. `store_id` is NULL if `revision` is 0, and
- * `intended_s` is 0 if the lifetime was not shortened. */
 enum { TT_IDENTITY_ISSUED_SIZE = 128 };
+/* Writes the dnQualifier text "1/<store id>/<revision>/<ms>[/<s>]", which records when a
+ * certificate was issued. Writes "-/0" for the store and revision if `store_id` is NULL or empty or
+ * `revision` is 0. Omits <s> if `intended_s` is 0, meaning that the lifetime was not shortened. */
 void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t wall_ms,
                                uint64_t intended_s, char out[TT_IDENTITY_ISSUED_SIZE]);
 

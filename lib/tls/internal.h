@@ -8,7 +8,8 @@
 
 #include "lib/tls/context.h"
 
-/* Attaches the TLS connection to a non-blocking socket. Borrows `fd`. */
+/* Makes `ssl` read and write the non-blocking socket `fd` without raising SIGPIPE. Borrows `fd`,
+ * which the caller closes. */
 int tt_tls_context_attach(struct tt_tls_context *context, SSL *ssl, int fd,
                           struct tt_err *err) TT_MUST_USE;
 bool tt_tls_context_is_server(const struct tt_tls_context *context);

@@ -51,15 +51,16 @@ void tt_join_token_wipe(struct tt_join_token *token);
 
 /* Fills *ret_stored with the record that servers keep of a join token: its ID, role, expiry and a
  * hash of its secret. `name` ([A-Za-z0-9._-]) restricts which name may join with it; "" or NULL
- * allows any. */
+ * allows any. Returns TT_EINVALID for an invalid name. Persists nothing. */
 int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, const char *name,
                         struct tt_join_token_stored *ret_stored, struct tt_err *err) TT_MUST_USE;
 void tt_join_stored_format(const struct tt_join_token_stored *stored,
                            char out[TT_JOIN_STORED_SIZE]);
 int tt_join_stored_parse(struct tt_str text, struct tt_join_token_stored *ret_stored,
                          struct tt_err *err) TT_MUST_USE;
-/* Verifies that `token` matches `stored`, has not expired at `wall_ms` and allows `name`. Compares
- * the secret in constant time. */
+/* Verifies that `token` has the ID, role and secret (compared in constant time) of `stored`, has
+ * not expired at `wall_ms` and allows `name`. Returns TT_EUNAUTHORIZED otherwise. Does not consume
+ * the token; the caller enforces single use. */
 int tt_join_token_verify(const struct tt_join_token *token,
                          const struct tt_join_token_stored *stored, struct tt_str name,
                          uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;

@@ -28,7 +28,8 @@ enum {
 };
 
 struct tt_pki_ca;
-/* Creates a CA for the trust domain `cluster`. A `validity_s` of 0 means 10 years. */
+/* Generates a key and a self-signed CA certificate for the trust domain `cluster`, in memory. It
+ * expires `validity_s` (0: 10 years) after the Unix time `wall_ms`. */
 int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
                   struct tt_pki_ca **ret_ca, struct tt_err *err) TT_MUST_USE;
 /* Loads a CA from PEM text. The first certificate in `cert_pem` must be a CA that matches the key;
@@ -65,7 +66,8 @@ struct tt_pki_subject {
     const char *store_id;
     uint64_t revision; /* 0: none */
 };
-/* Generates a key and issues a certificate for it. */
+/* Generates a key and issues a certificate for `subject` on it at the Unix time `wall_ms`, both in
+ * PEM. Initialises both buffers; the caller releases the key with tt_pki_buf_wipe. */
 int tt_pki_issue(const struct tt_pki_ca *ca, const struct tt_pki_subject *subject, uint64_t wall_ms,
                  struct tt_buf *ret_cert_pem, struct tt_buf *ret_key_pem,
                  struct tt_err *err) TT_MUST_USE;
@@ -73,8 +75,8 @@ int tt_pki_issue_files(const struct tt_pki_ca *ca, const struct tt_pki_subject *
                        uint64_t wall_ms, const char *cert_path, const char *key_path,
                        struct tt_err *err) TT_MUST_USE;
 
-/* Issues a certificate for `subject` on the key of `cert_pem`. A server renews its own certificate
- * this way, so that only one file changes. */
+/* Issues a certificate for `subject` on the EC P-256 public key of `cert_pem`, which is not
+ * verified. A server renews its own certificate this way, so that only one file changes. */
 int tt_pki_reissue(const struct tt_pki_ca *ca, struct tt_str cert_pem,
                    const struct tt_pki_subject *subject, uint64_t wall_ms,
                    struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
@@ -101,15 +103,16 @@ int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
 /* Returns the Unix time at which to renew the certificate of `identity`: after two thirds of its
  * lifetime, or after one third for a site, which may be disconnected when renewal is due. */
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity);
-/* Returns how often to check whether renewal is due: once a minute, or more often for a short
- * lifetime. */
+/* Returns the interval between checks for renewal: 1/30 of the certificate's lifetime, clamped to
+ * between one second and one minute, or one minute if the lifetime is unknown. */
 uint64_t tt_pki_check_interval_ms(const struct tt_peer_identity *identity);
 /* Returns the validity of the renewed certificate in seconds: the lifetime of the current one,
  * before any shortening by the CA's expiry. The result is capped at the role's default (90 days for
  * users). */
 uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity);
 
-/* Merges two PEM texts, each with one or more CAs, into a trust bundle without duplicates. */
+/* Merges two PEM texts into a trust bundle without duplicates, the CAs of `ca_pem_a` first. Returns
+ * TT_EINVALID if either has no certificate, a malformed one or one that is not a CA. */
 int tt_pki_bundle(struct tt_str ca_pem_a, struct tt_str ca_pem_b, struct tt_buf *ret_pem,
                   struct tt_err *err) TT_MUST_USE;
 /* Writes the SHA-256 fingerprint of the first certificate in a PEM text, in lower-case hex. */

@@ -28,8 +28,8 @@ int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
 
 bool tt_pki_key_is_p256(EVP_PKEY *key);
 
-/* Returns the default lifetime, in seconds, of a certificate for `role`. It is also the maximum for
- * automatic renewal, except for users (see tt_pki_renewal_validity_s). */
+/* Returns the default certificate lifetime for `role` in seconds: 90 days for a site, otherwise 24
+ * hours. It also caps automatic renewal, except for users (see tt_pki_renewal_validity_s). */
 uint64_t pki_validity_s_max(enum tt_role role);
 /* Encodes a certificate as PEM. Like the other tt_pki_*_to_pem functions, it initialises
  * `ret_pem`. */

@@ -33,14 +33,16 @@ struct tt_revocation {
 
 /* Writes the revocation ID of an identity, "<role>.<name>". */
 void tt_revocation_id(enum tt_role role, const char *name, char out[TT_REVOCATION_ID_SIZE]);
-/* Converts operator input to a revocation ID. Accepts <role>/<name>, or
- * spiffe://<cluster>/<role>/<name> if it names `cluster`. */
+/* Converts operator input to the revocation ID "<role>.<name>". Accepts <role>/<name>, or
+ * spiffe://<cluster>/<role>/<name> if it names `cluster`. Returns TT_EBADREQUEST for anything else,
+ * including a serial. */
 int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_REVOCATION_ID_SIZE],
                            struct tt_err *err) TT_MUST_USE;
 bool tt_revocation_is_identity(struct tt_str id);
-/* Reports whether the revocation covers the certificate of `identity`. `store_id` is the current
- * store's ID. It is "" if unknown (on agents, where the store may have been restored since the list
- * was received); the revocations then carry their own store IDs. */
+/* Reports whether the revocation covers the certificate of `identity`: it names its serial, or
+ * names its identity and the certificate is not known to have been issued after it. `store_id` is
+ * the current store's ID. It is "" if unknown (on agents, where the store may have been restored
+ * since the list was received); the revocations then carry their own store IDs. */
 bool tt_revocation_covers(const struct tt_revocation *revocation, const char *store_id,
                           const struct tt_peer_identity *identity);
 

@@ -20,7 +20,8 @@ void tt_ring_init(struct tt_ring *ring, size_t size_max);
 void tt_ring_fini(struct tt_ring *ring);
 /* Appends all of `bytes`. Appends nothing and returns false if they do not fit. */
 bool tt_ring_put(struct tt_ring *ring, struct tt_str bytes);
-/* Returns the oldest contiguous run of queued bytes, which is empty if the ring is. */
+/* Returns the oldest contiguous run of queued bytes, borrowed until the next put or drop. It is
+ * only part of the queue if the ring has wrapped, and empty if the ring is. */
 struct tt_str tt_ring_front(const struct tt_ring *ring);
 /* Removes the oldest `size` bytes. `size` must not exceed the queued bytes. */
 void tt_ring_drop(struct tt_ring *ring, size_t size);

@@ -31,10 +31,11 @@ enum {
 /* A secret in memory. It is kept out of core dumps and swap where the system allows, is wiped when
  * freed, and cannot be passed to a format function. */
 struct tt_secret;
-/* Creates a secret from a copy of `bytes`. */
+/* Creates a secret from a copy of `bytes`, at most TT_SEAL_SIZE_MAX. The caller frees it with
+ * tt_secret_free. */
 struct tt_secret *tt_secret_new(struct tt_str bytes);
-/* Copies `bytes` into a new secret and wipes the source. For text read from a file or a
- * terminal. */
+/* Copies `bytes` into a new secret and wipes the source, but does not free it. Use it for text read
+ * from a file or a terminal. */
 struct tt_secret *tt_secret_take(char *bytes, size_t size);
 void tt_secret_free(struct tt_secret *secret);
 TT_DEFINE_AUTO(tt_secret)
@@ -53,9 +54,9 @@ TT_DEFINE_AUTO(tt_seal_ring)
  * or to others. */
 int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path,
                           struct tt_err *err) TT_MUST_USE;
-/* Derives a root key from a passphrase, adds it and makes it active. Takes about 0.1 s. The salt
- * file must exist and be identical on every server, because a different salt yields a different
- * key. */
+/* Derives a root key from a passphrase, adds it and makes it active. Blocks for about 0.1 s.
+ * Returns TT_EINVALID if the passphrase is shorter than 12 bytes. The salt file must exist and be
+ * identical on every server, because a different salt yields a different key. */
 int tt_seal_ring_add_passphrase(struct tt_seal_ring *ring, const struct tt_secret *passphrase,
                                 const char *salt_path, struct tt_err *err) TT_MUST_USE;
 /* Creates a file with a random root key for encryption at rest. Returns TT_EEXISTS if it exists. */
@@ -67,19 +68,21 @@ int tt_seal_salt_create(const char *path, struct tt_err *err) TT_MUST_USE;
 uint64_t tt_seal_ring_active_id(const struct tt_seal_ring *ring);
 bool tt_seal_ring_has(const struct tt_seal_ring *ring, uint64_t key_id);
 
-/* Encrypts `plain` under the active root key and binds it to `name`. Initialises `ret_sealed`,
- * which the caller releases. */
+/* Encrypts `plain` under the active root key and binds it to the non-empty `name`, which tt_unseal
+ * must be given too. Initialises `ret_sealed`, which the caller releases. Returns TT_EUNAVAILABLE
+ * if the ring has no key, and TT_ETOOLARGE if `plain` or `name` is too long. */
 int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str plain,
             struct tt_buf *ret_sealed, struct tt_err *err) TT_MUST_USE;
 int tt_unseal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str sealed,
               struct tt_secret **ret_plain, struct tt_err *err) TT_MUST_USE;
 /* Supports key rotation: copies the encrypted value `sealed` to `ret_sealed`, with its data key
  * re-encrypted under the active root key. The ciphertext is unchanged. `name` is the name that the
- * value is bound to. */
+ * value is bound to, and the ring must still hold its old root key. Initialises `ret_sealed`, which
+ * the caller releases. */
 int tt_seal_rewrap(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str sealed,
                    struct tt_buf *ret_sealed, struct tt_err *err) TT_MUST_USE;
-/* Reads the ID of the root key that is needed to decrypt `sealed`. Returns false if `sealed` is not
- * a value that tt_seal produced. */
+/* Reads the ID of the root key that is needed to decrypt `sealed`. Returns false if its size or
+ * header is not that of an encrypted value. Does not authenticate the value. */
 bool tt_seal_key_id(struct tt_str sealed, uint64_t *ret_key_id);
 
 /* Makes the process non-dumpable, disables core files, sets up OpenSSL's secure memory and routes

@@ -32,7 +32,7 @@ const char *tt_signing_key_id(const struct tt_signing_key *key);
 /* Encodes the private key as PEM. Initialises `ret_pem`; release it with tt_pki_buf_wipe. */
 int tt_signing_key_pem(const struct tt_signing_key *key, struct tt_buf *ret_pem,
                        struct tt_err *err) TT_MUST_USE;
-/* Returns the coordinates of the public key, which are x and y in a JWK. */
+/* Writes the big-endian coordinates of the public key, which a JWK encodes as x and y. */
 void tt_signing_key_point(const struct tt_signing_key *key, uint8_t ret_x[TT_SIGNING_POINT_SIZE],
                           uint8_t ret_y[TT_SIGNING_POINT_SIZE]);
 int tt_signing_key_sign(const struct tt_signing_key *key, struct tt_str text,

@@ -1,6 +1,6 @@
 /* A TLS byte stream on a libuv loop. HTTP, the Raft transport and the clients all use it.
- * SSL runs non-blocking on the socket (uv_poll). Reads are delivered from one shared buffer per
- * loop. Writes are queued and sent coalesced, in full 16 KiB records, by tt_tls_stream_flush, which
+ * SSL runs non-blocking on the socket (uv_poll). Reads are delivered from a temporary buffer.
+ * Writes are queued and sent coalesced, in full 16 KiB records, by tt_tls_stream_flush, which
  * callers invoke once per loop iteration. The peer's identity is verified before `opened`, and is
  * required unless the context makes it optional.
  *   connecting → handshaking → open → closing → closed
@@ -40,10 +40,12 @@ struct tt_tls_stream_config {
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };
-/* Starts the server handshake on an accepted socket. Takes ownership of `fd`, even on failure. */
+/* Starts the server handshake on an accepted socket. Takes ownership of `fd`, even on failure.
+ * `opened` or `closed` reports the result, unless this function returns an error. */
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
                          struct tt_tls_stream **ret_stream, struct tt_err *err) TT_MUST_USE;
-/* Starts connecting to `host`, which is a numeric address or a DNS name. */
+/* Starts connecting to `host`, a numeric address or a DNS name whose addresses are tried in order.
+ * `opened` or `closed` reports the result, unless this function returns an error. */
 int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char *host,
                           uint16_t port, struct tt_tls_stream **ret_stream,
                           struct tt_err *err) TT_MUST_USE;
@@ -55,19 +57,22 @@ size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
 /* Pauses or resumes reading, for backpressure. */
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);
-/* Closes the stream gracefully: flushes what it can, sends close_notify and then calls the `closed`
- * callback. Idempotent. */
+/* Starts a graceful close: sends the queued bytes while the peer keeps reading, then close_notify.
+ * A stream that is not yet open discards them. `closed` runs later. Idempotent. */
 void tt_tls_stream_close(struct tt_tls_stream *stream);
-/* Closes the stream immediately with a TCP RST. */
+/* Closes the socket immediately with a TCP RST and discards the queued bytes. `closed` runs
+ * later. */
 void tt_tls_stream_abort(struct tt_tls_stream *stream);
-/* Returns the peer's identity, or NULL if the peer presented no certificate. */
+/* Returns the peer's verified identity, borrowed from the stream. Returns NULL before the handshake
+ * is complete or if the peer presented no certificate. */
 const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream);
 struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream);
 /* Reports whether every address refused the connection, which means that no process listens there.
  * Unreachable hosts and timeouts yield false. Call it in the `closed` callback of a client
  * stream. */
 bool tt_tls_stream_refused(const struct tt_tls_stream *stream);
-/* Returns the peer's address and port, such as "127.0.0.1:4711". */
+/* Returns the peer's address and port, such as "127.0.0.1:4711", borrowed from the stream. Returns
+ * "" while the host name is unresolved. */
 const char *tt_tls_stream_remote(const struct tt_tls_stream *stream);
 
 /* A listener that passes accepted sockets to a callback. */
@@ -88,7 +93,8 @@ int tt_tls_listener_new(const struct tt_tls_listener_config *config,
  * connections. */
 int tt_tls_port_check(const char *host, uint16_t port, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener);
-/* Stops listening. The listener frees itself after it calls `closed`. */
+/* Stops listening; accepted sockets stay open. Call it once. `closed` (may be NULL) runs later on
+ * the loop, and the listener then frees itself. */
 void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -66,8 +66,8 @@ void tt_stream_begin_handshake(struct tt_tls_stream *stream);
 /* Initialises the poll handle on stream->fd and starts polling for `mask`. */
 int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_event,
                         struct tt_err *err) TT_MUST_USE;
-/* Closes the TLS stream (STREAM_CLOSED). If it has failed, its `closed` callback receives
- * stream->err. */
+/* Moves the stream to STREAM_CLOSED and closes its socket without flushing. `closed` runs once its
+ * handles have closed, with stream->err if the stream has failed. Idempotent. */
 void tt_stream_finish(struct tt_tls_stream *stream);
 /* Releases one pending handle or request. The last release calls `closed` and frees the stream. */
 void tt_stream_release(struct tt_tls_stream *stream);

@@ -3,8 +3,8 @@
  *
  * Ownership: the tree is allocated in the arena.
  * Thread: any.
- * Errors: TT_EPROTO for malformed XML; TT_ETOOLARGE if the arena is full or the nesting is too
- * deep. */
+ * Errors: TT_EPROTO for malformed XML; TT_ETOOLARGE if the arena is full, the nesting is too deep
+ * or there is a DOCTYPE. */
 #ifndef LIB_XML_XML_H
 #define LIB_XML_XML_H
 

@@ -23,10 +23,12 @@ enum { YAML_SCALAR_NUMBER_SIZE = 64 };
 /* Returns the type of the unquoted YAML scalar `text`. For YAML_SCALAR_NUMBER, also writes its
  * NUL-terminated JSON form to `ret_number`. */
 enum yaml_scalar yaml_scalar_read(struct tt_str text, char ret_number[YAML_SCALAR_NUMBER_SIZE]);
-/* Reports whether `text` is a word (yes, off, ...) that only some parsers read as a boolean. */
+/* Reports whether `text` is yes, no, on, off, y or n, in lower case, capitalized or upper case.
+ * YAML 1.1 reads these as booleans and YAML 1.2 as strings. */
 bool yaml_scalar_is_bool_word(struct tt_str text);
-/* Reports whether all parsers read `text` as the same mapping key. Parsers resolve a key to a value
- * and convert that back to a string, which turns yes into "true" and 010 into "8". */
+/* Reports whether the unquoted `text` is safe as a mapping key: plain text, true, false or a short
+ * canonical decimal number. Parsers resolve a key to a value and convert that back to a string,
+ * which turns yes into "true" and 010 into "8". */
 bool yaml_scalar_is_key(struct tt_str text);
 
 #endif

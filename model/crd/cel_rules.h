@@ -34,14 +34,16 @@ struct schema_kind {
     struct tt_kind kind;
     struct schema_rules rules;
 };
+/* Returns the compiled CEL rules of a custom resource kind. kind->schema must not be NULL. */
 static inline const struct schema_rules *schema_rules_of(const struct tt_kind *kind)
 {
     TT_ASSERT(kind->schema != NULL);
     return &TT_CONTAINER_OF(kind, struct schema_kind, kind)->rules;
 }
 
-/* Compiles all CEL rules (x-kubernetes-validations) in a CRD schema into `ret_rules`. Returns false
- * if the arena is full. */
+/* Compiles all CEL rules (x-kubernetes-validations) in a CRD schema into `ret_rules`, in the arena.
+ * A rule that does not compile is not an error; it is not enforced. Returns false if the arena is
+ * full. */
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                           struct schema_rules *ret_rules);
 /* Evaluates a CRD's CEL rules against val, which must already match the schema, and adds a cause
@@ -56,8 +58,9 @@ void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *
  * which oldSelf requires. */
 void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_correlatable,
                         const struct tt_field_path *path);
-/* Returns the text of the first CEL rule in a CRD's versions that is not enforced because it uses
- * an unsupported function, or "" if there is none. */
+/* Returns the text of the first CEL rule in `versions`, a CRD's spec.versions, that is not enforced
+ * because it does not compile, for example because it uses an unsupported function. Returns "" if
+ * there is none. */
 struct tt_str schema_rules_unenforced(yyjson_mut_val *versions);
 
 #endif

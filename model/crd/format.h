@@ -8,9 +8,11 @@
 
 #include "base/str.h"
 
+/* Reports whether `text` is valid for the OpenAPI string format `format`, such as "date-time".
+ * Returns true for an unknown format. */
 bool schema_format_check(struct tt_str format, struct tt_str text);
-/* Reports whether `format` is an OpenAPI string format, such as "date-time", that
- * schema_format_check validates. That function accepts every string for an unknown format. */
+/* Reports whether `format` is in the fixed list of OpenAPI formats that schema_format_check knows.
+ * The list includes password, int32, int64, float and double, which accept every string. */
 bool schema_format_is_known(struct tt_str format);
 
 #endif

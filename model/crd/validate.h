@@ -12,8 +12,9 @@
 
 enum { SCHEMA_WORK_MAX = 2 << 20 };
 
-/* Reports whether val matches the OpenAPI schema, and adds causes if it does not. path locates val
- * and is NULL for a whole object. Deducts the steps used from the cost budget *work. */
+/* Reports whether val matches the OpenAPI schema, and adds causes if it does not. Does not evaluate
+ * CEL rules. path locates val and is NULL for a whole object. Deducts the steps used from the cost
+ * budget *work; if that reaches 0, adds a cause and returns false. */
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
                         const struct tt_field_path *path, uint64_t *work);
 

@@ -1,4 +1,4 @@
-/* Internal interface between the files of this folder.
+/* Lets status.c add events to the history row that history.c builds.
  *
  * Ownership: borrows.
  * Thread: the journal's.
@@ -8,6 +8,9 @@
 
 #include "model/execution/journal.h"
 
+/* Appends the outcome's events to the journal's history row. An event whose payload does not fit is
+ * recorded as truncated. If even that does not fit, it and the outcome's later events are
+ * omitted. */
 void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *outcome);
 
 #endif

@@ -15,8 +15,9 @@
 /* Maximum bytes of spec.definition and spec.variables in an Execution with an inline definition. */
 enum { TT_JOURNAL_INLINE_SIZE_MAX = 128 << 10 };
 
-/* Returns the interpreter limits for executions of the StateMachine `machine`, wherever they run.
- * They ensure that everything one step writes fits in a transaction. */
+/* Returns the interpreter limits for executions of `machine`, a StateMachine or an Execution with
+ * an inline definition. Payloads are limited to spec.maxPayloadBytes, at most 256 KiB. The limits
+ * ensure that everything one step writes fits in a transaction. */
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine);
 
 struct tt_journal {
@@ -25,7 +26,10 @@ struct tt_journal {
     struct tt_buf history;    /* unterminated history row; empty: no events */
     uint64_t first_event;     /* id of the first event in `history` */
 };
+/* Initializes a journal with no events for the Execution `object`, which it borrows until
+ * tt_journal_close. */
 void tt_journal_open(struct tt_journal *journal, struct tt_object *object, uint64_t now_ms);
+/* Frees the journal's history row. Writes nothing to the store. */
 void tt_journal_close(struct tt_journal *journal);
 
 /* Sets the dotted `field` of an Execution to the Unix time `wall_ms` with millisecond precision, as
@@ -37,16 +41,18 @@ bool tt_journal_set_time(const struct tt_object *execution, const char *field,
  * status.machineRevision unless machine_revision is 0. Call it before the first step. Returns false
  * if the arena is full. */
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
-/* Appends the events of one interpreter step to the Execution's history, and updates status.state
- * and status.eventCount. Returns false if the arena is full. */
+/* Appends the events of one interpreter step to the journal's history row (tt_journal_row), and
+ * sets the Execution's status.state to the last state entered and status.eventCount to the last
+ * event's id. Returns false if the arena is full. */
 bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome) TT_MUST_USE;
 /* Sets the Execution's status.phase from `outcome` and, if it has finished, its result,
  * status.completionTime and Complete condition. Does nothing once status.completionTime is set.
  * Returns false if the arena is full. */
 bool tt_journal_phase(const struct tt_journal *journal,
                       const struct tt_asl_outcome *outcome) TT_MUST_USE;
-/* Closes the JSON of the history events recorded so far and returns it, for storing as one history
- * row. No step may be recorded afterwards. */
+/* Terminates the JSON of the recorded events and returns it, for storing as one history row. The
+ * buffer is valid until tt_journal_close. Call it at most once, and only if journal->history is not
+ * empty; no step may be recorded afterwards. */
 const struct tt_buf *tt_journal_row(struct tt_journal *journal);
 /* Returns the ID under which to store the journal's events in TT_HISTORY_TABLE. The ID is in the
  * object's arena, or "" if that is full. */
@@ -72,9 +78,9 @@ int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *executi
  * inputs, outputs and variables unless has_data is set. Returns NULL if out of memory. */
 yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event, bool has_data);
 
-/* Reports whether a store row is unlikely to be read again: a finished Execution or a history row.
- * This runs on every write, so it is only a substring test. A false positive merely makes a running
- * execution slower to read. */
+/* Reports whether a store row is unlikely to be read again: a history row, or an Execution whose
+ * JSON contains "completionTime". This runs on every write, so it is only a substring test. A false
+ * positive merely makes a running execution slower to read. */
 bool tt_journal_is_cold(struct tt_str key, struct tt_str json);
 
 /* The rows that the next step needs, keyed by status.machineRevision:

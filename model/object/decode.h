@@ -15,16 +15,19 @@ struct decode {
     struct tt_issues *issues; /* receives unknown fields; NULL: drop silently */
     struct tt_err *err;       /* borrowed */
 };
-/* Checks the JSON value against the schema type and, in place, removes unknown and null members and
- * normalizes quantities and times. Returns TT_EBADREQUEST for a value of the wrong type. */
+/* Checks the JSON value against the schema type and, in place, removes unknown and null members
+ * (unless the schema preserves them) and normalizes quantities and times. Reports unknown members
+ * in ctx->issues. Stops at the first value of the wrong type and returns TT_EBADREQUEST. */
 int kinds_decode(struct decode *ctx, const struct tt_type *type, yyjson_mut_val *val) TT_MUST_USE;
 
-/* Reports whether a top-level member is anything other than kind, apiVersion, metadata or status.
- * Changes to such a member increment the generation, and status writes leave it unchanged. */
+/* Reports whether the name of a top-level member is anything other than kind, apiVersion, metadata
+ * or status. Such a "spec member" (spec, data, rules, ...) counts for the generation, and status
+ * writes leave it unchanged. */
 bool kinds_is_spec(struct tt_str member);
 
-/* Applies field defaults and then defaulting functions, top-down. With is_status, skips the members
- * for which kinds_is_spec is true. Returns false if the arena is full. */
+/* Sets the unset fields of `root` to their schema defaults and runs each type's defaulting
+ * functions, top-down. "" and 0 count as unset unless the field is a pointer field. With is_status,
+ * does not descend into spec members (kinds_is_spec). Returns false if the arena is full. */
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status) TT_MUST_USE;
 

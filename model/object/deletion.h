@@ -3,7 +3,8 @@
  * - An object with finalizers (or a Namespace with spec.finalizers) gets a deletionTimestamp.
  * - A Pod that is bound to a node and has not finished is marked with its grace period. Its agent
  *   stops it and then deletes it with a grace period of 0.
- * - An object that is still needed (a Terraform state with resources) is kept: TT_ECONFLICT.
+ * - An object that is still needed (a Terraform state that is locked or has resources) is kept:
+ *   TT_ECONFLICT.
  * - Any other object is removed.
  * Source: Kubernetes API conventions, "Finalizers" and "Graceful deletion".
  *
@@ -40,8 +41,9 @@ enum tt_deletion {
  * object is still needed. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
-/* Reports whether an object has a deletionTimestamp and nothing left to wait for. An update that
- * removes the last finalizer then becomes a removal. */
+/* Reports whether an object has a deletionTimestamp, no finalizers (for a Namespace, no
+ * spec.finalizers either) and a deletionGracePeriodSeconds that is 0 or absent. The caller then
+ * removes the object instead of updating it. */
 bool tt_object_deletion_complete(const struct tt_object *object);
 /* Reports whether the object has a deletionTimestamp. */
 bool tt_object_is_deleting(const struct tt_object *object);

@@ -24,8 +24,9 @@ struct tt_object_ref {
     struct tt_str name;     /* "" in a prefix */
 };
 
-/* Appends the store key of one object, o/<group>/<resource>/<namespace>/<name>, to `buf`. ref->name
- * must not be empty. Returns TT_EBADREQUEST for an invalid part or an oversized key. */
+/* Appends the store key of one object, o/<group>/<resource>/<namespace>/<name>, to `buf`.
+ * ref->resource must not be empty. Returns TT_EBADREQUEST for an empty name, a part with '/' or
+ * NUL, or an oversized key; `buf` may then hold part of the key. */
 int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref,
                   struct tt_err *err) TT_MUST_USE;
 /* Appends the key prefix of a list: of the namespace ref->ns, or of the whole resource if that is

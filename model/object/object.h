@@ -48,23 +48,26 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
  * tt_object_decode does. Unknown fields are dropped, and reported according to `validation`. */
 int tt_object_adopt(struct tt_object *object, enum tt_field_validation validation,
                     struct tt_issues *ret_issues, struct tt_err *err) TT_MUST_USE;
-/* Parses stored JSON into an object without validating it. If revision > 0, sets
- * metadata.resourceVersion. */
+/* Parses stored JSON into a mutable object of `kind` in the arena, without validating or defaulting
+ * it. Converts it to the API version of `kind` and to the current field names (renames.h). If
+ * revision > 0, sets metadata.resourceVersion. */
 int tt_object_stored(const struct tt_kind *kind, struct tt_arena *arena, struct tt_str json,
                      uint64_t revision, struct tt_object *ret_object,
                      struct tt_err *err) TT_MUST_USE;
-/* Creates an object from stored JSON that is already parsed in the arena, and borrows from it. If
- * revision > 0, sets metadata.resourceVersion. */
+/* Creates a mutable object of `kind` from the already parsed stored JSON `root`, with the same
+ * conversions as tt_object_stored. The object borrows strings from `root`, which must outlive it.
+ * If revision > 0, sets metadata.resourceVersion. */
 int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_val *root,
                      uint64_t revision, struct tt_object *ret_object,
                      struct tt_err *err) TT_MUST_USE;
-/* Creates the target of a status patch: a copy of stored without its spec members, in the same
- * document and with this revision. stored must have been read without a revision. */
+/* Creates the target of a status patch: a copy of `stored` that has only kind, apiVersion, metadata
+ * and status, with `revision` as its resourceVersion. The copy shares the document of `stored`,
+ * which must have been read with revision 0. */
 int tt_object_without_spec(const struct tt_object *stored, uint64_t revision,
                            struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
-/* Type-checks a parsed body that is not an object of a kind (DeleteOptions, Scale). Handles unknown
- * fields according to validation and returns TT_EBADREQUEST for a wrong type. The caller validates
- * the values. */
+/* Type-checks and normalizes, in place, the root of `doc`: a request body that is not an object of
+ * a kind (DeleteOptions, Scale). Drops unknown fields and reports them as tt_object_decode does.
+ * Returns TT_EBADREQUEST for a wrong type. Applies no defaults and does not validate values. */
 int tt_type_adopt(const struct tt_type *type, yyjson_mut_doc *doc,
                   enum tt_field_validation validation, struct tt_issues *ret_issues,
                   struct tt_err *err) TT_MUST_USE;
@@ -87,30 +90,34 @@ enum tt_object_part {
     TT_PART_STATUS,
     TT_PART_EPHEMERAL, /* a Pod's ephemeral containers */
 };
-/* Prepares an update by copying from old what clients may not change: uid, creationTimestamp,
- * deletionTimestamp, generation, selfLink and managedFields. TT_PART_MAIN keeps the old status if
- * it is a subresource. TT_PART_STATUS keeps everything but status, including labels, finalizers
- * and, for some kinds, annotations. TT_PART_EPHEMERAL keeps everything but
- * spec.ephemeralContainers. Applies defaults, and increments the generation (if the kind has one)
- * when anything outside metadata and status changed, except for the tags of a kind with has_tags.
- * Returns TT_EBADREQUEST if the name or namespace differs, and TT_ECONFLICT if the uid does. */
+/* Prepares `object` to replace the stored `old`, of the same kind, by copying from old what clients
+ * may not change: uid, creationTimestamp, the deletion time and grace period, generation and
+ * managedFields. Removes resourceVersion without comparing it. TT_PART_MAIN keeps the old status if
+ * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations from
+ * `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers. Applies defaults, and increments
+ * the generation (if the kind has one) when anything outside metadata and status changed, except
+ * for the tags of a kind with has_tags. Returns TT_EBADREQUEST if the name or namespace differs,
+ * and TT_ECONFLICT if the uid does. */
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
-/* Fills in the default values of the object's unset fields, for internal writers that skip
- * validation. */
+/* Fills in the default values of the object's unset fields. The prepare functions already do this.
+ * Returns TT_ETOOLARGE if the arena is full. */
 int tt_object_default(struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 
 /* Validates a new object and adds each error to ret_causes. Returns TT_EINVALID if there are any,
  * with Kubernetes' message: `Deployment.apps "x" is invalid: spec.selector: Required value`. */
 int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_causes,
                        struct tt_err *err) TT_MUST_USE;
-/* Validates `object` as an update of `part` of the stored object `old`, and adds each error to
- * ret_causes. Returns TT_EINVALID, with Kubernetes' message, if there are any. */
+/* Validates `object`, after tt_object_prepare_update, as an update of `part` of the stored object
+ * `old`. For TT_PART_MAIN, also rejects changes to immutable fields, and new finalizers during
+ * deletion. Adds each error to ret_causes, and returns TT_EINVALID, with Kubernetes' message, if
+ * there are any. */
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err) TT_MUST_USE;
-/* Adds a cause to ret_causes for each forbidden change from the stored `old` to `object`, such as a
- * change to an immutable field. Runs only the checks that are specific to updates. */
+/* Adds a cause to ret_causes for each immutable field that differs between the stored `old` and
+ * `object`, and for each change that the kind's update rules forbid. Does not check names,
+ * finalizers or the schema. */
 void tt_object_check_immutable(const struct tt_object *object, const struct tt_object *old,
                                struct tt_issues *ret_causes);
 /* Formats the message of a 422 response from its causes, in the arena. */
@@ -138,17 +145,19 @@ int tt_object_resource_version(const struct tt_object *object, uint64_t *ret_rev
  * TT_ETOOLARGE above TT_OBJECT_GROWN_MAX. */
 int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
                      struct tt_err *err) TT_MUST_USE;
-/* Appends the non-empty object `stored` to buf as JSON with its status replaced by `status`,
- * without building a mutable copy. The offset at which resourceVersion is inserted is unchanged. */
+/* Appends the stored form of the non-empty object `stored` to buf, with `status` replacing its
+ * status or added as the last member. Does not modify `stored`. The offset at which resourceVersion
+ * is inserted is unchanged. The caller checks buf for overflow. */
 void tt_object_write_status(struct tt_buf *buf, yyjson_val *stored, yyjson_mut_val *status);
 enum { TT_SPLICE_SIZE = 48 };
-/* Writes `"resourceVersion":"123",` for `revision` to `out` and returns its length. The text is for
- * insertion at the start of a stored object's metadata, which is never empty. */
+/* Writes `"resourceVersion":"123",` for `revision` to `out`, without a NUL, and returns its length.
+ * The text is for insertion at the start of a stored object's metadata, which is never empty. */
 size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
-/* Returns the JSON to serve as `kind` for an object that was stored at `revision`. That is `stored`
- * itself, unless it needs conversion or predates the current CRD; then it is a copy in the arena,
- * and *splice (the offset at which resourceVersion is inserted) is updated. Returns "" if the arena
- * is full. */
+/* Returns the JSON to serve as `kind` for an object that was stored at `revision`, still without
+ * resourceVersion. That is `stored` itself, or a copy in the arena if it needs another API version,
+ * current field names, or the defaults of a newer CRD. *splice is the offset at which
+ * resourceVersion is inserted: in `stored` on entry, in the result on return. Returns "" if the
+ * arena is full. */
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice);
 /* Appends the stored JSON of an object to buf, inserting `revision` as its resourceVersion at the
@@ -161,8 +170,9 @@ enum tt_patch_type { TT_PATCH_JSON, TT_PATCH_MERGE_JSON, TT_PATCH_STRATEGIC, TT_
  * type, and for a strategic merge patch of a kind without has_strategic. */
 int tt_patch_type_parse(const struct tt_kind *kind, struct tt_str content_type,
                         enum tt_patch_type *ret_type, struct tt_err *err) TT_MUST_USE;
-/* Applies a JSON, merge or strategic merge patch to `original` in place, and type-checks the
- * result. For TT_PATCH_APPLY, use model/patch/server_side_apply.h instead. */
+/* Applies the JSON, merge or strategic merge patch in the JSON text `patch` to `original` in place,
+ * and type-checks the result as tt_object_adopt does. On failure, `original` may be partly patched.
+ * Returns TT_EBADREQUEST for TT_PATCH_APPLY; use model/patch/server_side_apply.h instead. */
 int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct tt_str patch,
                     enum tt_field_validation validation, struct tt_issues *ret_issues,
                     struct tt_err *err) TT_MUST_USE;

@@ -23,11 +23,11 @@ enum { TT_MISSING_SIZE = 256 };
  * is missing, or to "" if it is ready. */
 bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *root,
                         char ret_missing[TT_MISSING_SIZE]);
-/* Reports whether objects of the kind run to completion and have their own deadline, as Jobs and
- * Executions do. */
+/* Reports whether the kind is Job or Execution, whose objects run to completion and have their own
+ * deadline. */
 bool tt_kind_runs_to_completion(struct tt_str group, struct tt_str kind);
-/* Reports whether an object that runs to completion has failed permanently, so that waiting is
- * pointless. */
+/* Reports whether `root` is a Job whose Failed condition is True, or an Execution that has ended
+ * without succeeding, so that it will not become ready. Returns false for all other kinds. */
 bool tt_object_has_failed(struct tt_str group, struct tt_str kind, yyjson_val *root);
 
 /* The readiness hooks of a kind (model/kinds/area.h). */
@@ -46,8 +46,9 @@ bool ready_is_true(yyjson_val *condition);
 /* Reports whether status.observedGeneration has reached metadata.generation. Writes the reason to
  * `missing` if not, and "" otherwise. */
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE]);
-/* Reports whether the object's Complete condition is True and `failure`, its failure condition, is
- * NULL. Writes the reason to `missing` if not, and "" otherwise. */
+/* Reports whether the object's Complete condition is True and `failure` is NULL. `failure` is the
+ * condition that reports its permanent failure, as found by the caller, or NULL. Writes the reason
+ * to `missing` if the result is false, and "" otherwise. */
 bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MISSING_SIZE]);
 
 #endif

@@ -30,7 +30,8 @@ void tt_renames_convert(yyjson_mut_val *object, enum tt_spelling to);
  * stored (former) spelling. `object` may be NULL. */
 void tt_renames_convert_parsed(yyjson_val *object, enum tt_spelling to);
 /* Converts the renamed fields and values in `spec`, which has the layout of the spec of the given
- * kind, to their current or stored (former) spelling in place. `spec` may be NULL. */
+ * kind, to their current or stored (former) spelling in place. `spec` may be NULL. The kind must be
+ * listed in renames_table.c. */
 void tt_renames_convert_spec(const char *api_version, const char *kind, yyjson_mut_val *spec,
                              enum tt_spelling to);
 /* Replaces former field names and values with the current ones in an object of `kind`, which may
@@ -47,11 +48,13 @@ void tt_renames_convert_patch(const struct tt_kind *kind, struct tt_arena *arena
 int tt_renames_read(struct tt_arena *arena, struct tt_str stored, yyjson_doc **ret_doc,
                     struct tt_err *err) TT_MUST_USE;
 /* Rewrites the JSON object that fills `buf` from offset `start` to use the former names of renamed
- * fields and values, which the store keeps. Marks the buffer as failed if it cannot. */
+ * fields and values, which the store keeps. The object must begin with kind and then apiVersion, as
+ * tt_object_encode writes it; otherwise it is unchanged. Marks the buffer as failed on error. */
 void tt_renames_store(struct tt_buf *buf, size_t start);
 /* Returns a stored object's JSON with the current names of renamed fields and values, as the API
- * serves it: `stored` itself, or a copy in the arena in which resourceVersion is inserted at the
- * same offset. Returns "" if the arena is full. */
+ * serves it. That is `stored` itself if nothing changes or it is a Delivery, and otherwise a copy
+ * in the arena. Does not insert resourceVersion; its offset stays valid. Returns "" if the JSON
+ * cannot be parsed or the arena is full. */
 struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored);
 
 /* Reports whether objects of the kind can contain a field or value that has been renamed. */
@@ -60,8 +63,8 @@ bool tt_renames_affect(const struct tt_kind *kind);
  * renamed. `parent` is a dotted path of current names with "*" for each list index. */
 struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
                                struct tt_str name);
-/* Adds a deprecation warning for each former name of a renamed field or value in the JSON body of a
- * request. */
+/* Adds one deprecation warning for each distinct former name of a renamed field or value in the
+ * JSON body of a request. Adds none for a Delivery or a body that cannot be parsed. */
 void tt_renames_warn(const struct tt_kind *kind, struct tt_str body, struct tt_issues *warnings);
 
 #endif

@@ -17,16 +17,21 @@ enum { TT_SELECTOR_SIZE_MAX = 16 << 10, TT_SELECTOR_TERMS_MAX = 256 };
 struct tt_label_selector;
 struct tt_field_selector;
 
+/* Parses a label selector string, such as "app=web,tier in (a,b)", into the arena; `text` is
+ * copied. A blank string matches everything. Returns TT_EBADREQUEST if it is malformed or exceeds
+ * the limits above. */
 int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
                             const struct tt_label_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
-/* Builds a selector in the arena from a LabelSelector object ({matchLabels, matchExpressions}). A
- * NULL or null value gives a selector that matches nothing. */
+/* Builds a selector in the arena from a LabelSelector object ({matchLabels, matchExpressions}), and
+ * borrows its strings. A NULL or null value matches nothing, and {} matches everything. Returns
+ * TT_EBADREQUEST for an invalid key, value or operator. */
 int tt_label_selector_from(struct tt_arena *arena, yyjson_mut_val *value,
                            const struct tt_label_selector **ret_selector,
                            struct tt_err *err) TT_MUST_USE;
-/* Builds a selector in the arena from an immutable LabelSelector object ({matchLabels,
- * matchExpressions}). A NULL or null value gives a selector that matches nothing. */
+/* Builds a selector in the arena from an immutable LabelSelector object, and borrows its strings. A
+ * NULL or null value matches nothing, and {} matches everything. Returns TT_EBADREQUEST for an
+ * invalid key, value or operator. */
 int tt_label_selector_ifrom(struct tt_arena *arena, yyjson_val *value,
                             const struct tt_label_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
@@ -37,6 +42,9 @@ bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mu
 /* Reports whether the immutable `labels` (metadata.labels, or NULL for none) match the selector. */
 bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_val *labels);
 
+/* Parses a field selector string, such as "spec.nodeName=n1", into the arena; `text` is copied.
+ * Accepts any path: call tt_field_selector_check to check the paths against a kind. Returns
+ * TT_EBADREQUEST if it is malformed or exceeds the limits above. */
 int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
                             const struct tt_field_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
@@ -58,8 +66,9 @@ bool tt_field_selector_empty(const struct tt_field_selector *selector);
 /* Reports whether the object `root` matches the field selector. A missing field equals both "" and
  * "false". */
 bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_val *root);
-/* Reports whether the selector's only term for path is path=value, and sets *ret_value, which
- * borrows from the arena. This turns lists and watches by metadata.name into a lookup. */
+/* Reports whether the selector has exactly one term for `path` and that term is an equality; other
+ * paths may have terms too. If so, sets *ret_value to its value, borrowed from the selector. This
+ * turns lists and watches by metadata.name into a lookup. */
 bool tt_field_selector_exact(const struct tt_field_selector *selector, const char *path,
                              struct tt_str *ret_value);
 /* Reports whether the whole selector is the single term path=value, and sets *ret_value. */

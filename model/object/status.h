@@ -17,6 +17,8 @@ struct tt_status {
     const struct tt_issues *causes;           /* NULL: none */
     uint32_t retry_after_s;                   /* 0: omitted */
 };
+/* Appends `status` to buf as the JSON of a Kubernetes Status: "Success" if http_code is below 400,
+ * otherwise "Failure" with the code. */
 void tt_status_write(struct tt_buf *buf, const struct tt_status *status);
 /* Fills *ret_status, a Kubernetes Status, with the reason, HTTP code and message of `err`. The
  * message is allocated in the arena. */

@@ -23,12 +23,17 @@ struct tt_storage_alias {
     /* Further conversion; may be NULL. */
     bool (*from_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root);
 };
+/* Converts the object `root` in place from the alias version to the stored kind, including its
+ * apiVersion. Returns false if the arena is full. */
 bool tt_storage_alias_to_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
                                 yyjson_mut_val *root) TT_MUST_USE;
+/* Converts the stored object `root` in place to the fields of the alias version. The caller sets
+ * apiVersion. Returns false if the arena is full. */
 bool tt_storage_alias_from_stored(const struct tt_storage_alias *alias, yyjson_mut_doc *doc,
                                   yyjson_mut_val *root) TT_MUST_USE;
 /* Translates a dotted field path from an alias API version, such as events.k8s.io/v1, to the path
- * in stored objects. Returns the path in the arena, or NULL if the arena is full. */
+ * in stored objects by renaming its first segment: "regarding.name" gives "involvedObject.name".
+ * Other paths are unchanged. Returns a copy in the arena, or NULL if the arena is full. */
 const char *tt_storage_alias_path(const struct tt_storage_alias *alias, struct tt_arena *arena,
                                   struct tt_str path);
 

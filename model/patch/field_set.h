@@ -40,8 +40,10 @@ yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
 yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
                                     yyjson_mut_val *const was_now[2],
                                     unsigned differences) TT_MUST_USE;
-/* Merges the fields of `desired` into `live` by the rules of server-side apply. `live` must be an
- * object in ctx->doc, and `at` is its position in the schema. */
+/* Merges the fields of `desired` into `live` in place, by the rules of server-side apply: objects
+ * by member, non-atomic lists by key, and other values are replaced. Keeps fields that `desired`
+ * lacks and does not check ownership. `live` must be an object in ctx->doc, and `at` is its
+ * position in the schema. */
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *desired);
 /* Removes from the object `live` the fields that are in the FieldsV1 set dropped_kept[0] but not in
@@ -51,8 +53,9 @@ void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_
 
 /* Adds the fields of `more` to `set`. Both are field sets in managedFields (FieldsV1) notation. */
 void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more);
-/* Removes the fields of `less`, and their children, from `set`. Both are field sets in
- * managedFields (FieldsV1) notation; `less` may be NULL. */
+/* Removes the fields of `less` from `set`, in place, and the parents that become empty. A leaf ({})
+ * of `less` also removes all children of that field. Both are field sets in managedFields
+ * (FieldsV1) notation; `less` may be NULL. */
 void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less);
 
 #endif

@@ -35,12 +35,14 @@ yyjson_mut_val *tt_managed_get(const struct tt_object *object);
  * NULL or an empty list removes the field. */
 int tt_managed_set(struct tt_object *object, yyjson_mut_val *managed,
                    struct tt_err *err) TT_MUST_USE;
+/* Reports whether two objects have equal metadata.managedFields, or both have none. */
 bool tt_managed_equal(const struct tt_object *a, const struct tt_object *b);
 
-/* Performs a server-side apply: merges the decoded `config` into the stored `object`, removes the
- * fields that only this manager owned and config now omits, and updates managedFields. Removes
- * status from config if it is a subresource. Returns TT_ECONFLICT and fills ret_conflicts if other
- * managers own changed fields and manager->force is not set; `object` is then already modified. */
+/* Performs a server-side apply: merges the decoded `config` into `object`, a copy of the stored
+ * object, removes the fields that only this manager owned and config now omits, and updates
+ * managedFields. Removes status from config if it is a subresource. Returns TT_ECONFLICT and fills
+ * ret_conflicts if other managers own changed fields and manager->force is not set; `object` is
+ * then already modified. Returns TT_EINVALID beyond TT_MANAGED_APPLIERS_MAX managers. */
 int tt_managed_apply(struct tt_object *object, struct tt_object *config,
                      const struct tt_manager *manager, struct tt_issues *ret_conflicts,
                      struct tt_err *err) TT_MUST_USE;
@@ -49,10 +51,10 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
  * TT_EBADREQUEST if config already has managedFields, or a list key is missing or duplicated. */
 int tt_managed_create(struct tt_object *config, const struct tt_manager *manager,
                       struct tt_err *err) TT_MUST_USE;
-/* Updates the managedFields of a prepared object for a write other than apply. Does nothing if
- * `old` has no managedFields. claimed is the managedFields sent by the client, which replace the
- * stored ones, or NULL. An empty list, or a list with one empty entry, stops the tracking. Returns
- * TT_EINVALID if claimed is malformed. */
+/* Makes `manager` the owner of the fields that a write other than apply added or changed from `old`
+ * to `object`, and releases removed fields. Call it after tt_object_prepare_update. Does nothing if
+ * `old` has no managedFields. `claimed`, the managedFields sent by the client or NULL, replaces the
+ * stored entries first; [] or [{}] stops the tracking. Returns TT_EINVALID if it is malformed. */
 int tt_managed_update(struct tt_object *object, const struct tt_object *old,
                       yyjson_mut_val *claimed, const struct tt_manager *manager,
                       struct tt_err *err) TT_MUST_USE;

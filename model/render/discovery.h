@@ -18,8 +18,8 @@ void tt_discovery_aggregated(struct tt_buf *buf, const struct tt_kinds *kinds, b
 void tt_discovery_api_versions(struct tt_buf *buf, struct tt_str server_address);
 /* Appends the APIGroupList discovery document, the response to GET /apis. */
 void tt_discovery_group_list(struct tt_buf *buf, const struct tt_kinds *kinds);
-/* Appends the APIGroup discovery document, the response to GET /apis/GROUP. Returns false for an
- * unknown group. */
+/* Appends the APIGroup discovery document, the response to GET /apis/GROUP. Returns false, and
+ * appends nothing, for an unknown group or the core group (""). */
 bool tt_discovery_group(struct tt_buf *buf, const struct tt_kinds *kinds, struct tt_str group);
 /* Appends the APIResourceList discovery document, the response to GET /apis/GROUP/VERSION. Returns
  * false for an unknown group or version. */

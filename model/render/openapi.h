@@ -23,6 +23,8 @@ bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struc
 /* Writes the OpenAPI v2 document with the definitions of all kinds, for clients that do not support
  * v3. */
 void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds);
+/* Writes to `out` a NUL-terminated hex hash that changes whenever the OpenAPI v3 document at
+ * `path`, such as "apis/apps/v1", does. Returns false for an unknown group version. */
 bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,
                      char out[TT_OPENAPI_HASH_SIZE]);
 

@@ -5,7 +5,7 @@
  * Ownership: appends to the caller's buffer; uses the arena as scratch, which the caller should
  * reset between rows of a long list.
  * Thread: one.
- * Errors: TT_EBADREQUEST for an unknown includeObject. */
+ * Errors: TT_ETOOLARGE if the arena is full, and those of parsing the stored JSON. */
 #ifndef MODEL_RENDER_TABLE_H
 #define MODEL_RENDER_TABLE_H
 
@@ -22,6 +22,8 @@ struct tt_table_list_meta {
     struct tt_str continue_token; /* empty: none */
     uint64_t remaining;           /* 0: omitted */
 };
+/* Appends the start of a Table: its list metadata, the kind's column definitions (an empty list
+ * unless with_columns is set) and the opening of the rows array. */
 void tt_table_begin(struct tt_buf *buf, const struct tt_kind *kind,
                     const struct tt_table_list_meta *meta, bool with_columns);
 /* One stored object to render. */
@@ -37,6 +39,8 @@ struct tt_table_style {
     enum tt_table_include include; /* the object included after the cells */
     uint64_t now_ms;               /* wall clock, for ages */
 };
+/* Appends one row to a Table started with tt_table_begin: a comma unless row->first is set, the
+ * object's cells, and its metadata, the whole object or null, as style->include selects. */
 int tt_table_row(struct tt_buf *buf, struct tt_arena *arena, const struct tt_table_style *style,
                  const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 void tt_table_end(struct tt_buf *buf);
@@ -46,8 +50,10 @@ void tt_table_end(struct tt_buf *buf);
 int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
                              const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 
-/* Renders the cells of one object as strings in the arena, one per column. Ages are relative to
- * now_ms. tuttictl uses the same cells for its text tables. */
+/* Renders the cells of one object as strings in the arena, into ret_cells, which needs one element
+ * per column (tt_table_columns). Ages are relative to now_ms. An empty cell of a built-in kind
+ * becomes "<none>", or "0" in an integer column. tuttictl uses the same cells for its text
+ * tables. */
 int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
                    uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_columns to the columns that `kubectl get` shows for a kind, and returns their number.

@@ -28,8 +28,9 @@ struct cell_rendering {
 void table_cell_text(struct cell *cell, struct tt_str value, const char *fallback);
 /* Appends the label selector at the dotted `path` of the cell's object to the cell, or "<none>". */
 void table_cell_selector(struct cell *cell, const char *path);
-/* Starts the next item of an abbreviated list and increments *shown. Returns false after three
- * items, and appends " + more..." the first time. */
+/* Reports whether the caller should append another item to a list that shows at most three, and
+ * increments *shown, which must start at 0. Appends a comma before the second and third item, and "
+ * + more..." in place of the fourth. */
 bool table_cell_next_item(struct cell *cell, size_t *shown);
 /* Appends the age of an RFC 3339 time, such as "5m", or "<unknown>" if the time is missing or
  * invalid. */

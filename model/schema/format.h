@@ -13,11 +13,15 @@ const char *format_dns1123_label(struct tt_str text);
 const char *format_dns1123_subdomain(struct tt_str text);
 const char *format_dns1035_label(struct tt_str text);
 /* Returns NULL if `text` is valid as one URL path segment, as role names such as "system:x" must
- * be; otherwise a static error message. */
+ * be: it is not "." or ".." and contains no '/' or '%'. Otherwise returns a static error
+ * message. */
 const char *format_path_segment(struct tt_str text);
-/* Returns NULL if `text` is a valid label or annotation key; otherwise a static error message. */
+/* Returns NULL if `text` is a valid label key, [PREFIX/]NAME, with a DNS subdomain as the prefix
+ * and a name of at most 63 characters; otherwise a static error message. */
 const char *format_qualified_name(struct tt_str text);
 const char *format_label_value(struct tt_str text);
+/* Returns NULL if `text` is a valid key in the data of a ConfigMap or Secret; otherwise a static
+ * error message. */
 const char *format_config_key(struct tt_str text);
 /* Returns NULL if `text` is valid for the named format or the format is unknown; otherwise a static
  * error message. */

@@ -47,7 +47,7 @@ static const struct {
     {"any", {.kind = TT_TYPE_ANY}},
 };
 static const struct {
-    struct tt_str prefix, fail_too_large; /* abbreviation and full package name */
+    struct tt_str prefix, full_name; /* abbreviation and full package name */
 } packages[] = {
     {{"core.", 5}, {"io.k8s.api.core.v1.", 19}},
     {{"meta.", 5}, {"io.k8s.apimachinery.pkg.apis.meta.v1.", 37}},
@@ -167,7 +167,7 @@ static const struct tt_type *find_type(struct loader *l, struct tt_str name)
     struct tt_str head = TT_STR("");
     for (size_t i = 0; type == NULL && i < sizeof packages / sizeof packages[0]; i++) {
         if (tt_str_starts(name, packages[i].prefix)) {
-            head = packages[i].fail_too_large;
+            head = packages[i].full_name;
             name = tt_str_skip(name, packages[i].prefix.len);
         }
     }

@@ -28,9 +28,9 @@ struct kinds_source {
     const char *file;   /* for error messages */
     struct tt_str json; /* borrowed while loading */
 };
-/* Parses the schema files `sources` into a new unit (a set of types and kinds) with one reference.
- * Type names are also resolved in base, which may be NULL. Returns TT_EINVALID for an invalid
- * schema. */
+/* Parses the schema files `sources` (at least one) into a new unit, a set of types and kinds, with
+ * one reference. Type names are also resolved in `base`, which may be NULL and must outlive the
+ * unit. Returns TT_EINVALID for an invalid schema, and TT_ETOOLARGE beyond the limits above. */
 int kinds_unit_load(const struct kinds_source *sources, size_t count, const struct kinds_unit *base,
                     struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
 /* Creates an empty unit (a set of schema types and kinds) with these capacities and one reference.
@@ -38,12 +38,15 @@ int kinds_unit_load(const struct kinds_source *sources, size_t count, const stru
 struct kinds_unit *kinds_unit_new(size_t type_max, size_t kind_max);
 /* Sorts the unit's types by name, which kinds_unit_type requires for its lookup. */
 void kinds_unit_sort(struct kinds_unit *unit);
+/* Frees the unit with its types and kinds, regardless of `refs`. Accepts NULL. */
 void kinds_unit_free(struct kinds_unit *unit);
 /* Returns the FNV-1a hash of `text` seeded with the previous hash `before`, so that calls can be
  * chained over several texts. */
 uint64_t kinds_fingerprint(uint64_t before, struct tt_str text);
-/* Builds the field lookup table of an object type. Returns false if the arena is full. */
+/* Builds, in the arena, the lookup table that tt_type_field needs. Call it after setting the type's
+ * fields and field_count. Returns false if the arena is full. */
 bool kinds_type_index(struct tt_arena *arena, struct tt_type *type) TT_MUST_USE;
+/* Returns the unit's own type with this full name, or NULL. The unit must be sorted. */
 const struct tt_type *kinds_unit_type(const struct kinds_unit *unit, struct tt_str name);
 
 #endif

@@ -24,7 +24,8 @@ enum { TT_QUANTITY_TEXT_SIZE = 64 };
  * that leaves no fraction ("1500m", "2Gi", "1"). Returns the length. */
 size_t tt_quantity_format(const struct tt_quantity *quantity, char out[TT_QUANTITY_TEXT_SIZE]);
 int tt_quantity_cmp(const struct tt_quantity *a, const struct tt_quantity *b);
-/* Adds `b` to `a`. Returns false, leaving `a` unchanged, on overflow. */
+/* Adds `b` to `a`, which keeps its format. Returns false, leaving `a` unchanged, if the sum is
+ * beyond +/-2^96 nano units. */
 bool tt_quantity_add(struct tt_quantity *a, const struct tt_quantity *b);
 bool tt_quantity_sub(struct tt_quantity *a, const struct tt_quantity *b);
 /* Converts a quantity to thousandths, rounding up. Returns false if the result is out of range. */

@@ -1,9 +1,9 @@
 /* The registry of kinds, published as immutable snapshots that API threads read without locks.
  *
- * tt_registry_get takes a reference to the current snapshot. A request uses one snapshot throughout
- * and must release it before the registry's owner expects all memory to be freed (a late reader
- * keeps it alive safely). tt_registry_define builds and publishes the next snapshot from the
- * built-in kinds and the CRDs, sharing whatever is unchanged.
+ * tt_registry_get takes a reference to the current snapshot, and a request uses that one snapshot
+ * throughout. A snapshot stays valid until its last reference is released, even after
+ * tt_registry_free. tt_registry_define builds and publishes the next snapshot from the built-in
+ * kinds and the CRDs, sharing whatever is unchanged.
  *
  * Ownership: kinds, types and documents belong to snapshots.
  * Thread: any for get, ref and unref; one writer at a time for define.
@@ -29,8 +29,10 @@ struct tt_definition {
 /* Limits for all definitions together. Definitions beyond them are not served. */
 enum { TT_DEFINITIONS_MAX = 1024, TT_DEFINITIONS_SIZE_MAX = 32 << 20 };
 /* Publishes a new registry snapshot with the built-in kinds and exactly these CRDs, given oldest
- * first, unless the CRDs are unchanged. The older CRD wins a name conflict. Always records
- * `revision`, their store revision. The result is the same on every cluster member. */
+ * first, unless their names, revisions and order are unchanged. A CRD that is invalid, exceeds the
+ * limits or has a name conflict with an older one is not served (tt_kinds_defined). Always records
+ * `revision`, the store revision at which they were read. Borrows `definitions` only for the
+ * call. */
 void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,
                         size_t count, uint64_t revision);
 /* Returns the store revision passed to the latest tt_registry_define, or 0, without locking. A
@@ -52,8 +54,9 @@ TT_DEFINE_AUTO(tt_kinds)
  * kinds. */
 uint64_t tt_kinds_generation(const struct tt_kinds *kinds);
 
-/* Reports whether the snapshot has a CRD of this name. If so, *ret_problem receives the reason why
- * it is not served, or "" if it is served. */
+/* Reports whether the snapshot has a CRD of this name ("crontabs.stable.example.com"), served or
+ * not. If so, *ret_problem receives the reason why it is not served, or "" if it is served. The
+ * string is borrowed from the snapshot. */
 bool tt_kinds_defined(const struct tt_kinds *kinds, struct tt_str name, const char **ret_problem);
 
 /* Returns the kind served under this API group, version and plural resource name, borrowed from the
@@ -67,7 +70,8 @@ const struct tt_kind *tt_kinds_kind(const struct tt_kinds *kinds, struct tt_str 
  * "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions", or NULL if there is none. */
 const struct tt_type *tt_kinds_type(const struct tt_kinds *kinds, struct tt_str name);
 size_t tt_kinds_count(const struct tt_kinds *kinds);
-/* Returns the kind at `index`. Kinds are ordered by group, version and plural. */
+/* Returns the kind at `index`, which must be less than tt_kinds_count. Kinds are ordered by group,
+ * then version (stable before beta before alpha, newest first), then plural. */
 const struct tt_kind *tt_kinds_at(const struct tt_kinds *kinds, size_t index);
 bool tt_kinds_has_group_version(const struct tt_kinds *kinds, struct tt_str group,
                                 struct tt_str version);

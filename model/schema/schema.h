@@ -1,6 +1,6 @@
 /* Describes kinds: their types and fields, and the metadata for routes, tables, patches and
  * discovery. Kinds are built from the schema files (format: model/README.md) or from
- * CustomResourceDefinitions (definition.h), and are immutable once their registry snapshot is
+ * CustomResourceDefinitions (model/crd/crd.h), and are immutable once their registry snapshot is
  * published.
  *
  * Ownership: all pointers belong to the registry snapshot (registry.h).
@@ -139,7 +139,8 @@ struct tt_kind {
     const struct tt_kind *stored; /* the storage kind; NULL without an alias */
     uint16_t name_rule;           /* enum tt_name_rule */
 };
-/* Returns the kind as which this kind's objects are stored. */
+/* Returns the kind as which this kind's objects are stored: the target of its storage alias, such
+ * as v1 Event for events.k8s.io/v1 Event, or `kind` itself if it has no alias. */
 static inline const struct tt_kind *tt_kind_stored(const struct tt_kind *kind)
 {
     return kind->alias != NULL ? kind->stored : kind;

@@ -39,11 +39,13 @@ const struct tt_rule *kinds_rule(struct tt_str name);
  * `path`, or for `path` itself if `name` is empty. */
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,
                 const char *name, const char *fmt, ...) TT_PRINTF(5, 6);
-/* Formats a value for a message: strings quoted, others as JSON, truncated to 128 characters. */
+/* Returns `val` as JSON text for an error message, truncated to 128 bytes. The string is in
+ * ctx->arena, or "" if that is full. */
 const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val);
 
-/* Checks that spec.selector matches the template and is not empty. Otherwise pods would be released
- * and recreated endlessly, or all pods would be selected. Does not check that a selector exists. */
+/* Adds an error to ctx->causes if the `selector` of the workload spec `spec` is invalid, is empty,
+ * or does not match template.metadata.labels. Accepts a missing selector. `path` is the field path
+ * of `spec`. */
 void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
                            const struct tt_field_path *path);
 
@@ -52,11 +54,13 @@ void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
 void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
                        const struct tt_field_path *parent);
 
-/* Validates an update of a pod's ephemeral containers: new ones need unique names and may only use
- * the fields allowed for debugging; existing ones are immutable. */
+/* Validates the ephemeral containers of `pod` against the stored pod `old`, and adds a cause for
+ * each error. New ones need unique names and may only use the fields allowed for debugging;
+ * existing ones may not be changed or removed. */
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
-/* Adds a warning to `issues` for each byte quantity in a container's `resources` that is not a
- * whole number. `path` is the field path of `resources`. */
+/* Adds a warning to `issues` for each memory or ephemeral-storage limit or request in a container's
+ * `resources` that is not a whole number of bytes, such as "100m". `path` is the field path of
+ * `resources`. */
 void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                         const struct tt_field_path *path);
 

@@ -7,7 +7,8 @@
  *
  * Ownership: everything is allocated in the world's arena or borrowed from its version.
  * Thread: the arena's.
- * Errors: TT_ETOOLARGE, TT_ECORRUPT. An invalid object yields TT_STACK_REJECTED instead. */
+ * Errors: TT_ETOOLARGE, TT_ECORRUPT, and TT_EUNAVAILABLE if an object cannot be decrypted. An
+ * invalid object yields TT_STACK_REJECTED instead. */
 #ifndef MODEL_STACK_CHANGE_H
 #define MODEL_STACK_CHANGE_H
 
@@ -73,9 +74,9 @@ int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
                                  const struct tt_stack_resource *resource,
                                  struct tt_stack_change *ret_change,
                                  struct tt_err *err) TT_MUST_USE;
-/* Reports whether a change that was computed without a Stack's unchanged resources must be
- * recomputed with all of them, because an error needs its index in the full list or the full Stack
- * may be too large. */
+/* Reports whether a result of tt_stack_change_find_trimmed must be recomputed with
+ * tt_stack_change_find: it is trimmed, and is either an UPDATE that may make the full Stack exceed
+ * TT_OBJECT_SIZE_MAX, or neither UPDATE nor UNCHANGED (errors need indexes in the full list). */
 bool tt_stack_change_needs_full(const struct tt_stack_change *change);
 /* Refines a planned UPDATE that has values known only after apply: turns it into a REPLACE if an
  * immutable field differs or is unknown. If replacement is not allowed, a differing field makes it
@@ -86,27 +87,29 @@ int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_
 /* Reports whether applying the change writes change->desired to the store, which is true for a
  * create, update or replace. */
 bool tt_stack_change_writes(const struct tt_stack_change *change);
-/* Sets is_drift on a CREATE if the object was deleted externally. `was_ready` means that the Stack
- * has been ready with this spec; during a rollout or rollback, missing objects are not drift and
- * are always created. */
+/* Sets change->is_drift to whether the missing object was deleted externally: `was_ready` is set,
+ * and the inventory records the object and does not show that the Stack is replacing it. `change`
+ * must be a CREATE. `was_ready` means that the Stack has been ready with its current spec. */
 int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready,
                                   struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
-/* Checks through the callback world->may_read that the user may read the object `ref`. Returns
- * TT_EFORBIDDEN if not, and TT_OK if the user may or there is no callback. */
+/* Checks that the user may read the object `ref`. Returns the result of the callback
+ * world->may_read, such as TT_EFORBIDDEN, or TT_OK if there is no callback. */
 int tt_world_may_read(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                       struct tt_err *err) TT_MUST_USE;
 /* Returns the store entry of the object `ref` in the store snapshot world->version, or NULL if it
  * does not exist. */
 const struct tt_item *tt_world_item(const struct tt_stack_world *world,
                                     const struct tt_object_ref *ref);
-/* Reads the object `ref` from the store snapshot world->version. *ret_item receives its store entry
- * and *ret_root its parsed JSON; both are NULL if it does not exist. */
+/* Reads the object `ref` from the store snapshot world->version, without checking permissions.
+ * *ret_item receives its store entry, and *ret_root its decrypted JSON, parsed into world->arena.
+ * If it does not exist, both are NULL and the result is TT_OK. Returns TT_EUNAVAILABLE if it cannot
+ * be decrypted. */
 int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                  const struct tt_item **ret_item, yyjson_val **ret_root,
                  struct tt_err *err) TT_MUST_USE;
-/* Resolves the references in a Stack's spec.outputs into *ret_outputs, omitting values that are not
- * known yet. *ret_outputs is NULL if there are no outputs. If one is invalid, it is omitted and
- * *ret_why (in the arena) explains why; otherwise *ret_why is NULL. */
+/* Resolves the references in `outputs`, a Stack's spec.outputs, into the object *ret_outputs in
+ * `doc`, which is NULL if `outputs` is NULL. Omits outputs that are invalid or not known yet;
+ * neither is an error. *ret_why, in world->arena, describes the last invalid one, or is NULL. */
 int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yyjson_mut_doc *doc,
                      yyjson_mut_val **ret_outputs, const char **ret_why,
                      struct tt_err *err) TT_MUST_USE;

@@ -19,22 +19,24 @@ struct tt_dependency_cache {
     struct tt_dependency *needs;  /* by resource index */
     size_t size;                  /* cached bytes */
 };
-/* Initializes a cache of the stored objects that a Stack's resources refer to during a plan. Those
- * that the Stack's `outputs` (may be NULL) refer to are kept until the end. Returns false if the
- * arena is full. */
+/* Initializes an empty cache for the stored objects that the resources of `graph` refer to during a
+ * plan. Those that the Stack's `outputs` (may be NULL) refer to are kept until
+ * tt_dependency_cache_fini. Returns false if the arena is full; do not call fini then. */
 bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph,
                               yyjson_val *outputs, struct tt_arena *arena) TT_MUST_USE;
 void tt_dependency_cache_fini(struct tt_dependency_cache *cache);
 /* Reports whether an output, or a resource that is not planned yet, depends on the resource. */
 bool tt_dependency_is_needed(const struct tt_dependency_cache *cache,
                              const struct tt_stack_resource *resource);
-/* Returns the arena into which to read the resource's stored object, or NULL if it will not be
- * cached. */
+/* Creates an arena, owned by the cache, into which to read the resource's stored object. Returns
+ * NULL if nothing depends on the resource, it is a Stack, or the cache is full. Call it at most
+ * once per resource, before tt_dependency_cache_done. */
 struct tt_arena *tt_dependency_cache_arena(struct tt_dependency_cache *cache,
                                            const struct tt_stack_resource *resource);
 /* Marks the resource as planned and evicts the cached objects that no remaining resource needs;
- * call it in dependency order. `unchanged` is the resource's stored object, to be cached, if the
- * plan does not change it; otherwise NULL. */
+ * call it once per resource, in dependency order. `unchanged` is the stored object if the plan does
+ * not change it, otherwise NULL. It is cached only if tt_dependency_cache_arena returned an arena
+ * for the resource; NULL frees that arena. */
 void tt_dependency_cache_done(struct tt_dependency_cache *cache,
                               const struct tt_stack_resource *resource, yyjson_val *unchanged);
 

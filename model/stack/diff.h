@@ -1,8 +1,9 @@
 /* Computes a field-by-field diff of two objects, for users and clients.
  *
  * List items are identified by their key if the schema defines one (containers[web]), otherwise by
- * index. System-managed fields are omitted: status, identity and the last-applied annotation.
- * Secret values, and the parameters used in them, are never shown.
+ * index. System-managed fields are omitted: status, identity, finalizers, managedFields, and the
+ * last-applied and Stack annotations. Secret values, and the parameters used in them, are never
+ * shown.
  *
  * Ownership: results are allocated in the given document.
  * Thread: the document's.

@@ -19,15 +19,15 @@ struct tt_stack_edit {
 };
 
 /* Removes the unchanged items of spec.resources from the Stack `desired`, to make comparing
- * cheaper, and sets *ret_old to the Stack `stored` without them. One of them is kept in both; its
- * name is *ret_kept. Does nothing if that would hide a difference: when resources were reordered or
- * either list is empty. */
+ * cheaper, and sets *ret_old to a copy of the Stack `stored` without them. The first unchanged item
+ * stays in both; *ret_kept is its name, or "". If resources were reordered or either list is empty,
+ * returns TT_OK and changes nothing, not even *ret_old and *ret_kept. */
 int tt_edit_trim(const struct tt_object *desired, yyjson_val *stored, struct tt_object *ret_old,
                  struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
-/* Returns one flag per resource of the graph `after`, true if its object is new or changed since
- * the graph `before`, for tt_graph_check. The edited `stack` and `before` either both include or
- * both omit the unchanged resources; `after` has all. The array is in the arena, or NULL if it
- * cannot be determined. */
+/* Returns, in the arena, the `is_edited` array for tt_graph_check: one flag per resource of
+ * `after`, true if the resource is new or its object differs from that in `before`. Only resources
+ * that the edited `stack` lists are compared, so `stack` and `before` may both be trimmed; `after`
+ * has all. Returns NULL if the arena is full or `after` lacks a listed resource. */
 const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *before,
                          const struct tt_graph *after, struct tt_arena *arena) TT_MUST_USE;
 

@@ -56,6 +56,9 @@ struct tt_graph_source {
     bool is_refs_only;     /* skips dependencies, order and reference checks */
     yyjson_val *resources; /* overrides spec.resources; may be NULL */
 };
+/* Builds the dependency graph of source->spec in source->arena. Adds an issue for each invalid or
+ * duplicate name, unsupported kind or bad reference, and for a cycle, and returns TT_EINVALID if
+ * there are any. Does not validate the objects' fields; tt_graph_check does. */
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
 /* Validates the objects and outputs of a Stack, adds each error to `issues`, and returns
@@ -66,28 +69,31 @@ int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool
                    struct tt_issues *issues, struct tt_err *err) TT_MUST_USE;
 /* Returns the resource of this name, or NULL. */
 const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, struct tt_str name);
-/* Returns the resource that manages this object, or NULL. */
+/* Returns the resource that manages this object, or NULL. After tt_graph_bind, requires a call to
+ * tt_graph_index. */
 const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
                                                      const struct tt_object_ref *ref);
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b);
-/* Returns the name of the resource's object as written in the Stack's spec, without the suffix
- * ("-2") that a create-before-delete replacement adds. */
+/* Returns the name of the resource's object as written in the Stack's spec: its metadata.name, or
+ * else the resource's name. It lacks the suffix ("-2") that a create-before-delete replacement
+ * adds. */
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource);
-/* Returns the next successor name after resource->ref (web, web-2, web-3, ...) that no other
- * resource of the graph uses, for a replacement that is created first. The name is in the arena, or
- * "" if that is full. */
+/* Returns the next name after resource->ref.name in the sequence web, web-2, web-3, ... that no
+ * resource of the graph uses, for a replacement that is created first. Does not check the store.
+ * The name is in the arena, or "" if that is full. */
 struct tt_str tt_graph_successor(const struct tt_graph *graph,
                                  const struct tt_stack_resource *resource, struct tt_arena *arena);
 /* Points the resource at the existing object `ref`, which may be a replacement such as "web-2", if
- * the spec still gives that object's kind, namespace and original name `first`; otherwise points it
- * at the object named in the spec. Call tt_graph_index after binding all resources. */
+ * the spec still gives that object's kind, namespace and base name `first` ("web"); otherwise
+ * points it at the object named in the spec. Borrows ref->name. Call tt_graph_index after binding
+ * all resources. */
 void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref,
                    struct tt_str first);
 /* Rebuilds the graph's lookup index after tt_graph_bind calls. Returns TT_EINVALID if two resources
  * are the same object. */
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err) TT_MUST_USE;
-/* Returns the kind named by a word such as "secret", "secrets" or "Secret", or NULL if it is
- * unknown or ambiguous. */
+/* Returns the API kind whose name or plural equals `word`, ignoring case ("secret", "secrets",
+ * "Secret"). Returns NULL if no kind or more than one matches. */
 const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word);
 bool tt_kind_is_stack(const struct tt_kind *kind);
 /* Reports whether `kind` is the core Secret kind. */
@@ -104,6 +110,9 @@ struct tt_reference_visit {
     int (*each)(void *ctx, struct tt_str reference, const struct tt_field_path *path);
     void *ctx;
 };
+/* Calls visit->each with the text between the braces of each ${...} reference in the string values
+ * of `object`, which is at `path`. If `kind` is Stack, visits only metadata and spec.parameters.
+ * `kind` and `path` may be NULL. Returns the first non-zero result, or 0. */
 int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
                        const struct tt_field_path *path, const struct tt_reference_visit *visit);
 

@@ -7,7 +7,7 @@
  *
  * Ownership: an inventory is allocated in the arena.
  * Thread: the arena's.
- * Errors: TT_ETOOLARGE. */
+ * Errors: TT_ETOOLARGE; TT_ECORRUPT for an unreadable row. */
 #ifndef MODEL_STACK_INVENTORY_H
 #define MODEL_STACK_INVENTORY_H
 
@@ -45,6 +45,8 @@ struct tt_inventory {
 struct tt_stack_id {
     struct tt_str ns, name;
 };
+/* Reads all inventory entries of the Stack, its records of managed objects, into the arena. The
+ * entries borrow from `version`. Returns TT_ECORRUPT for an unreadable row. */
 int tt_inventory_read(struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_inventory *ret_inventory,
                       struct tt_err *err) TT_MUST_USE;
@@ -68,13 +70,15 @@ int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
                      const struct tt_stack_id *stack, struct tt_str name,
                      struct tt_inventory_entry *ret_entry, struct tt_err *err) TT_MUST_USE;
 /* Points the graph's CreateFirst and protected resources at the objects recorded in the Stack's
- * inventory. These may be replacements such as "web-2", which using the name in the spec would
- * replace again. Names are allocated in the arena. */
+ * inventory, which may be replacements such as "web-2" (tt_graph_bind), and rebuilds the graph's
+ * index. The arena must outlive the graph. Returns TT_EINVALID if two resources are then the same
+ * object. */
 int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
                       const struct tt_stack_id *stack, struct tt_graph *graph,
                       struct tt_err *err) TT_MUST_USE;
-/* Serializes the inventory entry that records a Stack resource's object: appends its ID to `id` and
- * its JSON to `json`. `flags` holds enum tt_inventory_flag bits. */
+/* Serializes the inventory entry that records a Stack resource's object: appends its ID in
+ * TT_STACK_TABLE to `id` and its JSON to `json`. The caller writes the row to the store. `flags`
+ * holds enum tt_inventory_flag bits. */
 void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
                         const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
                         struct tt_buf *json);

@@ -52,6 +52,9 @@ struct tt_plan_source {
                    struct tt_err *err);
     void *ctx; /* passed to all callbacks */
 };
+/* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
+ * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack
+ * does not exist, and TT_EBADREQUEST for more than TT_PLAN_OBJECTS_MAX inputs. */
 int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
                    yyjson_mut_val **ret_plan, struct tt_err *err) TT_MUST_USE;
 

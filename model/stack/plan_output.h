@@ -41,11 +41,13 @@ struct tt_plan_line {
     const char *more_hash;      /* hash of the unlisted fields; may be NULL */
     yyjson_mut_val *needs;      /* may be NULL */
 };
+/* Counts the line's action, calls the source's visit callback, and appends the line to the plan's
+ * list of changes. An unchanged object is listed only if source->is_full is set. */
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err) TT_MUST_USE;
-/* Adds an entry for one resource's change, including its field diff, to the plan's list of changes.
- * For a create or update, also calls the source's preview callback, if any, and returns its
- * result. */
+/* Adds one resource's change to the plan, as tt_plan_output_add does, with a field diff for a
+ * create, update or replace. For a create or update, also calls the source's preview callback, if
+ * any, and returns its result. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
                               const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Assembles the plan document, {"summary": counts by action, "changes": [...]}, in *ret_plan.

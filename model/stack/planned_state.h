@@ -17,6 +17,7 @@ struct tt_planned_state {
     struct tt_map *texts;   /* owned; by object key; NULL until used */
     struct tt_map *missed;  /* owned; keys of failed lookups; NULL until used */
 };
+/* Forgets all planned objects and failed lookups. The state can be used again afterwards. */
 void tt_planned_state_fini(struct tt_planned_state *state);
 /* Stores a copy of `root` as the object's planned state, replacing any earlier one. */
 int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref,

@@ -42,14 +42,15 @@ struct tt_reference {
  * into *ret_reference. Returns false if it is malformed. */
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);
 
-/* Splits the first member name or list index off a field path, such as "status.conditions[0]", into
- * *ret_member. Returns false at the end or if the path is malformed. */
+/* Removes the first member name or list index from the field path *path and stores it, without
+ * brackets, in *ret_member: "conditions[0].type" yields "conditions", "0" and "type" in turn.
+ * Returns false at the end or if the path is malformed. */
 bool tt_path_next(struct tt_str *path, struct tt_str *ret_member);
 /* Returns the JSON value at a field path below `root`, such as "status.conditions[0].type", or NULL
  * if it is absent or null. */
 yyjson_val *tt_path_value(yyjson_val *root, struct tt_str path);
-/* Returns the type at `path`, or NULL if there is no such field. Everything below TT_TYPE_ANY has
- * that type. */
+/* Returns the schema type of the field at `path` below `type`, or NULL if there is no such field or
+ * the path is malformed. Any path below a field of TT_TYPE_ANY has that type. */
 const struct tt_type *tt_path_type(const struct tt_type *type, struct tt_str path);
 
 #endif

@@ -25,17 +25,20 @@ struct tt_retention_edit {
     bool is_by_user;               /* a user's edit cannot remove protected resources */
     const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
-/* Records the retain and protect settings of the resources that an edit removes from a Stack, in an
- * annotation on `object`, the Stack after the edit. `old` is the Stack before it and may be the
- * same object. Returns TT_EFORBIDDEN if a user's edit removes a protected resource. */
+/* Rewrites the TT_STACK_RETAINED annotation of `object`, the Stack after an edit, with the retain
+ * and protect settings of removed resources that their inventory rows lack. Keeps earlier records
+ * while their objects remain to be pruned. `old` is the Stack before the edit and may be the same
+ * object. Returns TT_EFORBIDDEN if a user's edit removes a protected resource that has a row. */
 int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
                         struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Copies the TT_STACK_RETAINED annotation (retain and protect settings of removed resources) from
- * the Stack `old` to `object`, for an edit that does not change the spec. */
+ * the Stack `old` to `object`, or removes it from `object` if `old` has none. Use it for an edit
+ * that does not change the spec. */
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                       struct tt_err *err) TT_MUST_USE;
-/* Records the retain and protect settings of a Stack's resources in an annotation on the Stack
- * before it is deleted. Does nothing for an invalid spec, which has created no objects. */
+/* Updates the TT_STACK_RETAINED annotation of a Stack that is being deleted, as tt_retention_record
+ * does for an edit that removes all resources. Protected resources do not cause an error. Does
+ * nothing for an invalid spec, which has created no objects. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
 /* Sets entry->is_retained and entry->is_protected if the Stack's TT_STACK_RETAINED annotation

@@ -20,9 +20,10 @@
 /* Appends to `id` the ID of the store record that holds the revision at which the Stack was last
  * fully reconciled. */
 void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id);
-/* Reports whether enough objects have changed to justify updating the record of the revision at
- * which the Stack was last fully reconciled, and if so appends the new record to `json`. The Stack
- * (`item`, `root`) must be fully reconciled in the store snapshot world->version. */
+/* Reports whether the Stack's row in TT_SETTLED_TABLE should be rewritten, and if so appends the
+ * new row to `json` for the caller to store. That is when at least 32 of its objects, and at least
+ * one eighth of them, changed after the recorded revision (all, if there is no valid row). The
+ * Stack (`item`, `root`) must be fully reconciled in the store snapshot world->version. */
 bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *item,
                       yyjson_val *root, struct tt_buf *json);
 
@@ -36,7 +37,8 @@ struct tt_settled {
 };
 /* Initializes `settled`, which lets a plan skip unchanged resources, with the revision at which the
  * Stack was last fully reconciled and the resources edited since. `change` is the change to the
- * Stack object itself, and `graph` its planned graph. */
+ * Stack object itself, and `graph` its planned graph. Nothing can be skipped (revision 0) unless
+ * `change` is UNCHANGED or a trimmed UPDATE and the Stack has a valid row. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_stack_change *change, const struct tt_graph *graph);
 /* Reports whether a plan can skip the resource because neither it nor its dependencies have changed

@@ -19,8 +19,9 @@ struct burst {
     uint64_t sampled_size; /* log size at the last sample */
     bool is_active;        /* the last sample found a burst */
 };
-/* Samples the Raft log's growth rate to detect a burst of writes. Call it frequently; it samples at
- * most once a second. `log_size` is the bytes logged since the last snapshot. */
+/* Samples the Raft log's growth and sets burst->is_active to whether it is at least 1 KiB per
+ * millisecond. Call it frequently; it samples at most once a second. `log_size` is the bytes logged
+ * since the last snapshot. */
 void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size);
 /* Reports whether a due snapshot should wait for the current burst of writes to end: only while
  * log_size is below, and disk_free above, BURST_LOG_TIMES times due_size. `log_size` is the log's

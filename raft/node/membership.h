@@ -33,14 +33,16 @@ struct tt_membership {
 int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes **ret,
                          struct tt_err *err) TT_MUST_USE;
 /* Decodes a Raft configuration (the list of members) into *ret and fully validates it, because
- * libraft's decoder trusts its input. */
+ * libraft's decoder trusts its input. Rejects trailing bytes, so pass a log entry's payload through
+ * tt_membership_split first. */
 int tt_membership_decode(struct tt_str bytes, struct tt_membership *ret,
                          struct tt_err *err) TT_MUST_USE;
-/* Splits the payload of a RAFT_CHANGE entry into the configuration and the command that follows its
- * padding (empty if there is none). `ret_config` may be NULL. */
+/* Validates the payload of a RAFT_CHANGE entry and splits it into two views: the padded
+ * configuration and the command that follows (empty if there is none). `ret_config` may be NULL. */
 int tt_membership_split(struct tt_str payload, struct tt_str *ret_config,
                         struct tt_str *ret_command, struct tt_err *err) TT_MUST_USE;
-/* Decodes a configuration into libraft's struct, which the caller must close or pass on. */
+/* Validates and decodes a configuration into libraft's struct. On success the caller releases it
+ * with raft_configuration_close or passes its ownership to libraft. */
 int tt_membership_to_raft(struct tt_str bytes, struct raft_configuration *ret,
                           struct tt_err *err) TT_MUST_USE;
 
@@ -56,9 +58,10 @@ bool tt_membership_sole_voter(const struct tt_membership *membership, uint64_t i
 bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_t index,
                                   uint64_t id);
 
-/* Adds the server `spare` to the configuration as a non-voter. Its name must be valid in a
- * certificate and its address usable by peers. Returns TT_EEXISTS if its ID, name or address is in
- * use, and TT_ECONFLICT if there are already TT_MEMBERS_MAX members. */
+/* Adds a copy of the ID, name and peer address of `spare` to the configuration, with the role
+ * TT_ROLE_SPARE. Its name must be valid in a certificate and its address usable by peers. Returns
+ * TT_EEXISTS if its ID, name or address is in use, and TT_ECONFLICT if there are already
+ * TT_MEMBERS_MAX members. */
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err) TT_MUST_USE;
 /* Promotes member `id` by one step, to `role`: from spare to standby, or from standby to voter.

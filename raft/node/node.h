@@ -176,9 +176,9 @@ void tt_node_introduce(struct tt_node *node, uint64_t index, const struct tt_mem
                        size_t count);
 /* Reports whether member `id` currently has the certificate name `name`. */
 bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name);
-/* Handles a frame from an authenticated peer. The frame must be immutable, because the node may
- * keep references into it. Frames that are undecodable or not permitted for the peer are dropped
- * and counted. */
+/* Handles a frame from an authenticated peer; the caller keeps its reference. The frame must be
+ * immutable, because the node may add references to it. Frames that are undecodable or not
+ * permitted for the peer are dropped and counted. */
 void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *frame);
 /* Handles a new transport connection by sending this server's MemberInfo to the peer. */
 void tt_node_peer_reachable(struct tt_node *node, uint64_t peer_id);
@@ -189,13 +189,14 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
 /* Handles an authenticated member's report that the configuration committed at `index` excludes
  * this server. Ignores the report if a newer known configuration includes it. */
 void tt_node_report_removed(struct tt_node *node, uint64_t index);
-/* Records the free disk space, which limits writes when low (rule 8). Call it once a second. */
+/* Records the free disk space, which limits writes when low (rule 8). Call it periodically. */
 void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes);
-/* Returns the voter to transfer leadership to because this server is low on disk space, or 0. */
+/* Returns the most up-to-date reachable voter with enough disk space, to take over leadership.
+ * Returns 0 if there is none, or unless this server is the leader and low on space. */
 uint64_t tt_node_successor(const struct tt_node *node);
 
-/* Submits a command for replication. As with tt_node_read and tt_node_change, the op always
- * completes through tt_node_io, even if it is rejected (TT_EBUSY, TT_ECLOSED). */
+/* Submits a command for replication and takes op->command. As with tt_node_read and tt_node_change,
+ * the op always completes through tt_node_io, even if it is rejected. */
 void tt_node_propose(struct tt_node *node, struct tt_propose_op *op);
 void tt_node_read(struct tt_node *node, struct tt_read_op *op);
 void tt_node_change(struct tt_node *node, struct tt_change_op *op);

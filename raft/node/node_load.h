@@ -9,8 +9,9 @@
 
 #include "raft/node/node.h"
 
-/* Loads the Raft term, vote and log entries from `wal` into *ret, for starting a node. Copies
- * `snapshot`, whose index is 0 if there is none. */
+/* Loads the Raft term, vote and log entries from `wal` into *ret, for tt_node_start. Only
+ * configuration entries get their payloads. Copies `snapshot`, whose index is 0 if there is
+ * none. */
 int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
                  struct tt_node_disk *ret, struct tt_err *err) TT_MUST_USE;
 /* Frees the loaded entries. Accepts a zeroed struct. */

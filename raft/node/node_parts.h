@@ -24,33 +24,37 @@ struct node_peer *node_peer_find(struct tt_node *node, uint64_t id);
 bool node_peer_recent(const struct tt_node *node, uint64_t id);
 /* Returns the leader's ID, or 0 if it is unknown. */
 uint64_t node_leader(struct tt_node *node);
-/* Returns the time on libraft's clock, in milliseconds. */
+/* Returns the time on libraft's clock, in milliseconds: node->now_ms plus the time that early
+ * elections have skipped. */
 uint64_t node_core_time(const struct tt_node *node);
 /* ---- node_election.c ---- */
 
 /* Checks whether an election that was scheduled ahead of the normal timeout is due. If so, advances
  * libraft's clock to its timeout and returns true; the caller must then fire libraft's timer. */
 bool node_early_election_tick(struct tt_node *node);
-/* Schedules an election ahead of the normal timeout if this server is a voter, to shorten startup.
- * Call it after node_open_core. */
+/* Schedules an election ahead of the normal timeout if this server is a running voter, to shorten
+ * startup. node_open_core calls it. */
 void node_early_election_start(struct tt_node *node);
 /* ---- node_start.c ---- */
 
-/* Initialises libraft's core and passes RAFT_START to it. */
+/* Initialises libraft's core from node->start, which it then releases, moves the node to
+ * NODE_RUNNING and schedules a voter's early election. A failure faults the node. */
 void node_open_core(struct tt_node *node);
 void node_start_fini(struct tt_node *node);
 /* ---- node_step.c ---- */
 
-/* Passes an event to libraft and returns whether it was accepted. libraft may reject only SUBMIT
- * and TRANSFER, with the reason in *ret_rejection; for other events, false means that the node has
- * faulted. */
+/* Passes an event to libraft and handles the resulting writes, messages and commits. Requires
+ * node_alive. Returns false if libraft rejects a SUBMIT or TRANSFER, with the reason in
+ * *ret_rejection, or if the node has faulted. Any other rejection, or any with a NULL
+ * `ret_rejection`, faults the node. */
 bool node_step(struct tt_node *node, struct raft_event *event, int *ret_rejection);
 bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_bytes *payload,
                  uint64_t *ret_index);
-/* Updates the node's leadership state after the core has gained or lost leadership. */
+/* Aligns the node with libraft's leadership state, if that has changed. A new leader appends a
+ * barrier entry; a former leader notifies its pending proposals, reads and membership change. */
 void node_settle_leadership(struct tt_node *node);
-/* Writes a changed term and vote to the log. Later outgoing messages and completions are delayed
- * until both are durable. */
+/* Submits the term and vote to the log, unless both are unchanged. Later outgoing messages and
+ * completions are delayed until they are durable. The term must not decrease. */
 void node_hard_state(struct tt_node *node, uint64_t term, uint64_t vote);
 /* ---- node_log.c ---- */
 
@@ -67,16 +71,21 @@ void node_log_fini(struct tt_node *node);
 void node_config_push(struct tt_node *node, uint64_t index, struct tt_bytes *payload);
 void node_config_truncate(struct tt_node *node, uint64_t from_index);
 void node_config_set(struct tt_node *node, uint64_t index, struct tt_bytes *bytes);
-/* Marks the configurations up to `index` as committed and feeds RAFT_CONFIGURATION to the core. */
+/* Marks the logged configurations up to `index` as committed, and reports each newly committed one
+ * to libraft (RAFT_CONFIGURATION) and, unless a newer one is known, to io.committed. */
 void node_config_commit(struct tt_node *node, uint64_t index);
 void node_config_fini(struct tt_node *node);
 /* ---- node_members.c ---- */
 
-/* Returns the member with `id`, or NULL if there is none. */
+/* Returns member `id`, with its highest role in the committed configuration and any newer logged or
+ * introduced one (node_members.c), or NULL if it is in none of them. */
 const struct tt_member *node_member(const struct tt_node *node, uint64_t id);
-/* Reports whether the current role of member `id` permits it to send `message` to this server. */
+/* Reports whether member `id` may send `message` to this server. A spare may send only Forward,
+ * Change, ReadIndex and MemberInfo, only a voter may send a vote result, and a non-member
+ * nothing. */
 bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
-/* Notifies the transport of the current set of peers. */
+/* Passes the members of the committed configuration, and of any newer logged or introduced one, to
+ * io.peers_changed, and creates their peer state. */
 void node_members_changed(struct tt_node *node);
 /* Records `config`, committed at `index`, as the newest known membership and passes it to the
  * io.committed callback. Returns false if it is invalid or a newer one is known. */
@@ -90,8 +99,8 @@ struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
 /* ---- node_send.c ---- */
 
 void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
-/* Sends `message` to a peer, followed in the same frame by `payloads`, whose sizes the message
- * lists. Takes references on the payloads. */
+/* Queues `message` for a peer until node_out_flush, followed in the same frame by `payloads`, whose
+ * sizes the message lists. Adds its own references to the payloads. */
 void node_send_with(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message,
                     struct tt_bytes *const *payloads, size_t count);
 void node_send_raft(struct tt_node *node, const struct raft_message *message);
@@ -100,21 +109,24 @@ void node_send_entries(struct tt_node *node, uint64_t peer_id, uint64_t first, u
 void node_out_propose(struct tt_node *node, struct tt_propose_op *op, int code);
 void node_out_read(struct tt_node *node, struct tt_read_op *op, int code);
 void node_out_change(struct tt_node *node, struct tt_change_op *op, int code);
-/* Delivers the queued frames and op completions that were waiting for their term and vote to become
- * durable. With `all`, completes every op and drops every frame. */
+/* Delivers the queued frames and op completions, in order, up to the first whose term and vote are
+ * not durable yet. With `all`, delivers every queued completion and drops every frame. */
 void node_out_flush(struct tt_node *node, bool all);
 void node_out_drop(struct tt_node *node);
 /* ---- node_space.c ---- */
 
-/* Reports whether disk space is so low that commands that grow the store are rejected. */
+/* Reports whether the local free disk space is below disk_free_growth_min, so that commands that
+ * grow the store are rejected. */
 bool node_space_short(const struct tt_node *node);
-/* Reports whether disk space is so low that even the leader's entries are rejected. */
+/* Reports whether the local free disk space is below half of disk_free_any_min, so that even the
+ * leader's entries are rejected. */
 bool node_space_full(const struct tt_node *node);
-/* Returns 0 if there is enough disk space to accept `command`, and TT_ENOSPACE otherwise. A command
- * that grows the store is also rejected if peers that are low on space make up at least half of the
- * voters. */
+/* Returns 0 if there is enough disk space to accept `command`, and TT_ENOSPACE otherwise. Rejects
+ * every command below disk_free_any_min. Rejects one that grows the store if this server is below
+ * disk_free_growth_min, or if peers that are low on space make up at least half of the voters. */
 int node_space_check(const struct tt_node *node, struct tt_str command);
-/* Reports whether the disk has space for the rest of a snapshot of `file_size` bytes. */
+/* Reports whether receiving a snapshot of `file_size` bytes would leave disk_free_any_min free.
+ * Bytes that are already staged count as available. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
 /* ---- node_marks.c ---- */
 
@@ -149,15 +161,19 @@ void node_hash_turn(struct tt_node *node);
 
 void node_snapshot_turn(struct tt_node *node);
 bool node_snapshot_busy(const struct tt_node *node);
-/* Returns the log size, in bytes, at which the next snapshot is due. */
+/* Returns the log growth, in bytes, after which the next snapshot is due: the larger of
+ * snapshot_log_size_min and half the size of the newest snapshot file. */
 uint64_t node_snapshot_due_size(const struct tt_node *node);
 void node_snapshot_update(struct tt_node *node, const struct raft_update *update);
-/* Continues installing a leader's snapshot once the Raft log has durably recorded it. */
+/* Records that the Raft log has durably recorded the leader's snapshot, and finishes the install if
+ * the state machine is restored too. Does nothing unless the node is installing. */
 void node_snapshot_logged(struct tt_node *node);
 void node_snapshot_fini(struct tt_node *node);
-/* Passes a received snapshot, which is now complete and durable, to the core. */
+/* Passes the received snapshot (node->staging), which is now complete and durable, to libraft. If
+ * libraft does not install it, tells the sender that the transfer is done. */
 void node_snapshot_staged(struct tt_node *node);
-/* Starts the snapshot transfer that the core requested for a peer, unless one is in progress. */
+/* Starts a snapshot transfer by offering the newest snapshot to a peer, as libraft requested. Does
+ * nothing if there is no snapshot or a transfer to that peer is in progress. */
 void node_snapshot_send(struct tt_node *node, uint64_t peer_id);
 void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
                            const Tt__Peer__Message *message, struct peer_attachment *attachment);

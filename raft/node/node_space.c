@@ -7,8 +7,8 @@
  * again.
  * One full disk therefore does not stop the cluster. The leader transfers leadership to a voter
  * with space. A follower that accepts no entries still votes and serves reads, and catches up when
- * space is available. Growth is rejected cluster-wide only when most voters are low on space. The
- * reserve is for the log's own needs and for deletes. */
+ * space is available. Growth is rejected cluster-wide only when at least half of the voters are low
+ * on space. The reserve is for the log's own needs and for deletes. */
 #include "raft/node/node_parts.h"
 
 bool node_space_short(const struct tt_node *node)

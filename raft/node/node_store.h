@@ -3,8 +3,7 @@
  * command's number therefore combines the entry's index with its position in the entry
  * (tt_node_store_sequence). tt_version_index returns such a number.
  *
- * Ownership: the tt_fsm borrows the adapter, which borrows the store; replace `store` after an
- * install.
+ * Ownership: the tt_fsm borrows the adapter, which borrows the store.
  * Thread: core, which is the store's writer.
  * Errors: those of the store. */
 #ifndef RAFT_NODE_NODE_STORE_H

@@ -72,12 +72,13 @@ void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply
 /* Appends the queued commands that can proceed to the log, or forwards them to the leader, and
  * times out overdue ones. */
 void proposals_turn(struct tt_node *node);
-/* Returns the batch of commands that this server proposed in the log entry at (index, term), or
- * NULL if there is none. Call it before applying the entry. Requeues the commands that can no
- * longer commit. */
+/* Returns the batch of commands that this server appended as the log entry at (index, term), or
+ * NULL if there is none. Call it before applying each entry, and pass a batch to
+ * proposals_batch_done afterwards. Requeues the commands that can no longer commit. */
 struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, uint64_t term);
 void proposals_batch_done(struct tt_node *node, struct proposal_batch *batch);
-/* Records that a command forwarded by this server was applied in the entry at `index`. */
+/* Records the `result` of the command that this server forwarded under the ID `request`, which was
+ * applied in the entry at `index`; proposals_published completes it. Ignores an unknown ID. */
 void proposals_forwarded_applied(struct tt_node *node, uint64_t request, uint64_t index,
                                  const struct tt_apply_result *result);
 /* Completes the proposals whose results are published. Call it once applied_index is visible to

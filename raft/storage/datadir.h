@@ -13,7 +13,7 @@
  * must not vote.
  *
  * Ownership: owns the lock.
- * Thread: startup, before other threads exist.
+ * Thread: startup, before other threads exist; any for the paths and the free space.
  * Errors: TT_EBUSY if another process holds the lock; TT_ENOTFOUND if there is no member yet;
  * TT_EEXISTS if there already is one; TT_ECORRUPT. */
 #ifndef RAFT_STORAGE_DATADIR_H
@@ -53,8 +53,8 @@ int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_boo
                          struct tt_err *err) TT_MUST_USE;
 int tt_datadir_identity(const struct tt_datadir *datadir, struct tt_datadir_identity *ret,
                         struct tt_err *err) TT_MUST_USE;
-/* Replaces the member identity stored in the data directory. Recovery uses it to assign a new
- * cluster ID. */
+/* Atomically and durably replaces the member identity stored in the data directory. Recovery uses
+ * it to assign a new cluster ID. Returns TT_ENOTFOUND if the directory has no member. */
 int tt_datadir_set_identity(struct tt_datadir *datadir, const struct tt_datadir_identity *identity,
                             struct tt_err *err) TT_MUST_USE;
 /* Returns the borrowed path of the member directory. */

@@ -113,12 +113,12 @@ int tt_disk_free_space(const struct tt_disk *disk, const char *path, uint64_t *r
 /* Writes zeros over [offset, offset + size), without syncing. */
 int tt_disk_fill_zero(struct tt_disk_file *file, uint64_t offset, uint64_t size,
                       struct tt_err *err) TT_MUST_USE;
-/* Atomically replaces a small file: writes a temporary file, syncs it, renames it and syncs
- * `dir`. */
+/* Atomically and durably creates or replaces the small file `name` in `dir` with `bytes`. A failure
+ * may leave the temporary file NAME.tmp behind. */
 int tt_disk_replace(const struct tt_disk *disk, const char *dir, const char *name,
                     struct tt_str bytes, struct tt_err *err) TT_MUST_USE;
-/* Reads a whole file, or returns TT_ETOOLARGE if it exceeds `size_max`. Initialises `ret_buf`,
- * which the caller releases. */
+/* Reads a whole file, or returns TT_ETOOLARGE if it exceeds `size_max` bytes. Initialises `ret_buf`
+ * even on failure, and the caller releases it with tt_buf_fini. */
 int tt_disk_load(const struct tt_disk *disk, const char *path, size_t size_max,
                  struct tt_buf *ret_buf, struct tt_err *err) TT_MUST_USE;
 

@@ -54,8 +54,8 @@ int tt_snapshot_file_create(const struct tt_disk *disk, const char *dir,
  * be split anywhere. */
 int tt_snapshot_file_append(struct tt_snapshot_file_writer *writer, struct tt_str bytes,
                             struct tt_err *err) TT_MUST_USE;
-/* Finishes the snapshot file and describes it in *ret. On success the file is durable under its
- * final name. */
+/* Finishes the snapshot file and stores its index, term, size and hash in *ret. On success the file
+ * is durable under its final name. The caller still frees the writer. */
 int tt_snapshot_file_commit(struct tt_snapshot_file_writer *writer, struct tt_snapshot_handle *ret,
                             struct tt_err *err) TT_MUST_USE;
 /* Frees the writer, and removes the temporary file unless it was committed. */
@@ -107,13 +107,14 @@ struct tt_snapshot_name {
     uint64_t index; /* last included index */
     uint64_t term;  /* last included term */
 };
-/* Lists the complete snapshots, highest index first. */
+/* Lists the complete snapshots in `dir` by file name, highest index first, without verifying their
+ * contents. If there are more than TT_SNAPSHOT_LIST_MAX, an arbitrary subset is listed. */
 int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
                           struct tt_snapshot_name ret[TT_SNAPSHOT_LIST_MAX], size_t *ret_count,
                           struct tt_err *err) TT_MUST_USE;
-/* Removes interrupted writes, and complete files that the log has not recorded (after a crash
- * between writing and recording), which would otherwise later displace the recorded one. `recorded`
- * is the log's snapshot, with index 0 for none. Call it at startup, before any writer or
+/* Removes the leftovers of interrupted writes and removals, and complete snapshots that are newer
+ * than `recorded` or have its index with another term. Older snapshots stay. `recorded` is the
+ * snapshot that the log refers to, with index 0 for none. Call it at startup, before any writer or
  * receiver. */
 int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
                            const struct tt_snapshot_name *recorded, struct tt_err *err) TT_MUST_USE;

@@ -24,14 +24,16 @@ enum {
 };
 #define SNAPSHOT_MAGIC UINT64_C(0x746f68732d747574) /* "tut-shot" */
 
-/* Returns the path of a snapshot file, which the caller frees with tt_free. */
+/* Returns the path in `dir` of the snapshot file for (index, term), followed by `suffix` ("" for
+ * the final name). The caller frees it with tt_free. */
 char *snapshot_path(const char *dir, uint64_t index, uint64_t term, const char *suffix);
 /* Decodes a snapshot file's fixed header into *ret, and stores the size of the Raft configuration
- * that follows it in *ret_configuration_size. Returns false if the header is malformed. */
+ * that follows it in *ret_configuration_size. Returns false for a wrong magic number, version or
+ * configuration size. Does not verify the CRC; snapshot_header_check does. */
 bool snapshot_header_decode(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_snapshot_meta *ret,
                             uint32_t *ret_configuration_size);
 bool snapshot_header_check(const uint8_t in[SNAPSHOT_HEADER_SIZE], struct tt_str configuration);
-/* Creates a SHA-256 context. */
+/* Creates an initialised SHA-256 context, which the caller frees with EVP_MD_CTX_free. */
 EVP_MD_CTX *snapshot_hash_new(void);
 void snapshot_hash_add(EVP_MD_CTX *hash, const void *bytes, size_t size);
 void snapshot_hash_end(EVP_MD_CTX *hash, uint8_t out[TT_SNAPSHOT_HASH_SIZE]);

@@ -31,8 +31,9 @@ enum {
 
 /* Returns the hash of a cluster ID. The hash is sent to peers, so it must never change. */
 uint64_t peer_cluster_hash(const char *cluster_id);
-/* Sets message->cluster to the cluster ID hash `cluster` and returns the encoded message. In a
- * frame, these bytes precede any attached payloads. */
+/* Sets message->cluster to the cluster ID hash `cluster` and returns the head of a frame: a u32
+ * size and the encoded message, which must have a body and fit in PEER_HEAD_SIZE_MAX. The caller
+ * sends any attached payloads after it. */
 struct tt_bytes *peer_encode(uint64_t cluster, Tt__Peer__Message *message);
 /* The unread part of a received frame's attachment. */
 struct peer_attachment {

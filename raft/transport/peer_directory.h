@@ -20,8 +20,9 @@
 enum { TT_PEER_DIRECTORY_ENTRIES_MAX = 256 };
 
 struct tt_peer_directory;
-/* Loads the record of which data directory each peer uses from the member directory `dir`. A file
- * with another cluster ID is treated as empty, because member IDs restart after a recovery. */
+/* Loads the record of which data directory each peer uses from the member directory `dir`. The
+ * record is empty if the file is missing or has another cluster ID (member IDs restart after a
+ * recovery). */
 int tt_peer_directory_open(const struct tt_disk *disk, const char *dir, const char *cluster_id,
                            struct tt_peer_directory **ret_peers, struct tt_err *err) TT_MUST_USE;
 void tt_peer_directory_free(struct tt_peer_directory *peers);
@@ -30,8 +31,9 @@ TT_DEFINE_AUTO(tt_peer_directory)
  * is none. */
 uint64_t tt_peer_directory_get(const struct tt_peer_directory *peers, uint64_t member_id);
 /* Checks that a member still has the same `incarnation`, the random ID of its data directory.
- * Returns TT_ECONFLICT if it differs from the record, because the member has lost its state.
- * Records it if the member is new; only that case blocks on the disk. */
+ * Returns TT_ECONFLICT if it differs from the record, because the member has lost its state, and
+ * TT_EPROTO if it is 0. Records it durably if the member is new; only that case blocks on the
+ * disk. */
 int tt_peer_directory_register(struct tt_peer_directory *peers, uint64_t member_id,
                                uint64_t incarnation, struct tt_err *err) TT_MUST_USE;
 

@@ -108,13 +108,15 @@ void tt_transport_set_peers(struct tt_transport *transport, const struct tt_memb
  * members are notified of their removal when they connect. */
 void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
                                 const struct tt_membership *membership);
-/* Sends the concatenated parts as one frame, which may be lost. Takes a reference on each part and
- * never blocks; wake-ups are coalesced. */
+/* Sends the concatenated parts as one frame, which may be lost without notice. Never blocks. Adds
+ * its own reference to each part; the caller keeps its references. `type` must be at least
+ * TT_TRANSPORT_TYPE_MIN, and a frame has at most TT_TRANSPORT_PARTS_MAX parts and
+ * TT_TRANSPORT_FRAME_SIZE_MAX bytes. */
 void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
                        enum tt_transport_channel channel, uint8_t type,
                        struct tt_bytes *const *parts, size_t part_count);
-/* Closes everything, then runs `stopped` as the last message through `deliver_to`. Call it once,
- * after a successful start. */
+/* Starts closing the listener and all connections, and returns immediately. `stopped` then runs as
+ * the last message through `deliver_to`. Call it once, after a successful start. */
 void tt_transport_stop(struct tt_transport *transport, void (*stopped)(void *ctx), void *ctx);
 /* Frees the transport, after `stopped` has run or if it was never started. Accepts NULL. */
 void tt_transport_free(struct tt_transport *transport);

@@ -131,14 +131,16 @@ struct tt_transport {
  * is invalid. */
 void tt_transport_peer_add(struct tt_transport *transport, const struct tt_member *member);
 void tt_transport_peer_remove(struct peer *peer);
-/* Queues `frame` and takes ownership of it, dialling first if the link is idle. Drops the frame if
- * the link is down. If the queue is full, drops the frame and resets the connection. */
+/* Queues `frame` and takes ownership of it, dialling first if the link is idle. Drops the frame
+ * unless the link is then connected or dialling. If the queue is full, drops the frame and resets
+ * the connection. */
 void tt_transport_link_enqueue(struct link *link, struct out_frame *frame);
 void tt_transport_link_flush(struct link *link);
-/* Dials without waiting for the backoff, because the peer is known to be up. */
+/* Ends the link's redial backoff early, because the peer is known to be up; a FAST link then dials
+ * in the next loop iteration. Does nothing unless the link is in LINK_BACKOFF. */
 void tt_transport_link_dial_now(struct link *link);
-/* Closes the connection, drops its queued frames and schedules a redial. Does nothing if the link
- * has no connection. */
+/* Aborts the connection, drops its queued frames and starts the backoff, after which a FAST link
+ * redials and a BULK link becomes idle. Does nothing if the link has no connection. */
 void tt_transport_link_reset(struct link *link);
 void tt_transport_frame_free(struct out_frame *frame);
 
@@ -150,7 +152,8 @@ void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial
 
 /* Returns the peer with `id`, or NULL if there is none. */
 struct peer *tt_transport_peer_find(struct tt_transport *transport, uint64_t id);
-/* Decrements `pending`. When it reaches 0 during a stop, posts `stopped` to the core. */
+/* Records that one of the transport's handles, incoming connections or peers has closed (decrements
+ * `pending`). After the last one during a stop, posts `stopped` to the core. */
 void tt_transport_release(struct tt_transport *transport);
 void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id);
 void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
@@ -168,8 +171,8 @@ struct delivery {
     uint8_t type;                   /* from the frame's header */
     struct tt_bytes *payload;       /* a reference, passed to the receiver */
 };
-/* Passes a frame to `received` on the core thread, then posts a confirmation if one was
- * requested. */
+/* Passes the frame of a struct delivery to `received` on the core thread. Then posts the delivery
+ * back to the net loop if it requests a confirmation for the receive window, or frees it. */
 void tt_transport_delivery_run(struct tt_msg *msg);
 
 #endif

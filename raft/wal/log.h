@@ -10,8 +10,8 @@
  * Ownership: the log owns its files and memory; entries are borrowed for the duration of a call.
  * Thread: one at a time, except tt_wal_prepare_run, tt_wal_removal_run and tt_wal_read, which
  * access only files.
- * Errors: after a failed write or sync, every call except free fails with TT_EIO, and the member
- * must stop (rule 10). For TT_ECORRUPT, see tt_wal_open. */
+ * Errors: after a failed write or sync, staging, writing, syncing and planning fail with TT_EIO,
+ * and the member must stop (rule 10). For TT_ECORRUPT, see tt_wal_open. */
 #ifndef RAFT_WAL_LOG_H
 #define RAFT_WAL_LOG_H
 
@@ -83,8 +83,8 @@ int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
 /* Frees the log without syncing it, as in a crash. Accepts NULL. */
 void tt_wal_free(struct tt_wal *log);
 TT_DEFINE_AUTO(tt_wal)
-/* Shuts the log down cleanly: syncs everything and persists the end of the log as the position that
- * recovery must reach (the watermark). */
+/* Shuts the log down cleanly: writes and syncs the staged batch and persists the end of the log as
+ * the position that recovery must reach (the watermark). The caller still calls tt_wal_free. */
 int tt_wal_stop(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* Adds a log entry to the batch that tt_wal_write writes next. Like all tt_wal_stage_* functions,
@@ -94,7 +94,8 @@ int tt_wal_stage_entry(struct tt_wal *log, const struct tt_wal_entry *entry,
                        struct tt_err *err) TT_MUST_USE;
 int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_for,
                             struct tt_err *err) TT_MUST_USE;
-/* Adds a record to the next write batch that removes all entries from `from_index` onwards. */
+/* Adds a record to the next write batch that removes all entries from `from_index` onwards. Returns
+ * TT_EBADREQUEST unless that is a retained entry after the newest snapshot. */
 int tt_wal_stage_truncate(struct tt_wal *log, uint64_t from_index, struct tt_err *err) TT_MUST_USE;
 /* Adds a record of a local snapshot, whose file is already durable, to the next write batch.
  * Entries below `keep_from` (at most snapshot->index + 1) may then be dropped. */
@@ -105,7 +106,7 @@ int tt_wal_stage_snapshot(struct tt_wal *log, const struct tt_wal_snapshot *snap
 int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snapshot,
                          struct tt_err *err) TT_MUST_USE;
 /* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next
- * segment if the batch does not fit. */
+ * segment if the batch does not fit. Call tt_wal_sync before writing another batch. */
 int tt_wal_write(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 /* Makes the written batch durable. */
 int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
@@ -113,9 +114,9 @@ int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 /* Reports whether tt_wal_watermark has work to do: persisting a new position that recovery must
  * reach, or removing an obsolete segment file. */
 bool tt_wal_watermark_due(const struct tt_wal *log);
-/* Persists the watermark, the synced log position that recovery must reach to rule out data loss.
- * It is off the acknowledgement path and runs at most 100 ms after a sync. Each call also removes
- * one segment that a durable snapshot has made obsolete. */
+/* Persists the watermark, the synced log position that recovery must reach to rule out data loss,
+ * if it has moved. Then removes at most one segment that a durable snapshot has made obsolete. Call
+ * it within 100 ms of a sync; acknowledgements need not wait for it. */
 int tt_wal_watermark(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* tt_wal_mark and the removal job are the two halves of tt_wal_watermark, for callers that must not
@@ -154,8 +155,8 @@ void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int res
  * plenty of space, so that a new server's first writes do not wait for it. It reaches 100 once half
  * of the last prepared segment, or three quarters of the one before, is used. */
 unsigned tt_wal_prepare_share(const struct tt_wal *log);
-/* Reports whether the next write needs a segment that is still being prepared. The caller must then
- * wait for the job. */
+/* Reports whether the staged batch needs a segment that is still being preallocated. If so, the
+ * caller must wait for the job and call tt_wal_prepare_done before tt_wal_write. */
 bool tt_wal_prepare_needed(const struct tt_wal *log);
 
 /* Reads entries back, for apply after a restart and for lagging followers. tt_wal_plan is cheap and
@@ -170,9 +171,10 @@ struct tt_wal_plan {
     size_t count;                             /* entries, at most TT_WAL_READ_COUNT_MAX */
     uint64_t position[TT_WAL_READ_COUNT_MAX]; /* byte address of each entry's record */
 };
-/* Locates synced entries on disk for a later tt_wal_read and describes them in *ret_plan: from
- * `first_index`, as many as fit in `size_max` payload bytes, at least one and at most
- * TT_WAL_READ_COUNT_MAX. Returns TT_ENOTFOUND if `first_index` is compacted or not synced yet. */
+/* Locates synced entries on disk for a later tt_wal_read: from `first_index`, as many as fit in
+ * `size_max` payload bytes, at least one and at most TT_WAL_READ_COUNT_MAX. On success, release
+ * *ret_plan with tt_wal_plan_fini. Returns TT_ENOTFOUND if `first_index` is compacted or not synced
+ * yet. */
 int tt_wal_plan(struct tt_wal *log, uint64_t first_index, uint64_t size_max,
                 struct tt_wal_plan *ret_plan, struct tt_err *err) TT_MUST_USE;
 void tt_wal_plan_fini(struct tt_wal_plan *plan);
@@ -194,7 +196,7 @@ bool tt_wal_entry_info(const struct tt_wal *log, uint64_t index, uint64_t *ret_t
                        uint8_t *ret_type);
 /* Returns the bytes written since the last snapshot, which determine when the next one is due. */
 uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log);
-/* Returns the total size of all segments. */
+/* Returns the total size of all segment files in bytes, including preallocated ones. */
 uint64_t tt_wal_disk_bytes(const struct tt_wal *log);
 
 #endif

@@ -11,18 +11,21 @@
 
 struct tt_wal_cache;
 /* Creates an in-memory cache of recent Raft log entries. The limit `size_max` counts payload bytes
- * plus a fixed cost per entry; the newest entry is never evicted. */
+ * plus a fixed cost per entry. Pinned entries and the newest entry are kept even above the
+ * limit. */
 struct tt_wal_cache *tt_wal_cache_new(uint64_t size_max);
 void tt_wal_cache_free(struct tt_wal_cache *cache);
 TT_DEFINE_AUTO(tt_wal_cache)
-/* Appends an entry and takes a reference on its payload. If its index is not the next one, first
- * truncates the cache (lower index) or resets it (gap). */
+/* Appends a copy of `entry`, takes a reference on its payload and evicts the oldest entries as
+ * needed. If its index is not the next one, first truncates the cache (lower index) or resets it
+ * (gap). */
 void tt_wal_cache_append(struct tt_wal_cache *cache, const struct tt_wal_entry *entry);
 void tt_wal_cache_truncate(struct tt_wal_cache *cache, uint64_t from_index);
 /* Protects the entries above `index` from eviction, because they are not applied or not durable
- * yet. */
+ * yet. Replaces the previous pin, so entries up to `index` may be evicted immediately. */
 void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index);
-/* Records that all members have the entries up to `index`, so that they can be evicted early. */
+/* Records that all members have the entries up to `index`, and evicts those that are not pinned
+ * while the cache holds more than 16 KiB. */
 void tt_wal_cache_set_replicated(struct tt_wal_cache *cache, uint64_t index);
 void tt_wal_cache_reset(struct tt_wal_cache *cache);
 /* Returns the entry at `index`, or NULL if it is not cached. The entry is borrowed until the cache

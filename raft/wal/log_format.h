@@ -107,7 +107,8 @@ uint64_t log_chain_begin(uint64_t chain, uint64_t batch);
 uint64_t log_chain_add(uint64_t chain, uint32_t sector_crc);
 
 void log_record_encode(const struct log_record *record, uint8_t out[LOG_RECORD_HEADER]);
-/* Decodes a record header. Returns false if it is not valid in this version. */
+/* Decodes a record header into *ret. Returns false if its kind is unknown, its reserved bytes are
+ * not zero, or its size, index or term is out of range. */
 bool log_record_decode(const uint8_t in[LOG_RECORD_HEADER], struct log_record *ret);
 void log_base_encode(const struct log_state *state, uint8_t out[LOG_BASE_SIZE]);
 bool log_base_decode(const uint8_t *in, size_t size, struct log_state *ret);

@@ -49,10 +49,12 @@ uint64_t log_segment_size(const struct tt_wal *wal);
 /* Allocates the in-memory state of an empty write-ahead log, positioned before its first segment.
  * `mark` supplies the log ID and the segment size. */
 struct tt_wal *log_new(const struct tt_wal_config *config, const struct log_watermark *mark);
-/* Rolls over to the next segment: preallocates it if needed, then writes and syncs its header. */
+/* Rolls over to the next segment: preallocates it if needed, then writes and syncs its header. The
+ * previous batch must be synced. A failure marks the log as failed. */
 int log_roll(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err) TT_MUST_USE;
-/* Marks the log as failed, adds the operation `what` to `err` and returns the error code `r`. */
+/* Marks the log as failed, so that later operations return TT_EIO. Adds the operation `what` to
+ * `err` and returns the error code `r`, which must not be 0. */
 int log_dead(struct tt_wal *wal, int r, struct tt_err *err, const char *what) TT_MUST_USE;
 /* Records that everything written so far is durable and, unless a batch is staged, updates the
  * oldest segment that is still needed. */

@@ -31,15 +31,15 @@ struct log_model {
 };
 
 void log_model_fini(struct log_model *model);
-/* Initialises the in-memory model of the log from `base`, the state recorded at the start of a
- * segment. The disk locations of earlier entries stay unknown. */
+/* Resets the in-memory model of the log, which must be zeroed or in use, to `base`: the state
+ * recorded at the start of a segment. The disk locations of earlier entries stay unknown. */
 void log_model_begin(struct log_model *model, const struct log_state *base);
 /* Updates the in-memory model of the log with a record whose data is `bytes` and whose byte address
  * in the log is `address`. Returns NULL on success, or the reason why the record is invalid. */
 const char *log_model_apply(struct log_model *model, const struct log_record *record,
                             const uint8_t *bytes, uint64_t address);
-/* Returns where entry `index` is stored on disk, or NULL if the entry is not retained. The result
- * is borrowed until the next log_model_apply. */
+/* Returns the position, term, size and type of entry `index`, or NULL if the entry is not retained
+ * or its location is unknown. The result is borrowed until the next log_model_apply. */
 struct log_location *log_model_locate(const struct log_model *model, uint64_t index);
 /* Reports whether the disk location of every entry from state.first_index onwards is known. */
 bool log_model_complete(const struct log_model *model);

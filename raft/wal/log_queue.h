@@ -62,13 +62,15 @@ struct tt_wal_queue {
     void *ctx; /* passed to submit */
 };
 
-/* Adds the records of a write request to the log's next batch. Returns true if all were added (the
- * request completes when the batch is written and synced) or it failed with req->result. Returns
- * false if the batch is full: flush and call again with the same request. Do not pass READ or STOP;
- * for those, flush and run tt_wal_req_read or tt_wal_stop. */
+/* Adds the records of a write request to the log's next batch; req->progress and req->truncated
+ * must start at zero. Returns true if all were added (the request completes when the batch is
+ * written and synced) or it failed with req->result. Returns false if the batch is full: write,
+ * sync and call again with the same request. Do not pass READ (tt_wal_req_read) or STOP
+ * (tt_wal_stop). */
 bool tt_wal_req_stage(struct tt_wal *log, struct tt_wal_req *req);
 /* Reads the log entries that a READ request specifies into req->read_entries, and sets
- * req->read_count and req->result. Blocks on the disk, so it is for the simulation and the pool. */
+ * req->read_count and req->result, without calling req->done. Blocks on the disk, and must run on
+ * the thread that owns `log`. */
 void tt_wal_req_read(struct tt_wal *log, struct tt_wal_req *req);
 
 #endif

@@ -40,9 +40,11 @@ struct log_scan {
  * mark->first_segment. */
 void log_scan_init(struct log_scan *scan, const struct log_watermark *mark);
 void log_scan_fini(struct log_scan *scan);
-/* Passes the next consecutive disk sector of the log to the recovery scan. Returns false if the log
- * is corrupt; feed no more sectors then. */
+/* Passes the next consecutive sector of the log, whose virtual sector number is `position`, to the
+ * recovery scan. Returns false, with scan->reason set, if the log is corrupt; feed no more then. */
 bool log_scan_feed(struct log_scan *scan, uint64_t position, const uint8_t sector[LOG_SECTOR]);
+/* Ends the scan after the last sector. Returns false, with scan->reason set, if the log is corrupt
+ * or has lost data. An incomplete last batch only sets scan->torn. */
 bool log_scan_finish(struct log_scan *scan);
 
 #endif

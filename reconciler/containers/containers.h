@@ -27,13 +27,17 @@ struct tt_controller *tt_job_controller_new(void);
 /* Creates the controller that starts the Jobs of CronJobs. It reads the host's time zones. */
 struct tt_controller *tt_cronjob_controller_new(void);
 struct tt_controller *tt_scheduler_controller_new(void);
-/* Creates the controller of PersistentVolumes and PersistentVolumeClaims. */
+/* Creates the controller that binds PersistentVolumeClaims to volumes, and provisions and reclaims
+ * PersistentVolumes. */
 struct tt_controller *tt_volume_controller_new(void);
 
+/* Creates the controller that taints unreachable and not-ready nodes, and evicts the pods that do
+ * not tolerate a node's NoExecute taints. */
 struct tt_controller *tt_node_controller_new(void);
 struct tt_controller *tt_endpoint_controller_new(void);
-/* Creates the controller of the `kubernetes` Service, through which pods reach the servers. Keeps
- * `cluster`. */
+/* Creates the controller that maintains the Service default/kubernetes and its endpoints, through
+ * which pods reach the servers. Borrows `cluster`, the source of the server addresses, until the
+ * controller is freed. */
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);

@@ -8,7 +8,7 @@
 
 #include "reconciler/engine/condition.h"
 
-/* Reports whether the pod is neither being deleted nor finished. */
+/* Reports whether the pod is not being deleted and its phase is neither Succeeded nor Failed. */
 bool pod_is_active(const struct tt_view *pod);
 /* Reports whether the pod has been Ready for min_ready_seconds. *ret_wait_ms is the remaining time
  * for a Ready pod that is not available yet, and otherwise 0. */
@@ -33,8 +33,9 @@ int release_owned(struct tt_pass *pass, const struct tt_view *owner, const struc
 yyjson_mut_val *owner_reference(yyjson_mut_doc *doc, const struct tt_view *owner,
                                 const struct tt_kind *kind);
 
-/* Builds a pod from a template, with `owner` as its controller. The caller adds the name and any
- * per-pod fields. Returns NULL if the arena is full. */
+/* Builds a pod in the pass's arena from a pod template's labels, annotations, finalizers and spec,
+ * with `owner` as its controller. The caller adds the name and any per-pod fields, then calls
+ * pod_create. Returns NULL if the arena is full. */
 yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owner,
                                 yyjson_val *template);
 /* Sets one label or annotation in the object `doc`. `list` is "labels" or "annotations". Returns
@@ -46,13 +47,14 @@ bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
  * yields TT_ETOOLARGE without an Event. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
-/* Adds the deletion of a pod to the pass and records an Event about its owner. */
+/* Adds the deletion of a pod, with its default grace period, to the pass and records a
+ * SuccessfulDelete Event about `owner`. Invalidates the view of the last tt_pass_peek. */
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. */
 bool has_labels(yyjson_val *labels, yyjson_val *selector);
-/* Returns the number of the pod's container port with this name and protocol, or 0 if it has
- * none. */
+/* Returns the containerPort of the first port in the pod's spec.containers with this name and
+ * protocol, or 0 if it has none. */
 int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str protocol);
 /* Resolves an integer or a percentage ("25%") of `whole`, rounding up if `up` is true and down
  * otherwise. Returns `fallback` if the value is absent, invalid or a percentage outside 0 to

@@ -1,5 +1,5 @@
 /* The controllers of the core object model: namespace and CRD deletion, garbage collection, Event
- * expiry, quotas and each namespace's default objects.
+ * expiry, quotas and each namespace's default ServiceAccount and CA bundle ConfigMap.
  *
  * Ownership: the caller owns a controller until tt_controller_free.
  * Thread: the engine's loop.
@@ -13,14 +13,19 @@
 
 extern const struct tt_domain tt_core_domain; /* defined in domain.c */
 
+/* Creates the controller that deletes all objects of a terminating namespace, then the
+ * namespace. */
 struct tt_controller *tt_namespace_controller_new(void);
+/* Creates the controller that writes the status of CustomResourceDefinitions and deletes the custom
+ * objects of a definition that is being deleted. */
 struct tt_controller *tt_definition_controller_new(void);
 /* The usual owners_max, which limits the indexed owners and the dependents per owner. Beyond it,
  * foreground deletion and orphaning scan every object. */
 enum { TT_GC_OWNERS_MAX = 1 << 20 };
-/* Creates the garbage collector, which deletes objects whose owners no longer exist. owners_max
- * limits the size of its owner index. */
+/* Creates the garbage collector, which deletes objects whose owners no longer exist and performs
+ * foreground and orphan deletion. owners_max limits the size of its owner index. */
 struct tt_controller *tt_gc_controller_new(size_t owners_max);
+/* Creates the controller that deletes each Event TT_EVENT_TTL_MS after its last occurrence. */
 struct tt_controller *tt_event_controller_new(void);
 /* Creates the controller that computes the usage of each ResourceQuota. */
 struct tt_controller *tt_quota_controller_new(void);
@@ -30,8 +35,10 @@ struct tt_ca_bundle {
     size_t size;                      /* of `text`; 0: unknown */
     char text[TT_CA_BUNDLE_SIZE_MAX]; /* concatenated PEM certificates */
 };
-/* Creates the controller that maintains each namespace's default objects. Keeps `authority`, a cell
- * that holds a struct tt_ca_bundle and that other threads may write. */
-struct tt_controller *tt_account_controller_new(struct tt_cell *authority);
+/* Creates the controller that ensures that every namespace has the ServiceAccount `default` and the
+ * ConfigMap `kube-root-ca.crt`, which holds the servers' CA bundle. Borrows `ca_bundle`, a cell
+ * that holds a struct tt_ca_bundle, until the controller is freed. Other threads may write the
+ * cell; the controller polls it and updates the ConfigMaps. */
+struct tt_controller *tt_account_controller_new(struct tt_cell *ca_bundle);
 
 #endif

@@ -11,13 +11,13 @@
 
 /* Returns the entry of status.conditions with this type, or NULL. */
 yyjson_val *tt_view_condition(const struct tt_view *view, const char *type);
-/* Reports whether the condition of this type has status "True". Stores its lastTransitionTime, or 0
- * if that is absent, in ret_since_ms, which may be NULL. */
+/* Reports whether the condition of this type has status "True". Stores its lastTransitionTime (Unix
+ * milliseconds; 0 if absent), whatever the status, in ret_since_ms, which may be NULL. */
 bool tt_view_condition_true(const struct tt_view *view, const char *type, uint64_t *ret_since_ms);
 
 /* Sets a status condition in `object`, the edited copy of `about`. If the reason has changed, also
- * records an Event, which is a warning unless the status is True. Returns false if the pass's arena
- * is full. */
+ * records an Event, which is a warning unless the status is True. The caller still writes `object`.
+ * Returns false if the pass's arena is full. */
 bool tt_pass_set_condition(struct tt_pass *pass, const struct tt_view *about,
                            struct tt_object *object,
                            const struct tt_condition *condition) TT_MUST_USE;

@@ -121,7 +121,7 @@ struct tt_controller {
 
 /* Creates a controller without state of its own from a declaration, which is copied. */
 struct tt_controller *tt_controller_new(const struct tt_controller *declaration);
-/* Initializes an embedded controller. Does not call its `reset`. */
+/* Initializes an embedded controller with a copy of `declaration`. Does not call its `reset`. */
 void tt_controller_init(struct tt_controller *controller, const struct tt_controller *declaration);
 void tt_controller_free(struct tt_controller *controller); /* accepts NULL */
 
@@ -130,17 +130,23 @@ void tt_controller_free(struct tt_controller *controller); /* accepts NULL */
 /* Reports whether the controller keeps a cache built from store changes. Such a controller must not
  * run while the engine is still listing all objects. */
 bool tt_controller_has_cache(const struct tt_controller *controller);
+/* Empties the controller's indexes of primary and owned objects, then calls its `reset`, if any. */
 void tt_controller_reset(struct tt_controller *controller);
+/* Offers one object change to the controller, which updates its indexes and enqueues the keys that
+ * its declaration selects. */
 void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
                            const struct tt_object_ref *ref, struct tt_observer *observer);
+/* Runs the controller's reconcile function for `key`. For reconcile_object, first loads the object;
+ * depending on the controller's options, it may then skip the object or only add the finalizer. */
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err) TT_MUST_USE;
 
 /* ---- Helpers for controllers ---- */
 
 /* Calls each(ctx, view), in no order, for the objects that `owner` controls and for the orphans in
- * its namespace, of the resource that the controller declares with `adopts`. A non-zero result ends
- * the scan and is returned. */
+ * its namespace, of the resource that the controller declares with `adopts`. Each view is valid
+ * only until the next tt_pass_peek or call of `each`. A non-zero result ends the scan and is
+ * returned. */
 int tt_controller_each_owned(const struct tt_controller *controller, struct tt_pass *pass,
                              const struct tt_view *owner,
                              int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
@@ -166,7 +172,7 @@ bool tt_predicate_exists(const struct tt_change *change, const struct tt_object_
 bool tt_predicate_created(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
 /* Filters watched changes: returns true for a creation or a change of metadata.generation, so
- * status-only changes are ignored. */
+ * status-only changes are ignored. Returns false for a deletion. */
 bool tt_predicate_generation_changed(const struct tt_change *change,
                                      const struct tt_object_ref *ref, struct tt_observer *observer);
 /* Filters out every watched change by returning false. It is for a controller whose `observe`

@@ -24,18 +24,20 @@ enum tt_drift_policy tt_drift_policy_from(struct tt_str text);
 /* Returns the object's spec.driftPolicy, which defaults to TT_DRIFT_REPAIR. */
 enum tt_drift_policy tt_drift_policy_of(yyjson_val *root);
 
-/* Returns a short hash of the desired external state. It covers `with` (further inputs; may be
- * NULL) and the spec except driftPolicy and deletionPolicy, which do not affect the resource. */
+/* Returns a hash of the desired external state as 16 hex digits in the pass's arena, or "" if the
+ * arena is full. It covers `with` (further inputs; may be NULL) and the spec except driftPolicy and
+ * deletionPolicy, which do not affect the resource. */
 struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view,
                                     yyjson_val *with);
-/* Reports whether the object's current desired state has already been applied, according to
- * status.appliedHash or, for objects that have no hash yet, status.appliedGeneration. */
+/* Reports whether the object's desired state has already been applied: status.appliedHash equals
+ * tt_drift_desired_hash for `with` or, if there is no hash yet, status.appliedGeneration equals
+ * metadata.generation. */
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with);
 /* Records in the status of `object` that the current desired state (the spec and the optional
  * further inputs `with`) has been applied. Returns false if the arena is full. */
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, yyjson_val *with) TT_MUST_USE;
-/* Removes the record of the last applied desired state from the status of `object`. */
+/* Removes status.appliedHash and status.appliedGeneration from `object`. */
 void tt_drift_clear_applied(struct tt_object *object);
 
 struct tt_drift_state {
@@ -50,6 +52,8 @@ enum tt_drift_action {
     TT_DRIFT_ACTION_REPORT, /* report the drift without repairing it */
     TT_DRIFT_ACTION_IGNORE, /* neither repair nor report */
 };
+/* Returns NONE if the states do not differ, APPLY if the desired state has changed, and otherwise
+ * the action that the drift policy names. */
 enum tt_drift_action tt_drift_decide(const struct tt_drift_state *state);
 
 /* Collects differences. Initialize it with the document of the edited object. */
@@ -72,8 +76,8 @@ bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str des
 bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                     const struct tt_drift *drift) TT_MUST_USE;
 
-/* Reports whether the object holds one of the limited slots for concurrent drift repairs, and that
- * slot has not expired. */
+/* Reports whether the object holds one of the limited slots for concurrent drift repairs: its
+ * status.repairTime is less than ten minutes before the Unix time now_ms. */
 bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms);
 #define TT_DRIFT_QUEUED_MESSAGE "waiting for other repairs to finish"
 /* Tries to acquire one of the limited slots for concurrent drift repairs, and sets *ret_acquired to

@@ -10,7 +10,7 @@
  * controllers are level-triggered. On losing it the engine clears all queues. Commits still in
  * flight are harmless, because each compares every row that its pass relied on.
  *
- * Ownership: keeps everything in the config; owns its loop thread.
+ * Ownership: borrows everything in the config until it is freed; owns its loop thread.
  * Thread: new and free on the composition root's thread; everything else on the engine's loop.
  * Errors: a failed pass is logged with its key and retried with backoff; other keys continue. */
 #ifndef RECONCILER_ENGINE_ENGINE_H
@@ -37,20 +37,22 @@ void tt_observe_object(struct tt_observer *observer, struct tt_str ns, struct tt
  * time wall_ms. */
 void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct tt_str name,
                           uint64_t wall_ms);
-/* Reports whether the text of a stored object contains `word`, as a cheap test before parsing.
- * Returns false if item is NULL or cannot be decrypted. */
+/* Reports whether the JSON text of a stored object contains `word` anywhere as a substring, as a
+ * cheap test before parsing. Returns false if item is NULL or cannot be decrypted. */
 bool tt_observe_contains(struct tt_observer *observer, const struct tt_item *item,
                          const char *word);
 /* Returns which of at most 32 members the object's metadata has: bit i is set for names[i]. Scans
  * only the metadata. Returns 0 if item is NULL or cannot be decrypted. */
 unsigned tt_observe_metadata(struct tt_observer *observer, const struct tt_item *item,
                              const struct tt_str names[], size_t count);
-/* Reports whether two states of an object have the same metadata. Returns false if either is NULL
- * or cannot be decrypted. */
+/* Reports whether the stored `metadata` text of two versions of an object is identical byte for
+ * byte. The stored text omits resourceVersion, so a status-only update yields true. Returns false
+ * if either is NULL or cannot be decrypted. */
 bool tt_observe_same_metadata(struct tt_observer *observer, const struct tt_item *a,
                               const struct tt_item *b);
-/* Returns whether two states of an object have the same owner references, without parsing them.
- * Returns false if either is NULL or cannot be decrypted. */
+/* Reports whether the stored metadata.ownerReferences text of two versions of an object is
+ * identical byte for byte, or absent from both. Returns false if either is NULL or cannot be
+ * decrypted. */
 bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *a,
                             const struct tt_item *b);
 /* Returns the string at part.name (such as metadata.uid) without parsing the object; use it only
@@ -68,29 +70,32 @@ struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item
  * decrypted. The view is valid until the observe callback returns. */
 bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
                      struct tt_view *ret_view);
-/* Enqueues, for reconciliation, the object named in the controller owner reference of `item`, if
- * that owner is of this kind. */
+/* Enqueues "<namespace of item>/<owner name>" if the controller owner reference of `item` is of
+ * this kind. Does nothing if item is NULL or cannot be decrypted. */
 void tt_observe_owner(struct tt_observer *observer, const struct tt_item *item, const char *kind);
-/* Splits "<namespace>/<name>". Returns false if key has no '/'. */
+/* Splits "<namespace>/<name>" at the first '/'; both parts point into `key`. Returns false if key
+ * has no '/'. */
 bool tt_object_key_split(struct tt_str key, struct tt_str *ret_ns, struct tt_str *ret_name);
 
 struct tt_engine_config {
     const char *name;                         /* thread name, at most 15 bytes; NULL: "reconcile" */
-    struct tt_store *store;                   /* keeps */
-    struct tt_proposer *proposer;             /* keeps */
-    struct tt_cluster *cluster;               /* keeps; its leadership drives the engine */
-    struct tt_registry *registry;             /* keeps */
-    const struct tt_clock *clock;             /* keeps */
-    struct tt_str actor;                      /* SPIFFE identity that commits; keeps the bytes */
-    const struct tt_pass_seal *seal;          /* keeps; NULL: encrypted objects stay opaque */
-    struct tt_webhook_caller *webhooks;       /* keeps; calls admission webhooks; NULL: none */
-    struct tt_effects *effects;               /* keeps; executes effects; NULL: none */
-    struct tt_controller *const *controllers; /* keeps the array and the controllers */
+    struct tt_store *store;                   /* borrowed */
+    struct tt_proposer *proposer;             /* borrowed */
+    struct tt_cluster *cluster;               /* borrowed; its leadership drives the engine */
+    struct tt_registry *registry;             /* borrowed */
+    const struct tt_clock *clock;             /* borrowed */
+    struct tt_str actor;                      /* SPIFFE identity that commits; borrowed */
+    const struct tt_pass_seal *seal;          /* borrowed; NULL: encrypted objects stay opaque */
+    struct tt_webhook_caller *webhooks;       /* borrowed; calls admission webhooks; NULL: none */
+    struct tt_effects *effects;               /* borrowed; executes effects; NULL: none */
+    struct tt_controller *const *controllers; /* the array and its items are borrowed */
     size_t controller_count;                  /* at least one */
     /* Minimum interval between reads of new store versions. Each read wakes the thread, which takes
      * a core from writers. 0: read every version immediately. */
     uint32_t sync_interval_ms;
 };
+/* Creates an engine and starts its thread. It runs the controllers whenever this server is the
+ * leader. */
 int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_engine,
                   struct tt_err *err) TT_MUST_USE;
 /* Returns the counts of written and dropped Events. Any thread may call it. */

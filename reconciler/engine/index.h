@@ -11,8 +11,8 @@
 #include "base/str.h"
 
 struct tt_index;
-/* Creates an index. `what` is a static name for the log. count_max limits both the number of terms
- * and the number of keys per term. */
+/* Creates an index from terms (lookup values, such as a uid) to sets of keys. `what` is a static
+ * name for the log. count_max limits both the number of terms and the number of keys per term. */
 struct tt_index *tt_index_new(const char *what, size_t count_max);
 void tt_index_free(struct tt_index *index); /* accepts NULL */
 bool tt_index_empty(const struct tt_index *index);

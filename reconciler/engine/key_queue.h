@@ -35,6 +35,8 @@ bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t
 /* Takes the oldest ready key and makes it active. Returns false if no key is ready. The key is
  * borrowed until tt_key_queue_done. */
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key);
+/* Ends the processing of a key from tt_key_queue_take. TT_KEY_RETRY queues it again with
+ * exponential backoff. TT_KEY_DONE queues it again only if it was added while active. */
 void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_key_outcome outcome,
                        uint64_t now_ms);
 /* Returns when the next key is due: now_ms if one is ready, or UINT64_MAX if none is waiting. */
@@ -42,6 +44,8 @@ uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms);
 /* Drops all keys except the active ones, which still need tt_key_queue_done. The engine calls this
  * when leadership changes. */
 void tt_key_queue_clear(struct tt_key_queue *queue);
+/* Returns the number of ready keys. A key that is due counts only after the next
+ * tt_key_queue_take. */
 size_t tt_key_queue_ready_count(const struct tt_key_queue *queue);
 size_t tt_key_queue_active_count(const struct tt_key_queue *queue);
 

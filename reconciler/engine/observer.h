@@ -21,10 +21,11 @@ struct tt_cached_item {
 };
 struct tt_change_cache {
     struct tt_arena *arena;          /* borrowed; reset after each change */
-    const struct tt_pass_seal *seal; /* kept; NULL: encrypted objects are opaque */
+    const struct tt_pass_seal *seal; /* borrowed; NULL: encrypted objects are opaque */
     struct tt_cached_item items[2];  /* both sides of the change, in no order */
 };
-/* Clears the cache after a change and wipes decrypted text. */
+/* Discards the cached text and views of the observed change and resets the cache's arena, which
+ * wipes decrypted text. Call it after all controllers have observed the change. */
 void tt_change_cache_clear(struct tt_change_cache *cache);
 
 struct tt_observer {

@@ -19,7 +19,8 @@ void tt_ownership_free(struct tt_ownership *ownership); /* accepts NULL */
 bool tt_ownership_observe(struct tt_ownership *ownership, const struct tt_change *change,
                           struct tt_observer *observer);
 /* Calls each(ctx, view), in no order, for the indexed objects that `owner` controls and for the
- * orphans in its namespace. Returns the first error of `each` or of parsing. */
+ * orphans in its namespace. Each view is valid only until the next tt_pass_peek or call of `each`.
+ * Returns the first error of `each` or of parsing. */
 int tt_ownership_each(const struct tt_ownership *ownership, struct tt_pass *pass,
                       const struct tt_view *owner,
                       int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),

@@ -36,7 +36,7 @@ struct tt_pass_seal {
     /* Encrypts the JSON value of a put in place if objects under `key` are encrypted at rest. */
     int (*close)(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
                  struct tt_arena *arena, struct tt_err *err) TT_MUST_USE;
-    void *ctx; /* kept; belongs to the implementation */
+    void *ctx; /* borrowed; belongs to the implementation */
 };
 /* Returns the JSON text of a stored object, decrypting it if necessary. Decrypted text is wiped
  * when the arena is reset or freed. Returns false if item is NULL or not an object, or if it is
@@ -76,7 +76,7 @@ struct tt_pass {
     const struct tt_item *edited;       /* last item that tt_pass_edit decoded; NULL: none */
     struct tt_str edited_text;          /* its text, in the arena */
     struct tt_arena *peeked;            /* owned; holds the peeked view; NULL: none yet */
-    const struct tt_pass_seal *seal;    /* kept; NULL: encrypted objects are opaque */
+    const struct tt_pass_seal *seal;    /* borrowed; NULL: encrypted objects are opaque */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
     struct tt_rng rng;                  /* for names */
@@ -105,14 +105,12 @@ struct tt_pass {
 };
 
 /* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and
- * buffers its writes. Holds references to `version` and `kinds`; `seed` determines generated
- * names. */
+ * buffers its writes. References `version` and `kinds`; `seed` determines generated names. */
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
                             const struct tt_clock *clock, uint64_t seed);
 /* Restores the time and random state of an earlier pass. Call it before the reconcile function. */
 void tt_pass_replay(struct tt_pass *pass, const struct tt_pass_replay_state *replay);
-/* Frees everything except the events, which are recorded after the commit, so that the memory of a
- * large pass is not held until then. */
+/* Frees the pass's views and writes early. Afterwards, only record its Events and free it. */
 void tt_pass_keep_events(struct tt_pass *pass);
 void tt_pass_free(struct tt_pass *pass);
 TT_DEFINE_AUTO(tt_pass)
@@ -148,7 +146,8 @@ int tt_pass_search(struct tt_pass *pass, const struct tt_pass_search *search,
 /* Makes the pass's commit conditional on an object that it only read: the commit fails if the
  * object has changed or, for a view without an item, has been created. */
 int tt_pass_rely(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
-/* Stores a mutable copy of the viewed object in *ret_object. */
+/* Stores a mutable copy of the viewed object, which must exist, in *ret_object (in the pass's
+ * arena). Returns TT_EINVALID if its kind is unknown or it cannot be decrypted. */
 int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
                  struct tt_err *err) TT_MUST_USE;
 
@@ -159,8 +158,9 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object to the pass, taking `part` (the main part or the status) from the
- * edited copy `object`. Adds no write if the copy equals the stored object. Deletes the object
- * instead if the update completes its deletion, such as by removing its last finalizer. */
+ * edited copy `object`. Skips admission. Adds no write if the copy equals the stored object.
+ * Deletes the object instead if the update completes its deletion, such as by removing its last
+ * finalizer. */
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object, except its status, from the edited copy `object`. The update goes
@@ -172,15 +172,15 @@ int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
 int tt_pass_update_status(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Stores a mutable copy of only the object's `status` in *ret_object, for tt_pass_put_status. This
- * avoids copying the rest of a large object. */
+ * avoids copying a large object. It must be readable and of a built-in kind. */
 int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
                         struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Writes the status in `object`, which comes from tt_pass_edit_status, if it has changed. If it has
  * not and the pass has other writes, makes the commit conditional on the object being unchanged. */
 int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                        const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Writes the whole edited copy, including its status, without changing the generation. Only the
- * control plane may do this: binding a pod sets a spec field and a condition in one step. */
+/* Writes the whole edited copy, including its status, even if it is unchanged. Skips admission and
+ * keeps the generation. Use it to change spec and status in one step, as in binding a pod. */
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Checks whether an object may be deleted on behalf of a user. Returns TT_ECONFLICT with the reason
@@ -196,19 +196,17 @@ int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t gra
  * have decided that this is safe. */
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view,
                    struct tt_err *err) TT_MUST_USE;
-/* Reads the internal (non-API) store record t/<table>/<id>. *ret_item is NULL if it does not
- * exist. */
+/* Reads the internal (non-API) store record t/<table>/<id>; *ret_item is NULL if it is absent. */
 int tt_pass_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                 const struct tt_item **ret_item, struct tt_err *err) TT_MUST_USE;
 /* Adds a write that creates or replaces the internal (non-API) store record t/<table>/<id> with the
  * JSON text `json`. */
 int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                     const struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
-/* Adds the deletion of the internal (non-API) store record t/<table>/<id> to the pass. Succeeds if
- * the record does not exist. */
+/* Adds the deletion of the internal (non-API) store record t/<table>/<id>, if it exists. */
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
                        struct tt_err *err) TT_MUST_USE;
-/* Schedules the current key to be reconciled again after `ms` milliseconds. The shortest requested
+/* Schedules the pass's key to be reconciled again after `ms` milliseconds. The shortest requested
  * delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
@@ -217,15 +215,15 @@ enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
  * beyond TT_PASS_EVENTS_MAX per pass are dropped. */
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
-/* Discards the pass's buffered writes after the first write_count. Use it to undo an incomplete
- * group of writes that must commit together. */
+/* Discards the pass's buffered writes after the first write_count, to undo an incomplete group of
+ * writes. Does not undo Events, tt_pass_rely or the writes that admission added. */
 void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
 /* Reports whether the pass already writes `key`. A second write must wait for the next pass. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 /* Reports whether the pass's transaction is so close to its count or size limit that the next write
  * could fail with TT_EBUSY. Use it where a pass must not end between two writes. */
 bool tt_pass_is_full(const struct tt_pass *pass);
-/* Returns the object name of the latest write, which may be a generated name. */
+/* Returns the possibly generated name in the latest write, which must exist and be of an object. */
 struct tt_str tt_pass_written_name(const struct tt_pass *pass);
 /* Encodes the pass's transaction as one Command for the Raft log and stores it in *ret_command.
  * `actor` is the identity recorded for audit. */
@@ -234,6 +232,7 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
 
 /* ---- Helpers for reading objects ---- */
 
+/* Returns the kind that stores the group and resource of `ref`, or NULL if there is none. */
 const struct tt_kind *tt_pass_kind(const struct tt_pass *pass, const struct tt_object_ref *ref);
 struct tt_str tt_view_str(const struct tt_view *view, const char *dotted);
 int64_t tt_view_i64(const struct tt_view *view, const char *dotted, int64_t fallback);

@@ -10,18 +10,19 @@
 #include "model/object/selector.h"
 #include "reconciler/engine/drift.h"
 
-/* Returns the rule's ID, "NAME/HASH", by which Servers report enforced rules. The ID does not
- * change when only the drift policy changes. */
+/* Returns the FirewallRule's ID, "NAME/HASH", by which Servers report enforced rules; it is in the
+ * pass's arena. HASH covers the spec except the drift policy. */
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule);
-/* Parses the rule's server selector. Selectors are large, so call this once per rule and pass, not
- * once per Server. An invalid selector is an error, because skipping the rule could leave its
- * Servers open. */
+/* Parses the FirewallRule's spec.servers into a label selector in the pass's arena. Selectors are
+ * large, so call this once per rule and pass, not once per Server. An invalid selector is an error,
+ * because skipping the rule could leave its Servers open. */
 int firewall_selector(struct tt_pass *pass, const struct tt_view *rule,
                       const struct tt_label_selector **ret_selector,
                       struct tt_err *err) TT_MUST_USE;
 bool firewall_selects(const struct tt_label_selector *selector, const struct tt_view *server);
-/* Lists the rules that select the Server, sorted by name, each as {rule, protocol, ports, from,
- * driftPolicy}. *ret_list is NULL if no rule selects it, which allows all traffic. */
+/* Lists the FirewallRules of the Server's namespace that select it and are not being deleted,
+ * sorted by name, each as {rule, protocol, ports, from, driftPolicy}. *ret_list is NULL if no rule
+ * selects it, which allows all traffic. */
 int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                            yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
 
@@ -35,8 +36,8 @@ struct firewall {
     yyjson_val *observed;
     bool is_known; /* the provider reports its firewall: observed is valid */
 };
-/* Reports whether a Server's desired firewall rules equal those of the last apply, even a failed
- * one. */
+/* Reports whether a Server's desired firewall rules have the same IDs as those of the last apply,
+ * even a failed one. Does not consider the observed rules. */
 bool firewall_is_applied(const struct firewall *fw);
 /* Copies the desired rules, to be recorded as applied. Omits drift policies, because the current
  * ones always apply. Returns NULL if fw->desired is NULL or the size limit is exceeded. */
@@ -53,7 +54,7 @@ struct firewall_diff {
 };
 /* Compares a Server's applied firewall rules with the observed ones, and stores the enforced rules
  * and the differences in *ret. Adds drift that belongs to no rule to `own`, the Server's drift
- * report. Returns false if the size limit is exceeded. */
+ * report. Requires fw->is_known. Returns false if the size limit is exceeded. */
 bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
                       struct firewall_diff *ret) TT_MUST_USE;
 

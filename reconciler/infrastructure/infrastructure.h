@@ -22,9 +22,11 @@ struct tt_controller *tt_stack_controller_new(void);
 struct tt_controller *tt_software_controller_new(void);
 /* Creates the controller that creates and replaces the Servers of ServerPools. */
 struct tt_controller *tt_pool_controller_new(void);
-/* Creates the controller that reconciles FirewallRule objects. */
+/* Creates the controller that reports in each FirewallRule's status whether the selected Servers
+ * enforce it. The Server controller applies the rules. */
 struct tt_controller *tt_firewall_controller_new(void);
-/* Creates the controller that reconciles LoadBalancers and their backends. */
+/* Creates the controller that registers LoadBalancerBackends with their LoadBalancer's HAProxy
+ * backend or AWS target group, and drains and removes deleted ones. */
 struct tt_controller *tt_balancer_controller_new(void);
 /* Creates the controller that manages the buckets of S3Bucket objects. */
 struct tt_controller *tt_bucket_controller_new(void);

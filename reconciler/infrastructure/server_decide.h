@@ -35,10 +35,9 @@ enum server_action {
 enum server_action server_decide(const struct server_state *state);
 
 /* Reports whether a provider operation that failed with `code` leaves the state of a previously
- * running machine unknown. An operation that got no response, lacked permission, lacked its
- * executable or was killed on timeout does not show that the machine is lost. `is_certain` means
- * that `code` is the provider's own response: an operation started by a previous leader ends with
- * TT_ETIMEOUT whatever the cause. */
+ * running machine unknown. Returns false only for TT_EINVALID, and for TT_ETIMEOUT with
+ * `is_certain`. That flag means that the provider itself reported the failure, and that no previous
+ * leader had started the operation. */
 bool server_is_in_doubt(int code, bool is_certain);
 
 #endif

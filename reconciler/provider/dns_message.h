@@ -37,6 +37,8 @@ struct dns_message {
 };
 void dns_message_free(struct dns_message *message);
 
+/* Builds a query for the set's name and type. The message borrows `set` and `key`; the caller frees
+ * it with dns_message_free. */
 int dns_query(const struct dns_record_set *set, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err) TT_MUST_USE;
 /* Builds an update that replaces the set, or removes it if `set` has no values. The server applies
@@ -62,13 +64,16 @@ struct dns_response {
     struct tt_str *rdata;
     size_t rdata_count; /* exceeds value_count if records differ only that way */
 };
+/* Parses `bytes`, the name server's response to `request`, and verifies its ID and TSIG signature.
+ * A rejected request yields TT_OK too; check ret_response->outcome. */
 int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
                  struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
-/* Stores the record set's values in ret->values, in canonical form and sorted, for comparison with
- * a name server's response. */
+/* Fills *ret, in the arena, with the set's values as a name server would return them: canonical,
+ * sorted and without duplicates. Returns TT_EINVALID if a value is invalid for the type. */
 int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_response *ret,
                struct tt_err *err) TT_MUST_USE;
-/* Writes the set's fully qualified name, with a trailing dot. */
+/* Writes the set's fully qualified name, with a trailing dot, to `out`. Returns TT_EINVALID if it
+ * does not fit. */
 int dns_full_name(const struct dns_record_set *set, char out[DNS_NAME_SIZE],
                   struct tt_err *err) TT_MUST_USE;
 /* Appends a TXT value in zone file syntax: quoted, escaped and split into strings of at most 255

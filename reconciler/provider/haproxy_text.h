@@ -10,7 +10,8 @@
 #include "lib/json/json.h"
 
 /* Appends the HAProxy runtime API query for the state of a backend's servers. Returns false if the
- * backend name is invalid. */
+ * backend name is empty or has a character other than letters, digits and ".:-_", or if the buffer
+ * overflows. */
 bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
 /* Converts HAProxy's response to haproxy_write_query into JSON, appended to `json`:
  *
@@ -37,7 +38,8 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
  * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
 bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend,
                             yyjson_val *commands) TT_MUST_USE;
-/* Returns the first error in HAProxy's response to runtime API commands, or an empty string. */
+/* Returns the first non-empty line of HAProxy's response to runtime API commands that is not a
+ * known success message, or an empty string if there is none. */
 struct tt_str haproxy_first_error(struct tt_str response);
 
 #endif

@@ -74,10 +74,13 @@ struct tt_process_runner *tt_process_runner_new(struct tt_loop *loop,
 void tt_process_runner_close(struct tt_process_runner *runner);
 
 struct tt_process_call;
+/* Starts the executable under a guard; request->done is called once, later. Fails without calling
+ * `done` if the request exceeds a limit (TT_EINVALID), calls_max processes are running (TT_EBUSY)
+ * or the work directory cannot be prepared. */
 int tt_process_start(struct tt_process_runner *runner, const struct tt_process_request *request,
                      struct tt_process_call **ret_call, struct tt_err *err) TT_MUST_USE;
-/* Terminates the process with SIGTERM, then SIGKILL after 5 s. The request's `done` callback is
- * still called. */
+/* Terminates the process group with SIGTERM, then SIGKILL after 5 s. The request's `done` callback
+ * is still called. */
 void tt_process_cancel(struct tt_process_call *call);
 
 #endif

@@ -15,7 +15,8 @@ extern const struct tt_domain tt_provider_domain; /* defined in domain.c */
  *
  * Request: do ("look", "write" or "remove"), server, zone, name, type, ttl, values, expected (the
  * prerequisite of a write or removal), secret {namespace, name}.
- * Result: the server's values and ttl, and matches. */
+ * Result of "look": the server's values and ttl, and `matches`, whether they equal the request's
+ * (record_set.h). */
 struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector that runs the executables in env->providers_dir. Each class has its own
  * concurrency limit: "program" provisions machines, and "installer" installs software, which may be
@@ -23,8 +24,8 @@ struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domai
  *
  * Request: program (file name), do (its only argument), input (any value, for stdin), files (a list
  * of {name, secret {namespace, name, entry}}, created in its directory).
- * Result: the JSON object on stdout. A process that ran without writing one yields TT_ETIMEOUT,
- * because it may have had side effects. */
+ * Result: the JSON object on stdout. A process that ran but failed or wrote no such object yields
+ * TT_ETIMEOUT, because it may have had side effects. */
 struct tt_effector *tt_program_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector that manages a backend's servers through HAProxy's runtime API. The classes
  * are "haproxy" and, with its own concurrency limit for long calls, "haproxy-watch".
@@ -48,13 +49,17 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
  * Result: StatusCode, Headers, ResponseBody. */
 struct tt_effector *tt_http_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector of class "aws" or "aws-watch" for AWS resources, which are found by their
- * object's UID. An endpoint in the Secret must be in env->egress_hosts. Request: do, region, secret
- * {namespace, name} with accessKeyId and secretAccessKey, input. `do` is one of: "apply server",
- * "look server", "delete server": an EC2 instance and its security group. The input is that of a
- * provider executable, plus `aws` and `machine` (the last ID). "apply bucket", "look bucket",
- * "delete bucket": the input has uid, spec and owned. The bucket is created only if owned is set.
- * "look records", "write records", "remove records": as for class "dns", with hostedZoneId instead
- * of server. "watch targets", "write targets": the targets of a load balancer's target group. */
+ * object's UID. An endpoint in the Secret must be in env->egress_hosts.
+ *
+ * Request: do, region, secret {namespace, name} with accessKeyId and secretAccessKey, input. `do`
+ * is one of the following, where "look" only reads:
+ * - "apply server", "look server", "delete server": an EC2 instance and its security group. The
+ *   input is that of a provider executable, plus `aws` and `machine` (the last instance ID).
+ * - "apply bucket", "look bucket", "delete bucket": an S3 bucket. The input has uid, spec and
+ *   owned. The bucket is created only if owned is set.
+ * - "look records", "write records", "remove records": as for class "dns", with hostedZoneId
+ *   instead of server.
+ * - "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 
 #endif

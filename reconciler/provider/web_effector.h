@@ -1,7 +1,7 @@
 /* The shared part of effectors that send HTTP requests: a client that exists while the dispatcher's
  * loop runs.
  *
- * Ownership: the effector owns its client and keeps `hosts`.
+ * Ownership: the effector owns its client and borrows `hosts`.
  * Thread: the dispatcher's loop, except for initialization.
  * Errors: none. */
 #ifndef RECONCILER_PROVIDER_WEB_EFFECTOR_H

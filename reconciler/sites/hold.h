@@ -1,7 +1,7 @@
 /* Holds a mass change at a site until a user confirms it.
  *
- * The count covers the works of one namespace at one site that would be deleted, stopped or have
- * their pods replaced. The user confirms a checksum of the site's whole desired state for the
+ * The count covers the workloads of one namespace at one site that would be deleted, stopped or
+ * have their pods replaced. The user confirms a checksum of the site's whole desired state for the
  * namespace, so a change that commits in several passes stays confirmed, and a different change
  * does not.
  *
@@ -18,17 +18,18 @@
 enum { HOLD_CODE_SIZE = 9 };
 struct hold {
     struct tt_str site;        /* the site's name; borrowed */
-    uint32_t total;            /* works that the site has */
+    uint32_t total;            /* the namespace's workloads at the site */
     uint32_t disrupted;        /* those to be deleted, stopped or replaced */
     uint32_t checksum;         /* of the desired state; computed only if needed */
     char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
- * would remove its last pods or a resource of a Stack. */
+ * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources. */
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
- * replaces more than 10 of the namespace's objects at the site, and more than a quarter of them. */
+ * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of
+ * them. */
 bool hold_is_mass(const struct hold *hold);
 /* Adds an item of a site's desired state to hold->checksum, with which a user confirms a mass
  * change. The order of the items matters. */

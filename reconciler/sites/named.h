@@ -24,8 +24,10 @@ struct named_visit {
  * returned. */
 int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit,
                    struct tt_err *err) TT_MUST_USE;
-/* Calls visit->each for each Secret and Function that a StateMachine's manifest names, possibly
- * more than once. Sets *ret_is_dynamic if some names are known only at run time. */
+/* Calls visit->each for each Secret and Function that a StateMachine's definition names, possibly
+ * more than once. A non-zero result stops the visit and is returned. Sets *ret_is_dynamic to
+ * whether it uses "ConnectionArn.$" or "FunctionName.$", whose values are known only at run
+ * time. */
 int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit,
                            bool *ret_is_dynamic) TT_MUST_USE;
 

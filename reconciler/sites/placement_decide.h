@@ -70,20 +70,25 @@ struct placement_bindings {
      * one. */
     size_t processed;
 };
+/* Computes which workloads and dependencies (such as ConfigMaps) each site gets, with each
+ * workload's manifest and replicas. Writes nothing to the store. If several Placements select a
+ * workload, the first by name takes precedence. */
 int placement_decide(const struct placement_input *input, struct placement_bindings *ret_bindings,
                      struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_selects to whether the Placement selects the Site, by labels and name. */
+/* Sets *ret_selects to whether the Site's labels match the Placement's spec.sites and, if
+ * spec.siteNames is not empty, that list has the Site's name. */
 int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
                            bool *ret_selects, struct tt_err *err) TT_MUST_USE;
-/* Reports whether the Placement applies to workloads of the kind that `placed` describes. */
+/* Reports whether the Placement's spec.kinds lists the kind that `placed` describes. An empty or
+ * absent list means Deployment only. */
 bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);
 /* Reports whether `local`, a list of the fields that a site controls (spec.local), includes
  * "spec.replicas". */
 bool placement_has_local_replicas(yyjson_val *local);
-/* Returns the manifest to propagate for a stored object. Keeps its name, namespace, labels,
- * annotations and content, but not its other metadata, status, history annotations, a Stack's
- * spec.suspend or a Service's cluster IPs (unless it is headless). Returns NULL if the arena is
- * full. */
+/* Returns the manifest to deliver to sites for a stored object, or NULL if the arena is full.
+ * Copies only apiVersion, kind, spec, data, binaryData, immutable, type and the name, namespace,
+ * labels and annotations. Omits the last-applied, Stack owner and deployment.kubernetes.io/
+ * annotations, a Stack's spec.suspend and a Service's cluster IPs (unless it is headless). */
 yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object);
 
 #endif

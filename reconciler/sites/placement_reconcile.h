@@ -15,7 +15,8 @@ struct placement_cache {
     struct settled *settled; /* owned by the controller */
 };
 /* Reconciles the Placements of the namespace `key` into Deliveries, the objects that carry each
- * workload to a site. `cache` is the state that the leader keeps between passes. */
+ * workload to a site. `cache` is the state that the leader keeps between passes. Also writes each
+ * Placement's status. TT_EBUSY means that the transaction is full; the next pass resumes there. */
 int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, struct tt_str key,
                         struct tt_err *err);
 

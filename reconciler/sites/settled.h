@@ -33,6 +33,7 @@ enum settled_state settled_state(const struct settled *settled, struct tt_str de
 /* Returns the position at which the namespace's last reconciliation stopped because its transaction
  * was full, or 0. */
 size_t settled_cursor(const struct settled *settled, struct tt_str ns);
+/* Saves the position that settled_cursor returns for the namespace; 0 clears it. */
 void settled_set_cursor(struct settled *settled, struct tt_str ns, size_t cursor);
 
 #endif

@@ -11,7 +11,8 @@
 
 extern const struct tt_domain tt_sites_domain; /* defined in domain.c */
 
-/* Creates the controller that monitors the heartbeats of Sites. */
+/* Creates the controller that sets each Site's Ready condition from its heartbeats and creates the
+ * namespace for its Deliveries. */
 struct tt_controller *tt_site_controller_new(void);
 /* Creates the controller that turns Placements into Deliveries of workloads to sites. */
 struct tt_controller *tt_placement_controller_new(void);

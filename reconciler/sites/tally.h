@@ -44,8 +44,9 @@ struct tally_sites {
 /* Allocates `count` empty tallies, each of which accumulates the status of one Placement. Returns
  * NULL if the arena is full. */
 struct tally *tally_begin(struct tt_arena *arena, size_t count);
-/* Adds the reported status of one object at one site to a Placement's totals. Returns the progress
- * of its delivery, which may be cached until the object or its Delivery changes. */
+/* Adds the reported status of one object at one site to a Placement's totals. Returns SETTLED_SENT
+ * if the Delivery is current but the site has not observed it, SETTLED_DONE if the site reports it
+ * applied and ready, and otherwise SETTLED_NOT. The first two may be cached (settled.h). */
 enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
                              const struct tally_report *report);
 /* Adds a dependency (such as a ConfigMap) at one site to a Placement's totals, using its cached

@@ -20,7 +20,7 @@ struct unreachable_clock {
     uint64_t since_ms; /* Unix time before which missed heartbeats are ignored */
 };
 /* Reports whether the site has been unreachable for longer than the failover delay, counted from
- * its last heartbeat or clock->since_ms, whichever is later. Returns false if
+ * its last heartbeat or clock->since_ms, whichever is later. Returns false if the site is Ready or
  * spec.failover.afterSeconds is absent or 0. *ret_again_ms is the time until the result may change,
  * or 0 if only an event can change it. */
 bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,

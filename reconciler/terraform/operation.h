@@ -54,7 +54,8 @@ struct tf_operation {
 /* Starts op->goal (refresh, apply, delete or data source read) through the Terraform provider.
  * op->done is called once with the outcome, unless this function fails. */
 int tf_operation_start(struct tf_operation *op, struct tt_err *err) TT_MUST_USE;
-/* Reports whether `err` means that the provider rejected the arguments. */
+/* Reports whether the operation's error `err` means that a resource's arguments were rejected: it
+ * is TT_EINVALID and occurred in the validate or plan step. Returns false for a data source. */
 bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err);
 /* Cancels the operation's current provider call. op->done is still called. */
 void tf_operation_cancel(struct tf_operation *op);

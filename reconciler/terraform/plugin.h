@@ -25,8 +25,11 @@ struct tf_plugin_config {
     void (*ended)(void *ctx, const struct tt_err *err); /* err is NULL after tf_plugin_stop */
     void *ctx;                                          /* must outlive the plugin */
 };
+/* Verifies the executable's checksum and starts it, asynchronously. Never returns NULL; failures go
+ * to config->ended, after which the plugin frees itself. */
 struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config);
-/* Terminates the provider process; the `ended` callback follows. Repeated calls are harmless. */
+/* Terminates the provider process, or prevents it from starting. The `ended` callback follows
+ * later; until then, repeated calls are harmless. */
 void tf_plugin_stop(struct tf_plugin *plugin);
 
 /* Returns the gRPC client connected to the provider process. Valid only after the `opened`
@@ -37,7 +40,8 @@ unsigned tf_plugin_protocol(const struct tf_plugin *plugin);
 
 /* Parses a Terraform plugin's handshake line, such as "1|6|unix|/path/of/socket|grpc|...", without
  * its newline. Stores the protocol version in *ret_protocol and the socket path, which borrows from
- * the line, in *ret_path. */
+ * the line, in *ret_path. Returns TT_EPROTO unless it offers protocol 5 or 6 by gRPC on a Unix
+ * socket. */
 int tf_handshake_read(struct tt_str line, unsigned *ret_protocol, struct tt_str *ret_path,
                       struct tt_err *err) TT_MUST_USE;
 

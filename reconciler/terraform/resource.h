@@ -28,7 +28,8 @@ struct resource_pass {
     bool is_waiting; /* waiting for a repair slot */
 };
 
-/* Reports whether the Provider allows the object's namespace. */
+/* Reports whether the Provider's spec.namespaces lists the object's namespace or "*". Returns false
+ * if the list is empty or the Provider does not exist. */
 bool resource_is_allowed(const struct resource_pass *res);
 /* Returns the name of the Provider that handles the object: spec.provider or, for an object that is
  * being deleted, the Provider of the last operation, if any. */
@@ -38,14 +39,18 @@ struct tt_str resource_provider_name(const struct resource_pass *res);
  * Also returns NULL if the arena is full. */
 yyjson_mut_val *resource_provider(const struct resource_pass *res);
 /* Returns the value of the object's `field` ("spec.import" or "spec.importSecret"), which
- * identifies an existing resource to import, or "" once that import is done. */
+ * identifies an existing resource to import, or "" if it is unset or equals status.imported (that
+ * import is done). */
 struct tt_str resource_import(const struct resource_pass *res, const char *field);
+/* Returns resource_import for spec.importSecret, or "" if spec.import is set, which has
+ * precedence. */
 struct tt_str resource_import_secret(const struct resource_pass *res);
-/* Returns the encrypted Terraform state from `run`, the record of the last provider operation, or
- * "" if the resource does not exist. */
+/* Returns the encrypted Terraform state from `run`, the record of the last provider operation: from
+ * its result or, if it has none, from its request. Returns "" if the resource does not exist. */
 struct tt_str resource_state(const struct tt_effect_row *run);
 /* Builds the JSON request for the Terraform effector from the object's desired state and
- * `provider`. The caller adds `do`, the operation. Returns NULL if the arena is full. */
+ * `provider`. The caller adds `do` (the operation) and the previous `state`. Returns NULL if the
+ * arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
 
 /* Builds, in *query, the request that asks a Terraform provider to plan the change to `subject`

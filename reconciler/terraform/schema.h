@@ -17,7 +17,8 @@ struct tf_description {
     bool plans_deletion;       /* the provider has the plan_destroy capability */
 };
 /* Creates a description of a Terraform provider from a copy of `response`, its serialized
- * GetProviderSchema response. */
+ * GetProviderSchema response. The caller frees it with tf_description_free. Returns TT_EINVALID if
+ * the response reports an error, or TT_EPROTO if it is malformed. */
 int tf_description_new(struct tt_str response, struct tf_description **ret_description,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns a new provider description that shares the schema bytes of `description`. The caller
@@ -29,8 +30,9 @@ struct tf_schema {
     const struct tf_type *type;
     int64_t version; /* schema version of stored states */
 };
-/* Decodes the schema of a resource, of a data source ("data.aws_ami") or, for "", of the provider's
- * configuration. */
+/* Decodes, into the arena, the schema of the resource type `name`, of a data source
+ * ("data.aws_ami") or, for "", of the provider's configuration. Returns TT_ENOTFOUND if the
+ * provider has no such type. */
 int tf_description_schema(const struct tf_description *description, struct tt_str name,
                           struct tt_arena *arena, struct tf_schema *ret_schema,
                           struct tt_err *err) TT_MUST_USE;

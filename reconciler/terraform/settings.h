@@ -11,19 +11,22 @@
 
 /* Builds the complete Terraform configuration value of `type` from the user's arguments `given`
  * (may be NULL) into *ret_value. Missing fields become null or empty blocks. Strings, numbers and
- * booleans are converted as in Terraform. */
+ * booleans are converted as in Terraform. Returns TT_EINVALID for an unknown, read-only or wrongly
+ * typed argument, but not for a missing required one. */
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
-/* Completes the user's arguments `given` from a resource's Terraform state: adds each non-computed
- * attribute that `given` lacks. Returns TT_EINVALID, naming the attribute, if a missing one is
- * sensitive, because a spec cannot store it. */
+/* Completes the user's arguments `given` from a resource's Terraform state: adds each non-computed,
+ * non-null attribute that `given` lacks. Returns TT_EINVALID, naming the attribute, if a missing
+ * one is sensitive, because a spec cannot store it. */
 int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
                        yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
-/* Returns the proposed new state: the configuration, with unset computed attributes taken from
- * `prior` (null for a new resource). Returns NULL if the arena is full. */
+/* Returns Terraform's proposed new state, the input of a plan: `settings` (from tf_settings), with
+ * unset computed attributes taken from the state `prior`, which is NULL for a new resource. Returns
+ * NULL if the arena is full. */
 yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *prior,
                            yyjson_mut_val *settings);
-/* Returns a copy of the value without sensitive attributes, or NULL if the arena is full. */
+/* Returns a copy of `value` for display: it omits sensitive and null attributes at every level of
+ * the schema, and unwraps dynamic values from {type, value}. Returns NULL if the arena is full. */
 yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value);
 
 #endif

@@ -51,8 +51,8 @@ int tf_type_new(struct tt_arena *arena, const Tutti__Tfplugin__Block *block,
 /* Parses a plain type from its JSON form, such as "string" or ["list", "string"]. */
 int tf_type_parse(struct tt_arena *arena, yyjson_val *json, const struct tf_type **ret_type,
                   struct tt_err *err) TT_MUST_USE;
-/* Returns the block or nested attribute object that `type` is or contains as its element. Returns
- * NULL for a plain type. */
+/* Returns `type` if it is a block or nested attribute (has_schema), or its element type if it is a
+ * list, set or map of those. Otherwise returns NULL. */
 const struct tf_type *tf_type_nested(const struct tf_type *type);
 /* Returns the field of an object type with this name, or NULL. */
 const struct tf_field *tf_type_field(const struct tf_type *type, struct tt_str name);

@@ -18,12 +18,13 @@ enum { TF_VALUE_SIZE_MAX = 4 << 20 };
  * arena is full. */
 yyjson_mut_val *tf_unknown(yyjson_mut_doc *doc);
 bool tf_is_unknown(yyjson_mut_val *value);
-/* Replaces every string that a plan could not interpolate yet (model/stack/interpolate.h) with an
- * unknown value, recursively. */
+/* Replaces, in place and recursively, every string in `value` that contains TT_UNKNOWN with the
+ * tf_unknown marker. A Stack's plan inserts that text for a reference that it cannot resolve yet
+ * (model/stack/interpolate.h). */
 void tf_mark_unknown(yyjson_mut_val *value);
 
 /* Returns a new array with the elements of the Terraform set `set`, sorted by their JSON text, or
- * NULL if the arena is full. */
+ * NULL if the arena is full. The elements are moved, not copied, so do not use `set` afterwards. */
 yyjson_mut_val *tf_set_sorted(yyjson_mut_doc *doc, yyjson_mut_val *set);
 
 /* Decodes `bytes`, a Terraform MessagePack value of `type`, into a JSON value in `doc`. */

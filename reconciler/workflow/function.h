@@ -17,6 +17,8 @@ struct function_task {
     bool is_service;                    /* lambda:invoke, which wraps the payload */
     bool by_token;                      /* .waitForTaskToken: the result arrives later */
 };
+/* Identifies the Lambda function that a Task invokes, from spec.resource or, for lambda:invoke,
+ * from spec.input.FunctionName. The result's name is "" if it is not a valid function task. */
 struct function_task function_task_of(const struct tt_view *task);
 
 /* Builds the HTTP effector's input for invoking a Lambda function task. `endpoint` is the Function

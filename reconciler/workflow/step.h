@@ -40,7 +40,7 @@ int step_advance(struct execution_step *step, const struct tt_asl_signal *signal
 
 /* Reports whether an Execution needs no reconciliation before status.wakeTime: it is not being
  * deleted and its status is for the current generation. *ret_wake_ms is that Unix time, or 0 if
- * there is none. */
+ * there is none or the result is false. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution: always for a root execution,
  * otherwise only while its root has fewer than 10,000 executions at depth 2 or more, including
@@ -74,25 +74,34 @@ yyjson_mut_val *executor_record(const struct execution_step *step, const struct 
 /* Returns `val` as JSON text, allocated in the pass's arena. Returns "null" if `val` is NULL, the
  * text exceeds TT_OBJECT_SIZE_MAX or the arena is full. */
 struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
-/* Reports whether a workflow task is an object task: one that acts on an API object directly,
- * without a separate object that represents the task. */
+/* Reports whether `task`, an entry of step->tasks, is an object task (object:create, object:apply
+ * or object:delete). Such a task changes an API object directly; no Task object represents it. */
 bool executor_is_builtin(yyjson_mut_val *task);
+/* Builds the entry of step->tasks for a new object task, or returns NULL if the arena is full. */
 yyjson_mut_val *object_task_record(const struct execution_step *step,
                                    const struct tt_asl_task *task);
+/* Returns the reference of the API object that an object task changes. */
 struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task);
+/* Adds an object task's create, update or delete to the pass and sets step->is_unfinished. A
+ * rejected write is recorded in `task` for object_task_poll, not returned; TT_EBUSY is returned. */
 int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
                         struct tt_err *err) TT_MUST_USE;
+/* Fills `signal` with the outcome of an executed object task; `view` is the object that it changed.
+ * Returns false and requeues the execution while a .sync task waits for readiness or deletion. */
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal);
 /* Returns false if `resource` is the ARN of an activity that does not exist, and true otherwise.
  * Implements tt_asl_run.has_resource; `step` is a struct execution_step. */
 bool executor_has_activity(void *step, struct tt_str resource);
-/* Returns the kind of the API object that represents a workflow task. */
+/* Returns the kind of the API object that represents a workflow task: "Task", "Approval" or
+ * "Execution". Returns "Object" for an object task. */
 const char *executor_kind(yyjson_mut_val *task);
-/* Returns the reference of the API object that represents a workflow task. */
+/* Returns the reference of the Task, Approval or child Execution that represents a workflow task
+ * or, for an object task, of the object that it changes. */
 struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task);
-/* Fills `signal` with the task's next unprocessed event, or returns false if there is none. `view`
- * is the API object that represents the task; view->item is NULL if it does not exist. */
+/* Fills `signal` with the task's next unprocessed event, or returns false if there is none. Marks
+ * start, submit and heartbeat events as processed in `task`. `view` is the API object that
+ * represents the task; view->item is NULL if it does not exist. */
 bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
                    const struct tt_view *view, struct tt_asl_signal *signal);
 /* Cancels a workflow task: deletes `view`, the API object that represents it, or stops a running
@@ -113,8 +122,8 @@ int history_trim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Writes this pass's events as a new record of the execution's history, or drops them if the
  * transaction is full. Call it after all other writes. */
 int history_write(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
-/* Deletes a batch of the records of the execution's event history. Sets *ret_is_done if none
- * remain. */
+/* Deletes up to 64 of the oldest records of the execution's event history. Sets *ret_is_done if
+ * none remain. */
 int history_remove(struct execution_step *step, bool *ret_is_done, struct tt_err *err) TT_MUST_USE;
 
 #endif

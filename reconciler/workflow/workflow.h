@@ -18,14 +18,17 @@ struct tt_executions_kept {
     size_t count;  /* all executions */
     uint64_t size; /* bytes of finished Execution objects */
 };
+/* Creates the controller that deletes finished Executions after spec.ttlSecondsAfterFinished, or
+ * earlier if `max` is exceeded. It never deletes an Execution that has no TTL. */
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
-/* Returns the limits on retained workflow executions: a quarter of the host's memory, and at most a
- * million executions. */
+/* Returns the default limits on retained workflow executions: as many small executions as fit in a
+ * quarter of the host's physical memory, at most a million, and 1,280 bytes of objects for each. */
 struct tt_executions_kept tt_executions_kept_max(void);
-/* Creates the controller that removes unused state machine snapshots. */
+/* Creates the controller that deletes the stored copy of an old StateMachine revision once no
+ * execution uses it. */
 struct tt_controller *tt_state_machine_controller_new(void);
 /* Creates the controller that logs execution events to executions.log in `dir`, if the StateMachine
- * enables logging. */
+ * enables logging. Copies `dir`. */
 struct tt_controller *tt_event_log_controller_new(const char *dir);
 /* Creates the controller that runs HTTP and function tasks. Its engine needs the effectors "http"
  * and "function". */

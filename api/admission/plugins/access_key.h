@@ -18,6 +18,8 @@ struct tt_access_key {
     struct tt_str secret;          /* signing key */
     struct tt_account_token token; /* namespace and ServiceAccount that it authenticates */
 };
+/* Reads the access key `id` into *ret_key and checks that its ServiceAccount still exists with the
+ * same uid. Returns TT_EUNAUTHORIZED if `id` is not of the form NAMESPACE.NAME. */
 int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
                        struct tt_access_key *ret_key, struct tt_err *err) TT_MUST_USE;
 

@@ -10,11 +10,13 @@
 
 enum { ADMISSION_ALIASES_MAX = 100 }; /* per StateMachine */
 
-/* Returns the stored object that holds the spec of version `version` of the StateMachine `machine`
- * (0: the StateMachine itself), or NULL if it does not exist. */
+/* Returns the stored StateMachineVersion number `version` of the StateMachine `machine`, or the
+ * StateMachine itself if `version` is 0. Returns NULL if it does not exist or is left over from an
+ * earlier StateMachine with the same name. */
 const struct tt_item *admission_machine(const struct tt_admission *admission, struct tt_str ns,
                                         struct tt_str machine, int64_t version);
-/* Returns the stored alias `alias` of the StateMachine `machine`, or NULL if it does not exist. */
+/* Returns the stored alias `alias` of the StateMachine `machine`, or NULL if it does not exist or
+ * is left over from an earlier StateMachine with the same name. */
 const struct tt_item *admission_alias(const struct tt_admission *admission, struct tt_str ns,
                                       struct tt_str machine, struct tt_str alias);
 /* Makes the write of an Execution conditional on the StateMachine, version and alias that it refers
@@ -28,7 +30,8 @@ int admission_rely_on_machine(struct tt_admission *admission, const struct tt_ob
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
                            struct tt_err *err) TT_MUST_USE;
-/* Calls `each` for every version or alias (prefix->resource) of the StateMachine prefix->name. */
+/* Calls `each` for every version or alias (prefix->resource) of the StateMachine prefix->name.
+ * Stops at the first result other than TT_OK and returns it. */
 int admission_each_of_machine(const struct tt_admission *admission,
                               const struct tt_object_ref *prefix,
                               int (*each)(void *ctx, const struct tt_item *item,
@@ -42,8 +45,8 @@ int admission_check_count(const struct tt_admission *admission, const struct tt_
 /* Makes the StateMachine the only owner of `object`, replacing any existing owner references, so
  * that they are deleted together. Returns false if the arena is full. */
 bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);
-/* Preserves the owner reference of `old` in `object` when a user replaces a StateMachine version or
- * alias with its original manifest, which does not contain it. */
+/* Copies the ownerReferences of `old` to `object` if `object` has none, as when a user replaces a
+ * StateMachine version or alias with its original manifest. */
 int admission_keep_owner(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_key to the single store key that is written whenever the routing of any StateMachine

@@ -18,8 +18,8 @@ struct api_list_token {
     uint64_t remaining; /* objects from `key` on; 0 if unknown */
     struct tt_str key;  /* full key of the next object */
 };
-/* Encodes `token` as the opaque continue token of a paginated list. `prefix` is the key prefix of
- * the list's range, which the text omits. */
+/* Encodes `token` as the opaque continue token of a paginated list. token->key must start with
+ * `prefix`, the key prefix of the list's range, which the text omits. */
 int api_list_token_encode(struct tt_arena *arena, const struct api_list_token *token,
                           struct tt_str prefix, struct tt_str *ret_text,
                           struct tt_err *err) TT_MUST_USE;

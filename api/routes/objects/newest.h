@@ -14,9 +14,9 @@
 enum { API_NEWEST_MAX = 10000 /* objects */ };
 
 struct api_newest;
-/* Creates an iterator that returns the newest objects of `scan`, at most API_NEWEST_MAX + 1, newest
- * first by creation. The scan must be unstarted and have `count` items. Omits objects created after
- * revision `until`, unless it is 0. */
+/* Reads all of `scan` and creates an iterator over its most recently created objects, at most
+ * API_NEWEST_MAX + 1, newest first. The scan must be unstarted, have `count` items and outlive the
+ * iterator. Omits objects created after revision `until`, unless it is 0. */
 struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t until);
 /* Returns the next stored object, in reverse order of creation, or NULL after the last. */
 const struct tt_item *api_newest_next(struct api_newest *newest);

@@ -59,7 +59,8 @@ struct api_write {
     enum tt_patch_type patch_type;           /* set only for a patch */
     struct tt_err rejection;                 /* saved while probing for an earlier result */
 };
-/* Allocates the write operation (rq->op) and reads its options from the query. */
+/* Allocates a write operation, stores it in rq->op and *ret_op, and parses the fieldValidation
+ * parameter (else TT_EBADREQUEST). The caller must set op->admit and then call api_write_start. */
 int api_write_new(struct api_request *rq, struct api_write **ret_op,
                   struct tt_err *err) TT_MUST_USE;
 /* Allocates the write operation like api_write_new, converts the request body to JSON in op->body,
@@ -68,6 +69,8 @@ int api_write_new_json(struct api_request *rq,
                        int (*admit)(struct api_request *rq, struct api_write *op,
                                     struct tt_err *err),
                        struct api_write **ret_op, struct tt_err *err) TT_MUST_USE;
+/* Runs the write: calls op->admit, possibly several times, proposes the result and responds to the
+ * client. A dry run proposes nothing. The handler returns the result of this function. */
 int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err) TT_MUST_USE;
 
 /* ---- helpers for admit functions ---- */
@@ -75,19 +78,20 @@ int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err 
 /* Decodes op->body as an object of the route's kind. Adds warnings to rq->warnings. */
 int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_object *ret_object,
                      struct tt_err *err) TT_MUST_USE;
-/* Parses a stored item of the route's kind, including its resourceVersion. */
+/* Decrypts and parses a stored item of the route's kind into *ret_object, including its
+ * resourceVersion. Unlike api_write_load, it does not make the write conditional on the item. */
 int api_write_stored(struct api_request *rq, const struct tt_item *item,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Copies `text` into the request's arena. Returns "" if the arena is full. */
 struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
 /* Loads the stored object that the request names into *ret_old, without its resourceVersion. Sets
- * op->old_revision and makes the write conditional on the object staying unchanged. Returns
- * TT_ENOTFOUND if it does not exist. */
+ * op->key and op->old_revision, and makes the write conditional on the object staying unchanged.
+ * Returns TT_ENOTFOUND if it does not exist. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
                    struct tt_err *err) TT_MUST_USE;
-/* Converts `object` for storage (tt_admit_convert), unless op->admission.version is NULL, and
- * encodes it into op->text as the JSON to be stored. Sets op->splice. Does not change
- * op->old_revision. */
+/* Encodes `object` as the JSON to be stored, into op->text and op->splice. Unless
+ * op->admission.version is NULL, includes a custom resource's other API versions
+ * (tt_admit_convert), and returns TT_EPENDING if the conversion webhook must be called first. */
 int api_write_encode(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 /* Determines the patch type from the request's content type. Returns TT_EMEDIATYPE for server-side
@@ -103,12 +107,15 @@ int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_ve
  * too long. */
 int api_write_manager(const struct api_request *rq, const struct api_write *op,
                       struct tt_manager *ret_manager, struct tt_err *err) TT_MUST_USE;
-/* Runs admission for a decoded new object and sets up `op` to store it. `managed` is its
- * managedFields, in the same document, or NULL. Returns TT_EEXISTS if the name is taken. */
+/* Runs admission for a decoded new object and sets up `op` to store it, conditional on the name
+ * being unused, with status 201. `managed` is its managedFields, in the same document, or NULL.
+ * Returns TT_EEXISTS if the name is taken, or TT_EPENDING if webhooks must be called first. */
 int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          yyjson_mut_val *managed, struct tt_err *err) TT_MUST_USE;
-/* Checks that the saved plan named by ?plannedAt= is not stale: fails if an object that the plan
- * read has changed, and makes the write conditional on those objects staying unchanged. */
+/* Recomputes the plan for op->body and returns TT_ECONFLICT if an object that it reads has changed
+ * since the revision in ?plannedAt=, or if that revision is too old to check. Makes the write
+ * conditional on those objects staying unchanged, up to TT_ADMISSION_COMPARES_MAX. Returns
+ * TT_EBADREQUEST unless the request is a POST or PUT of a whole object. */
 int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
                          struct tt_err *err) TT_MUST_USE;
 /* Generates a uid for an additional object of the same write. */
@@ -118,8 +125,8 @@ void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
  * or "" for a create. Returns TT_EPENDING if webhooks must be called first. */
 int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str body,
                      struct tt_str old, struct tt_err *err) TT_MUST_USE;
-/* Adds a warning if the object was placed here by a hub, which will revert the change or
- * deletion. */
+/* Adds a warning to the response if the object has the TT_PLACED_BY annotation: a hub placed it in
+ * this cluster and will revert the change or deletion. */
 void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
 /* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
  * and returns its error code. */

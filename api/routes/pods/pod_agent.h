@@ -13,7 +13,9 @@
 /* Looks up the pod that the request names, and the endpoint of its agent. */
 int api_pod_agent(struct api_request *rq, struct tt_version *version, yyjson_val **ret_pod,
                   struct tt_agent_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
-/* Returns the container named in the query, or the pod's only container. */
+/* Sets *ret_name to the regular, init or ephemeral container that the query names, or, if it names
+ * none, to the pod's only regular container. Returns TT_EBADREQUEST if the name is unknown or the
+ * pod has several to choose from. */
 int api_pod_container(struct api_request *rq, yyjson_val *pod, struct tt_str *ret_name,
                       struct tt_err *err) TT_MUST_USE;
 

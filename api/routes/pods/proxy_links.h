@@ -22,14 +22,16 @@ struct proxy_links {
     uint8_t name_size;                /* bytes used in name */
     char name[PROXY_LINKS_NAME_SIZE]; /* current tag or attribute; truncated, lower case */
 };
-/* Initializes a rewriter that prefixes the root-relative links of a proxied HTML page with `path`.
- * A path that could terminate a link or tag disables rewriting. */
+/* Initializes a rewriter that prefixes the root-relative links of a proxied HTML page with `path`,
+ * which it borrows. Rewriting is disabled if `path` has a character other than letters, digits and
+ * "-._~%:/@+,=", because that could terminate a link or tag. */
 void proxy_links_init(struct proxy_links *links, struct tt_str path);
 /* Appends the next bytes of a proxied HTML page to `out`, adding the proxy prefix to root-relative
- * links. */
+ * links. Chunks may be split anywhere; a link's leading slash is held back until the next byte
+ * arrives. */
 void proxy_links_write(struct proxy_links *links, struct tt_str bytes, struct tt_buf *out);
-/* Reports whether a URL outside an HTML page, such as a redirect target, needs the proxy path
- * prefix. */
+/* Reports whether a URL, such as a redirect target, needs the proxy prefix: it starts with "/" but
+ * not "//", and rewriting is enabled. */
 bool proxy_links_needs_prefix(const struct proxy_links *links, struct tt_str address);
 
 #endif

@@ -39,7 +39,8 @@ struct site_stream_start {
     bool is_session;      /* the connection is upgraded */
 };
 /* Starts the streaming response to the client's request `rq`, with the content type or upgrade
- * headers that the site sent in `start`. `rq` is NULL if the client has already disconnected. */
+ * headers that the site sent in `start`. Call it exactly once, with a NULL `rq` if the client has
+ * already disconnected. Invalid headers fail `rq` and close the stream. */
 void site_stream_attach(struct site_stream *stream, struct api_request *rq,
                         const struct site_stream_start *start);
 /* Describes a chunk from the site. */
@@ -56,8 +57,9 @@ int site_stream_push(struct site_stream *stream, struct api_request *rq,
  * TT_ECONFLICT if another such request is pending. */
 int site_stream_pull(struct site_stream *stream, struct api_request *rq,
                      struct tt_err *err) TT_MUST_USE;
-/* Aborts the response to the client because the connection to the site was lost. The config's
- * `left` callback is no longer called. */
+/* Aborts the response to the client, asynchronously, because the connection to the site was lost.
+ * The config's `left` callback is no longer called, and the stream frees itself, so the caller must
+ * not use it again. */
 void site_stream_abort(struct site_stream *stream);
 
 #endif

@@ -14,13 +14,17 @@
 #define TERRAFORM_STATE    "terraformstates"
 #define TERRAFORM_REVISION "terraformstaterevisions"
 
-/* Handles a request that replaces a whole Terraform state with the body. If the state is locked,
- * the client must hold the lock. */
+/* Handles a request that stores the body as the newest revision of a Terraform state, creating the
+ * state if necessary and dropping its oldest revisions. Unchanged content is not stored again.
+ * Responds with 423 if the state is locked with an ID other than that in ?ID=. */
 int terraform_handle_write(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Handles a request to lock a Terraform state. */
+/* Handles a request to lock a Terraform state with the ID in the body, creating the state if
+ * necessary. Repeating the held lock's ID succeeds; another ID gets a 423 that describes the lock.
+ * Fails with TT_ENOSPACE if space for a full state cannot be reserved (terraform_quota.h). */
 int terraform_handle_lock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Handles a request to unlock a Terraform state. The body must name the held lock; an empty body
- * (terraform force-unlock) removes any lock. */
+/* Handles a request to unlock a Terraform state. The body must name the held lock, or the response
+ * is a 423; an empty body (terraform force-unlock) removes any lock. Succeeds if the state exists
+ * and is not locked. */
 int terraform_handle_unlock(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 
 /* Builds, in the arena, the store key of the TerraformStateRevision `name` in the request's

@@ -26,13 +26,13 @@ struct terraform_usage {
  * snapshot admission->version. */
 int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
                          struct tt_err *err) TT_MUST_USE;
-/* Checks the cluster-wide size limit of Terraform states. Returns TT_ENOSPACE if a state may not
- * grow by `growth` bytes. `is_new` means that the state was never written, for which a lower limit
- * applies. */
+/* Returns TT_ENOSPACE if the stored and reserved bytes plus `growth` exceed
+ * TERRAFORM_TOTAL_SIZE_MAX, or TERRAFORM_SOFT_SIZE_MAX for a state that was never written
+ * (`is_new`). A `growth` of 0 always passes. */
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
                           struct tt_err *err) TT_MUST_USE;
-/* Returns the number of revisions that each Terraform state may keep, given the total space that
- * states use. */
+/* Returns the number of revisions that each Terraform state may keep: TERRAFORM_REVISIONS_MAX, or 1
+ * once all states together have reached TERRAFORM_SOFT_SIZE_MAX. */
 size_t terraform_usage_revisions(const struct terraform_usage *usage);
 
 #endif

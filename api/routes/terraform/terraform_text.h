@@ -28,7 +28,7 @@ int terraform_head_read(struct tt_arena *arena, struct tt_str state,
                         struct terraform_head *ret_head, struct tt_err *err) TT_MUST_USE;
 
 /* Compresses a Terraform state with zstd and encodes it as base64 for storage. terraform_unpack
- * reverses it. */
+ * reverses it. Returns TT_ETOOLARGE if the result exceeds TERRAFORM_PACKED_SIZE_MAX. */
 int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *ret_packed,
                    struct tt_err *err) TT_MUST_USE;
 int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str *ret_state,

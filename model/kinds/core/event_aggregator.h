@@ -68,6 +68,9 @@ struct tt_event_aggregator;
 struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed);
 void tt_event_aggregator_free(struct tt_event_aggregator *aggregator);
 TT_DEFINE_AUTO(tt_event_aggregator)
+/* Counts one occurrence at the Unix time now_ms in the matching Event, or in a new one, and queues
+ * that Event unless it is already queued, the object's rate limit is reached or the queue is full.
+ * Copies the strings. */
 void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
                                 const struct tt_event_occurrence *occurrence, uint64_t now_ms);
 /* Reports whether any Event is queued for writing. */
@@ -81,6 +84,9 @@ enum tt_event_outcome {
     TT_EVENT_NOT_FOUND, /* the stored Event was deleted; recreate it */
     TT_EVENT_DROPPED,
 };
+/* Reports the outcome of writing a taken Event, which the caller must not use afterwards. Queues it
+ * again if it recurred while taken, or after RETRY or NOT_FOUND until the fifth consecutive
+ * failure. */
 void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator,
                                   const struct tt_event *event, enum tt_event_outcome outcome);
 struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator *aggregator);
@@ -88,7 +94,8 @@ struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator
 /* Appends the aggregated event to `buf` as the JSON of a complete Kubernetes Event. */
 void tt_event_write(const struct tt_event_aggregator *aggregator, const struct tt_event *event,
                     struct tt_buf *buf);
-/* Appends to `buf` the JSON merge patch that updates the already stored Event to `event`. */
+/* Appends to `buf` the JSON merge patch that updates count and lastTimestamp of the stored Event.
+ * Use it instead of tt_event_write if event->exists is set. */
 void tt_event_write_patch(const struct tt_event *event, struct tt_buf *buf);
 
 #endif

@@ -11,13 +11,15 @@
 #include "lib/json/json.h"
 #include "model/schema/schema.h"
 
-/* Converts deprecated and shorthand fields of an object, such as a Secret's stringData, to their
- * stored form in place. root may be NULL, partial or unvalidated; malformed fields are left for the
- * server to reject. Returns false if the arena is full. */
+/* Converts, in place, a Secret's stringData to data, and serviceAccount to serviceAccountName in a
+ * Pod or a pod template. Leaves custom resources unchanged. root may be NULL, partial or
+ * unvalidated; malformed fields are left for the server to reject. Returns false if the arena is
+ * full. */
 bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root);
 
-/* Merges a Secret's stringData, base64-encoded, into its data and removes stringData. Secret
- * defaulting also uses this. Returns false if the arena is full. */
+/* Merges a Secret's stringData, base64-encoded, into its data and removes stringData. For a key in
+ * both, stringData wins. Does nothing if either field is malformed. Returns false if the arena is
+ * full. */
 bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
 /* Moves a Pod's deprecated serviceAccount field to serviceAccountName, or drops it if
  * serviceAccountName is already present. Returns false if the arena is full. */

@@ -17,7 +17,8 @@
  * issued, so pods get no token volume to wait for. */
 #define TT_TOKEN_KEYS_ROW "t/token-keys/serviceaccounts"
 
-/* Returns the name of the pod's ServiceAccount, or "default". The string is borrowed. */
+/* Returns the name of the pod's ServiceAccount: spec.serviceAccountName, else the deprecated
+ * spec.serviceAccount, else "default". The string is borrowed. */
 struct tt_str tt_pod_account_name(yyjson_mut_val *pod);
 
 struct tt_pod_account {
@@ -26,6 +27,10 @@ struct tt_pod_account {
     struct tt_str ns;       /* for error messages */
     uint64_t volume_random; /* random suffix of the volume name */
 };
+/* Sets the pod's ServiceAccount name, and copies the account's image pull secrets if the pod has
+ * none. Mounts the token volume in its containers and init containers if account->has_tokens is set
+ * and automounting is not disabled. Returns TT_EFORBIDDEN if the account does not exist, unless it
+ * is "default". */
 int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                          const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;
 

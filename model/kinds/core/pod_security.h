@@ -21,7 +21,8 @@ const char *tt_pod_security_name(enum tt_pod_security level);
  * is allowed. metadata is checked for legacy AppArmor annotations and may be NULL. */
 void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
                            yyjson_mut_val *spec, struct tt_buf *out);
-/* Reports whether a sysctl affects only the pod that sets it. */
+/* Reports whether `name` is in the fixed list of sysctls that the baseline Pod Security level
+ * allows, such as net.ipv4.tcp_syncookies. The name must match exactly. */
 bool tt_sysctl_is_safe(struct tt_str name);
 
 #endif

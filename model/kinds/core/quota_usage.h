@@ -15,14 +15,17 @@ struct tt_quota_object {
     struct tt_str group, resource; /* "" for the core group; plural */
     yyjson_val *root;              /* the whole object; NULL: only its kind is known */
 };
-/* Reports whether a quota name is an object count ("secrets", "count/deployments.apps"), and sets
- * *ret_kind to the counted resource. */
+/* Reports whether `name`, a key of a ResourceQuota's spec.hard, is an object count:
+ * "count/RESOURCE[.GROUP]", or one of configmaps, persistentvolumeclaims, replicationcontrollers,
+ * resourcequotas, secrets and services (not "pods"). If so, *ret_kind has the group and
+ * resource. */
 bool tt_quota_is_count(struct tt_str name, struct tt_object_ref *ret_kind);
 /* Reports whether the object matches all scopes of the ResourceQuota `quota`. A quota without
  * scopes matches every object; one with scopes matches only pods. */
 bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object);
-/* Returns the plural name of the i-th core resource whose quota usage depends on the object's
- * content, such as "pods", or NULL after the last one. All other resources are only counted. */
+/* Returns the i-th of the resources whose quota usage depends on the object's content: "pods",
+ * "services", "persistentvolumeclaims", then NULL. `i` must not go beyond that NULL. All other
+ * resources are only counted. */
 const char *tt_quota_metered_resource(size_t i);
 /* Stores in *ret_amount how much the object uses of `name`, a key of a ResourceQuota's spec.hard
  * such as "requests.cpu". The amount is zero if the name does not apply to the object. A Succeeded

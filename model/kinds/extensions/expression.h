@@ -21,6 +21,9 @@ enum tt_expression_variable {
     TT_EXPRESSION_VARIABLES,                           /* the policy's variables, by name */
     TT_EXPRESSION_ALL,                                 /* scope: everything else in a policy */
 };
+/* Compiles the CEL expression `text` into the arena, with the variables that precede `scope` in the
+ * enum. Returns TT_EINVALID if it does not compile or cannot have the type `expected`;
+ * TT_CEL_FAILED accepts any type. */
 int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
                           enum tt_expression_variable scope, enum tt_cel_type expected,
                           struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;

@@ -21,15 +21,18 @@ enum { TT_HISTORY_SIZE_MAX = 4 << 20 /* bytes per execution; the oldest events a
 /* Returns the Step Functions name of a workflow object: its spec.title, or metadata.name if it has
  * no title. */
 struct tt_str tt_workflow_title(yyjson_val *object);
-/* Returns the status of an Execution as DescribeExecution reports it, such as "SUCCEEDED". */
+/* Returns the Step Functions status for an Execution's status.phase as a static string:
+ * "SUCCEEDED", "FAILED", "TIMED_OUT", "ABORTED", or "RUNNING" for any other or no phase. */
 const char *tt_workflow_status(yyjson_val *execution);
-/* Converts a Step Functions name (`title`) to a valid object name: the title itself if it is valid
- * and salt is "", otherwise a name that ends in a hash of both. Returns "" if the arena is full. */
+/* Converts a Step Functions name (`title`) to a valid object name: the title itself, borrowed, if
+ * it is a DNS label and salt is "". Otherwise returns, in the arena, a sanitized prefix of the
+ * title followed by a hash of salt and title, or "" if the arena is full. */
 struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str title,
                                       struct tt_str salt);
 enum { TT_FUNCTION_NAME_SIZE = 64 + 1 }; /* including the NUL */
-/* Converts a Lambda function name to the name of the Function object that implements it. Returns
- * false if the name is invalid. */
+/* Converts a Lambda function name to the name of the Function object that implements it, by
+ * lowercasing it and replacing '_' with '-'. Returns false unless the name consists of 1 to 64
+ * letters, digits, '-' and '_'. */
 bool tt_workflow_function(struct tt_str name, char ret_object[TT_FUNCTION_NAME_SIZE]);
 /* Returns the ARN of the state machine or activity named `title`, in the arena. `kind` is
  * "stateMachine" or "activity". */
@@ -37,8 +40,9 @@ struct tt_str tt_workflow_arn(struct tt_arena *arena, const char *kind, struct t
 /* Returns the ARN of the execution named `title` of the state machine named `machine`, in the
  * arena. A title with a ":<uuid>" suffix gives an "express" ARN instead of an "execution" ARN. */
 struct tt_str tt_execution_arn(struct tt_arena *arena, struct tt_str machine, struct tt_str title);
-/* Returns the Step Functions execution name in an Execution's title, without any UUID suffix.
- * Express executions may share a name; all but the first have a suffix, as in "daily:<uuid>". */
+/* Returns the Step Functions execution name in an Execution's title: the part before the first ':',
+ * or all of it. Express executions may share a name; all but the first have a suffix, as in
+ * "daily:<uuid>". */
 struct tt_str tt_workflow_execution_name(struct tt_str title);
 
 /* A state machine with an optional qualifier, as it follows "stateMachine:" in an ARN: "Orders",
@@ -48,13 +52,18 @@ struct tt_workflow_target {
     int64_t version;     /* 0: no version */
     struct tt_str alias; /* "": no alias */
 };
+/* Splits NAME[:QUALIFIER] into parts that borrow from `text`. A qualifier that is a positive
+ * integer is a version; any other is an alias, which is not validated. */
 struct tt_workflow_target tt_workflow_target(struct tt_str text);
-/* Reports whether text is a valid name for a Step Functions state machine alias. */
+/* Reports whether text is a valid name for a Step Functions state machine alias: 1 to 80 letters,
+ * digits, '-', '_' and '.', and not only digits. */
 bool tt_workflow_is_alias(struct tt_str text);
-/* Returns the object name of a version of the StateMachine object named `machine`. */
+/* Returns "<machine>.<version>", the object name of a version of the StateMachine object named
+ * `machine`, in the arena. */
 struct tt_str tt_workflow_version_name(struct tt_arena *arena, struct tt_str machine,
                                        int64_t version);
-/* Returns the object name of an alias of the StateMachine object named `machine`. */
+/* Returns "<machine>.<alias>", the object name of an alias of the StateMachine object named
+ * `machine`, in the arena. The alias is first converted with tt_workflow_object_name. */
 struct tt_str tt_workflow_alias_name(struct tt_arena *arena, struct tt_str machine,
                                      struct tt_str alias);
 /* Returns the ARN of a version of the state machine named `title`, or "" for version 0. */
@@ -67,10 +76,12 @@ struct tt_str tt_workflow_alias_arn(struct tt_arena *arena, struct tt_str title,
 struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str ns,
                                          struct tt_str machine, int64_t version);
 /* Reports whether the version or alias `stored` belongs to the StateMachine `machine`, and not to
- * an earlier one with the same name. Both arguments are stored JSON. */
+ * an earlier one with the same name. Both arguments are stored JSON; the test is a text search for
+ * the machine's uid, as an owner reference contains it. */
 bool tt_workflow_is_owned_by(struct tt_str stored, struct tt_str machine);
-/* Returns the revision at which the StateMachine's current spec was written. revision is the
- * StateMachine's current revision. */
+/* Returns the store revision at which the StateMachine's current spec was written:
+ * status.specRevision if status.specGeneration is the current generation, otherwise `revision`,
+ * which is the revision of the stored StateMachine. */
 uint64_t tt_workflow_spec_revision(yyjson_val *machine, uint64_t revision);
 
 #endif

@@ -13,15 +13,20 @@ extern const struct tt_rule kinds_validate_batch[];
 extern const struct cell_rendering kinds_cells_workloads[];
 extern const struct tt_storage_alias kinds_autoscaler_v1;
 
-/* Reports whether all pods of a Deployment are up to date and available. Writes the reason to
+/* Reports whether a Deployment's latest generation has been observed, at least spec.replicas pods
+ * are up to date, all of those are available, and no old pods remain. Writes the reason to
  * `missing` if not, and "" otherwise. */
 bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE]);
 /* Reports whether a ReplicaSet's latest generation has been observed and at least spec.replicas
  * pods are ready, and if not writes why to `missing`. */
 bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
-/* Reports whether a StatefulSet is rolled out and ready, and if not writes why to `missing`. */
+/* Reports whether a StatefulSet's latest generation has been observed, at least spec.replicas pods
+ * are ready, and those from the partition upwards are up to date (not required with OnDelete).
+ * Writes the reason to `missing` if not, and "" otherwise. */
 bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
-/* Reports whether a DaemonSet is rolled out and available, and if not writes why to `missing`. */
+/* Reports whether a DaemonSet's latest generation has been observed and
+ * status.desiredNumberScheduled pods are available and, except with OnDelete, up to date. Writes
+ * the reason to `missing` if not, and "" otherwise. */
 bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
 /* Reports whether a Job has completed or is suspended, and has not failed. Writes the reason to
  * `missing` if not, and "" otherwise. */

@@ -9,9 +9,10 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Writes the slices that mirror the Service's Endpoints and deletes obsolete ones. Deletes all of
- * them if the Service has a selector, or if the Endpoints object is missing, being deleted,
- * labelled skip-mirror, controlled by a Service or default/kubernetes. */
+/* Writes the EndpointSlices that mirror the first eight subsets of the Service's Endpoints, and
+ * deletes obsolete mirror slices. Deletes all mirror slices if the Service has a selector or is
+ * default/kubernetes, or if the Endpoints object is missing, being deleted, labelled skip-mirror or
+ * controlled by a Service. */
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -30,6 +30,8 @@ struct policy_pod {
     uint32_t address;           /* the pod's own IP, not its node's */
     bool is_own;                /* in the policy's namespace */
 };
+/* Initializes `policy` from the NetworkPolicy in `view`, which must outlive it. Resolves ipBlock
+ * peers at once; network_policy_add_pod adds the peers that selectors match. */
 int network_policy_read(struct network_policy *policy, const struct tt_view *view,
                         struct address_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
@@ -46,8 +48,8 @@ struct policy_writer {
     size_t left;         /* approximate remaining bytes */
     bool is_truncated;   /* an entry was dropped */
 };
-/* Reserves `size` bytes of output. If that exceeds the limit, sets writer->is_truncated and returns
- * false. */
+/* Subtracts `size` bytes from writer->left and returns true. If fewer are left, only sets
+ * writer->is_truncated and returns false. */
 bool policy_writer_reserve(struct policy_writer *writer, size_t size);
 /* Returns the policy as an entry of a NetworkIsolation, or NULL if the arena is full. Omits rules
  * that currently match nothing. Omits output beyond the writer's limit and then sets

@@ -28,16 +28,18 @@ struct node_lease {
     uint64_t revision;    /* 0: no lease */
     uint64_t duration_ms; /* not 0 */
 };
-/* Records the node's lease and returns its liveness. *ret_left_ms is the time until the lease
- * expires, or 0 for NODE_UNREACHABLE. */
+/* Records the node's lease and returns its liveness. A higher lease revision counts as a heartbeat;
+ * the lease expires duration_ms after this leader first saw that revision. now_ms is monotonic.
+ * *ret_left_ms is the time until the lease expires, or 0 for NODE_UNREACHABLE. */
 enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
                                      const struct node_lease *lease, uint64_t now_ms,
                                      uint64_t *ret_left_ms);
 
 /* Records that the node has been unreachable or not ready since the wall time since_ms. */
 void nodes_set_unhealthy(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
-/* Records that the node is healthy. Until this or nodes_set_unhealthy is called, the node counts as
- * neither healthy nor unhealthy. */
+/* Records that the node is healthy. If it was unhealthy, first calls nodes_are_partitioned with the
+ * monotonic time now_ms, to record how long a partition lasted. Until this or nodes_set_unhealthy
+ * is called, the node counts as neither healthy nor unhealthy. */
 void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 struct nodes_count {
     size_t unhealthy; /* within ten minutes of this node, including it */

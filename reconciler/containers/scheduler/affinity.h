@@ -19,7 +19,8 @@ struct affinity {
 struct affinity affinity_of(const struct tt_view *pod);
 /* Reports whether a Node satisfies the nodeSelector and the required affinity. */
 bool affinity_allows(const struct affinity *affinity, yyjson_val *node);
-/* Returns the weighted fraction (0 to 1) of the preferred terms that the node matches. */
+/* Returns the weighted fraction (0 to 1) of the preferred node affinity terms that the node
+ * matches, or 0 if there are none. */
 double affinity_score(const struct affinity *affinity, yyjson_val *node);
 /* Reports whether the pod tolerates all of a node's taints, ignoring PreferNoSchedule. */
 bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints);

@@ -73,20 +73,21 @@ struct sched_cache {
 
 struct sched_cache *sched_cache_new(void);
 void sched_cache_free(struct sched_cache *cache); /* accepts NULL */
-/* Applies a change of a Node to the scheduler cache. Returns whether pods are ready to be
- * scheduled. */
+/* Applies a change of the Node `name` to the scheduler cache, and retries the unschedulable pods if
+ * the change affects scheduling. Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name);
-/* Applies a change of a Pod to the scheduler cache. Returns whether pods are ready to be
- * scheduled. */
+/* Applies a change of a Pod to the scheduler cache: queues a pending pod, charges a bound one to
+ * its node, or drops a finished or deleted one. Returns whether any pod is queued for
+ * scheduling. */
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
                             const struct tt_change *change);
-/* Applies a change of a Namespace to the scheduler cache. Returns whether pods are ready to be
- * scheduled. */
+/* Applies a change of the labels of the Namespace `name`, which inter-pod affinity terms may
+ * select, to the scheduler cache. Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
                                   const struct tt_change *change, struct tt_str name);
-/* Retries the unschedulable pods after a claim or StorageClass changed. Returns whether pods are
- * ready to be scheduled. */
+/* Queues the unschedulable pods again after a PersistentVolumeClaim or StorageClass changed.
+ * Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_claim(struct sched_cache *cache);
 
 /* Returns the index of a run (one of the concurrent scheduling batches) that has no pods awaiting a
@@ -95,12 +96,12 @@ size_t sched_cache_idle_run(const struct sched_cache *cache);
 /* Starts a new pass of `run`, one of the concurrent scheduling batches. Its previous commit has
  * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
-/* Dequeues and returns the next pod to schedule, or NULL. The caller then passes it to
- * sched_cache_assume, sched_cache_park or sched_cache_retry. */
+/* Dequeues and returns the highest-priority pod to schedule, or NULL. The cache still owns it; the
+ * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Starts counting, per node, the pods that match this pod's inter-pod affinity and spread
  * selectors. Returns false if the limit on counted selectors is reached, which makes the pod
- * unschedulable. */
+ * unschedulable. After a successful call, further calls for the pod only return true. */
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
                              const struct tt_view *view);
 /* Records that the scheduling batch `run` has an uncommitted write for the pod: a binding to
@@ -114,7 +115,8 @@ void sched_cache_nominate(struct pod_info *pod, struct node_info *node);
 /* Marks a pod as a preemption victim whose deletion is not committed yet, so that no concurrent
  * scheduling batch selects it again. */
 void sched_cache_preempt(struct pod_info *victim);
-/* Moves an unschedulable pod to a waiting list. */
+/* Puts an unschedulable pod from sched_cache_pop on a waiting list. It is queued again after a
+ * change that may let it fit, such as a node update or the deletion of another pod. */
 void sched_cache_park(struct sched_cache *cache, struct pod_info *pod);
 /* Puts a pod at the front of the queue after a failure that earlier pods of the pass may have
  * caused. */

@@ -15,6 +15,8 @@ struct claims {
     struct tt_str node;  /* the only eligible node; "": any */
     const char *problem; /* why the pod is unschedulable; NULL: no problem */
 };
+/* Reads the pod's PersistentVolumeClaims into *ret_claims, with the node to which they confine it.
+ * A claim that makes the pod unschedulable yields TT_OK with ret_claims->problem set. */
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
 /* Records `node` as the selected node of a pod's unprovisioned PersistentVolumeClaims, and makes

@@ -34,12 +34,15 @@ struct pod_terms {
     size_t count;
     struct tt_arena *arena; /* owned; holds the texts; NULL: no terms */
 };
+/* Reads the pod's inter-pod affinity, anti-affinity and topology spread terms into *ret_terms,
+ * which borrows from the pod. The caller frees it with pod_terms_fini. */
 void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms);
 void pod_terms_fini(struct pod_terms *terms);
 
 /* Acquires the per-node counters of matching pods for the pod's inter-pod affinity and spread
  * terms, at most POD_TERMS_MAX + 1. Returns false and acquires none if too few counters are left
- * for its required terms. */
+ * for its required terms. Preferred terms are skipped when few counters are left. Call it before
+ * the pod is placed on a node (counted_pod_move). */
 bool pod_terms_hold(struct counted_pod *counted, const struct selector_counts *counts,
                     const struct tt_view *pod);
 

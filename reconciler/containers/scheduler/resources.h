@@ -23,10 +23,11 @@ struct resources {
 };
 /* Computes a pod's requests: the sum over its containers and sidecars or, if larger, the peak of an
  * init container plus the sidecars started before it, plus the pod's overhead. Includes its host
- * ports and a pod count of 1. Negative amounts count as 0. */
+ * ports and a pod count of 1. Negative amounts count as 0. The caller frees *ret_res with
+ * resources_fini. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-/* Reads a Node's status.allocatable into *ret_res. A missing or zero pod limit becomes
- * PODS_PER_NODE_DEFAULT. */
+/* Reads a Node's status.allocatable into *ret_res, which the caller frees with resources_fini. A
+ * missing or zero pod limit becomes 110. */
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 /* Frees the maps of `res`, leaving it empty and reusable. */
 void resources_fini(struct resources *res);

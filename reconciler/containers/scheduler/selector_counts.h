@@ -59,7 +59,7 @@ struct cohort {
 };
 /* A pod's entry in the counts. A zeroed entry has not been added. */
 struct counted_pod {
-    struct tt_list link;       /* in cohort->residents */
+    struct tt_list link;       /* in cohort->pods */
     struct cohort *cohort;     /* borrowed; NULL: not added */
     struct counter_list holds; /* owned array; the counts of its own terms */
     uint32_t slot;             /* of its node, or NO_SLOT */
@@ -74,10 +74,15 @@ void selector_counts_free(struct selector_counts *counts);
 bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name,
                                       yyjson_val *root);
 
+/* Registers a pod's namespace and labels in `counted`, a zeroed entry. The pod is counted on no
+ * node until counted_pod_move. */
 void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts,
                      const struct tt_view *pod);
-/* Removes a pod from the per-selector pod counts. Accepts an entry that was never added. */
+/* Removes a pod from the per-selector pod counts and releases those that it acquired with
+ * counted_pod_hold. Accepts an entry that was never added. */
 void counted_pod_remove(struct counted_pod *counted);
+/* Counts the pod on the node with this slot (node_info.slot) from now on, or on none for
+ * NO_SLOT. */
 void counted_pod_move(struct counted_pod *counted, uint32_t slot);
 void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
 /* Acquires a selector count (per-node counters of matching pods) until the pod is removed. `text`
@@ -87,7 +92,8 @@ void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
  *
  * It counts the pods that match all scopes: the namespace is listed in "in" or matches "by", and
  * the labels match "of". For a non-empty key, see selector_count.topology_key. Equal texts share
- * one count. Returns false if the limit is reached. */
+ * one count. Returns false if the limit is reached. The pod must have been added
+ * (counted_pod_add) and must not be on a node yet. */
 bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
 /* Returns how many more selector counts (per-node counters of matching pods) the pod may create
  * within the global limit and its namespace's limit. */

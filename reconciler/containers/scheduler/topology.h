@@ -22,17 +22,19 @@ enum topology_result {
     TOPOLOGY_UNLABELLED,    /* the node lacks a spread constraint's topology key */
 };
 
-/* Reports whether any inter-pod affinity, anti-affinity or topology spread term applies to the pod.
- * The check is cheap and usually false. */
+/* Reports whether the pod has inter-pod affinity, anti-affinity or topology spread terms, or
+ * matches another pod's required anti-affinity. Call sched_cache_count_terms for the pod first. The
+ * check is cheap and usually false. */
 bool topology_applies(const struct counted_pod *counted);
 struct topology;
 /* Builds the state for evaluating the pod's inter-pod affinity and spread terms against nodes. Pods
- * with the same namespace, labels and terms can share it. */
+ * with the same namespace, labels and terms can share it. Call topology_count before using it, and
+ * free it with topology_free. */
 struct topology *topology_new(const struct sched_cache *cache, const struct tt_view *pod,
                               const struct counted_pod *counted);
 void topology_free(struct topology *topology); /* accepts NULL */
-/* Recounts the matching pods in each topology domain (such as a zone). Call it before evaluating
- * nodes for the next pod. */
+/* Recounts the matching pods in each topology domain (such as a zone). Call it once per pod, before
+ * topology_filter and topology_score. */
 void topology_count(struct topology *topology);
 /* Checks the pod's required inter-pod affinity and spread terms against the node with this index in
  * cache->nodes. Returns TOPOLOGY_FITS or the kind of term that is violated. */

@@ -14,6 +14,7 @@ struct indexes {
     size_t size;     /* indexes are below this */
     size_t count;    /* members */
 };
+/* Initializes an empty set for the indexes 0 to size - 1. Returns false if the arena is full. */
 bool indexes_init(struct indexes *set, struct tt_arena *arena, size_t size);
 bool indexes_has(const struct indexes *set, size_t index);
 /* Adds a Job completion index to the set. Ignores an index that is out of range. */

@@ -19,10 +19,11 @@ struct retention {
 };
 void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);
 /* Updates the owner references of all of a StatefulSet's PersistentVolumeClaims to match its
- * persistentVolumeClaimRetentionPolicy. */
+ * persistentVolumeClaimRetentionPolicy. Returns TT_EBUSY if the pass is full; delete no pod until
+ * it succeeds. */
 int retention_reconcile(struct retention *retention, struct tt_err *err) TT_MUST_USE;
-/* Makes the StatefulSet the owner of a new PersistentVolumeClaim if its retention policy requires
- * that. Returns false if the arena is full. */
+/* Sets the StatefulSet as the only owner of a new PersistentVolumeClaim if its retention policy has
+ * whenDeleted: Delete; otherwise does nothing. Returns false if the arena is full. */
 bool retention_init_claim(const struct retention *retention, yyjson_mut_doc *claim) TT_MUST_USE;
 
 #endif

@@ -31,8 +31,9 @@ struct rollout_limits {
  * sets[i].next. sets[0] is the new ReplicaSet; the old ones follow, oldest first. */
 void rollout_next(const struct rollout_limits *limits, struct rollout_set *sets, size_t count);
 /* Resolves maxSurge (rounded up) and maxUnavailable (rounded down, at most limits->desired) against
- * limits->desired. If both are 0, unavailable_max becomes 1 so that the rollout can progress.
- * Returns false unless each is a non-negative integer or a percentage from 0% to 1000%. */
+ * limits->desired, into limits->surge_max and limits->unavailable_max. If both are 0,
+ * unavailable_max becomes 1 so that the rollout can progress. Returns false unless each is a
+ * non-negative integer or a percentage from 0% to 1000%. */
 bool rollout_resolve(const char *surge, const char *unavailable, struct rollout_limits *limits);
 
 #endif

@@ -58,11 +58,12 @@ struct tt_effect_row {
 int tt_effect_get(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_effect_row *ret_row, struct tt_err *err) TT_MUST_USE;
 /* Requests an effect (an external operation) for the object `about`; it runs after the pass
- * commits. The object must not have an unfinished effect of the same name. */
+ * commits. Replaces a finished effect of the same name; tt_effect_get must first show that none is
+ * open. Returns TT_ETOOLARGE if the request exceeds TT_EFFECT_REQUEST_SIZE_MAX. */
 int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;
-/* Returns the backoff after a failure: first_ms, doubled for each earlier failure, up to 32 times
- * first_ms. */
+/* Returns the delay before a failed effect is retried: first_ms, doubled row->failures times, up to
+ * 32 times first_ms. */
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms);
 /* Deletes the stored record of the object's effect (external operation) `name`, if it exists. An
  * unfinished effect is cancelled, but work that it has started may still complete. */
@@ -76,7 +77,7 @@ int tt_effect_remove_all(struct tt_pass *pass, struct tt_str uid, struct tt_err 
 bool tt_effect_key_uid(struct tt_str key, struct tt_str *ret_uid);
 
 /* Parses the stored record of an effect (an external operation) into *ret_row, allocating in the
- * arena. Returns false if it is unreadable. */
+ * arena. Returns false if `item` is NULL or unreadable. */
 bool tt_effect_read(struct tt_arena *arena, const struct tt_item *item,
                     struct tt_effect_row *ret_row);
 /* Appends the record of an effect to `buf` as the JSON that tt_effect_read parses. `result` is the

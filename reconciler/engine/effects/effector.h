@@ -69,18 +69,20 @@ struct tt_effect_end {
     struct tt_str result;  /* JSON text for the controller; may be empty */
     struct tt_str message; /* human-readable; must not contain secrets */
 };
+/* Completes `call` with the outcome `end`. Call it exactly once per call, from any thread; the call
+ * and its arena must not be used afterwards. */
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
 /* Reads the key `entry` of the Secret ns/name and stores its decoded value, allocated in the call's
  * arena, in *ret_value. Returns TT_ENOTFOUND, naming the missing Secret or key. */
 int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_str name,
                      struct tt_str entry, struct tt_str *ret_value, struct tt_err *err) TT_MUST_USE;
-/* Encrypts sensitive effector state and encodes it as base64. The effector returns it in a result,
- * and the controller passes it in the object's next request. Returns TT_EUNAVAILABLE if the servers
- * have no encryption key. */
+/* Encrypts sensitive effector state and stores it in *ret_text as base64, in the call's arena. The
+ * effector returns it in a result, and the controller passes it in the object's next request.
+ * Returns TT_EUNAVAILABLE if the servers have no encryption key. */
 int tt_effect_seal(struct tt_effect_call *call, struct tt_str plain, struct tt_str *ret_text,
                    struct tt_err *err) TT_MUST_USE;
-/* Decrypts the output of tt_effect_seal. Returns TT_ECORRUPT if it was not encrypted for this
- * object. */
+/* Decrypts the output of tt_effect_seal into *ret_plain, in the call's arena. Returns TT_ECORRUPT
+ * if it was not encrypted for the same object and effect name. */
 int tt_effect_unseal(struct tt_effect_call *call, struct tt_str text, struct tt_str *ret_plain,
                      struct tt_err *err) TT_MUST_USE;
 

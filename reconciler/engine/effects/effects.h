@@ -6,7 +6,7 @@
  * A new leader claims every intent that an earlier leader left open and marks it as possibly
  * executed. Losing leadership cancels running calls; the next leader resumes them.
  *
- * Ownership: keeps everything in the config except the effectors, which it frees.
+ * Ownership: owns the effectors; borrows everything else in the config until it is freed.
  * Thread: new and free on the owner's thread; the other functions on any thread.
  * Errors: recorded in the effect rows. */
 #ifndef RECONCILER_ENGINE_EFFECTS_EFFECTS_H
@@ -21,29 +21,32 @@ enum { TT_EFFECTORS_MAX = 32 };
 struct tt_effects;
 struct tt_effects_config {
     const char *name;                /* thread name, at most 15 bytes */
-    struct tt_store *store;          /* kept, like all pointers here */
+    struct tt_store *store;          /* borrowed, like the other pointers */
     struct tt_proposer *proposer;    /* commits claims and results */
     struct tt_cluster *cluster;      /* confirms that this server still leads */
     const struct tt_clock *clock;    /* for deadlines */
     const struct tt_pass_seal *seal; /* decrypts Secrets for effectors; may be NULL */
     const struct tt_sealer *sealer;  /* encrypts effector state; NULL: no key */
     struct tt_str actor;             /* SPIFFE identity that commits */
-    struct tt_effector *effectors[TT_EFFECTORS_MAX]; /* taken, even on failure */
+    struct tt_effector *effectors[TT_EFFECTORS_MAX]; /* owned, even if creation fails */
     size_t effector_count;
 };
+/* Creates the dispatcher and starts its thread. It executes no effects until tt_effects_set_term
+ * reports leadership. */
 int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **ret_effects,
                    struct tt_err *err) TT_MUST_USE;
 void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
-/* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0. */
+/* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0.
+ * Running calls are cancelled; a leader then scans the store for unfinished effects. */
 void tt_effects_set_term(struct tt_effects *effects, uint64_t term);
 /* Notifies the dispatcher that the stored record of an effect (an external operation) at `key` has
  * changed. An unfinished effect is queued for execution; if the record was deleted, its call is
- * cancelled. */
+ * cancelled. Copies `key`. Has no effect unless this server leads. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
 /* Returns the interface through which the API previews changes to external resources for `tuttictl
- * plan`. It works on followers too and writes nothing to the store. */
+ * plan`. The dispatcher owns it. It works on followers too and writes nothing to the store. */
 struct tt_previewer *tt_effects_previewer(struct tt_effects *effects);
-/* Returns the number of effector calls in progress, for metrics. */
+/* Returns the number of effector calls in progress, excluding previews, for metrics. */
 size_t tt_effects_running(const struct tt_effects *effects);
 
 #endif

@@ -28,6 +28,8 @@ struct lane_entry {
     bool is_running;          /* taken and not ended */
 };
 
+/* Initializes a fair queue for up to entries_max entries, of which running_max may run at once, and
+ * share_max per namespace. The last two must not be 0. */
 void lane_init(struct lane *lane, size_t entries_max, uint32_t running_max, uint32_t share_max);
 /* Frees the memory of a lane (a fair queue), which must be empty. */
 void lane_fini(struct lane *lane);
@@ -36,7 +38,8 @@ void lane_fini(struct lane *lane);
 bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns);
 /* Removes the entry from its fair queue, whether it is idle, waiting or running. */
 void lane_leave(struct lane_entry *entry);
-/* Queues a registered entry behind the other waiting entries of its namespace. */
+/* Queues a registered entry behind the other waiting entries of its namespace. The entry must be
+ * neither waiting nor running. */
 void lane_enqueue(struct lane_entry *entry);
 /* Dequeues the next waiting entry, serving namespaces round-robin, and marks it as running. Returns
  * NULL if none is waiting or the concurrency limits are reached. */

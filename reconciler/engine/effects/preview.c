@@ -119,7 +119,7 @@ static void start_call(struct preview_runner *runner, struct job *job)
         return;
     }
     task->call.request = yyjson_doc_get_root(request);
-    tt_loop_mark(runner->loop, "forecast");
+    tt_loop_mark(runner->loop, "preview");
     effector->start(effector, &task->call);
 }
 

@@ -53,9 +53,11 @@ struct pool {
 };
 enum { POOL_NO_LOCATION = -1 };
 
-/* Loads the pool's Servers and their dependent objects into pool->members, and determines the
- * lifecycle step of each. */
+/* Loads the pool's Servers, each with its Software and LoadBalancerBackend, into pool->members, and
+ * determines the health and lifecycle step of each. Call pool_load_checks first. Returns
+ * TT_ETOOLARGE for more than POOL_MEMBERS_MAX Servers. */
 int pool_load_members(struct pool *pool, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the object exists and its controller owner reference has the pool's uid. */
 bool pool_owns(const struct pool *pool, const struct tt_view *view);
 /* Reports whether the object exists and its status.observedGeneration differs from its
  * generation. */
@@ -76,40 +78,48 @@ void pool_requeue(const struct pool *pool, uint64_t after_ms);
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
  * spec.additionalLocations. Returns NULL past the last one. */
 yyjson_val *pool_location(const struct pool *pool, size_t index);
-/* Returns the pool's Server template that has the fewest Servers among those that can create
- * machines, or NULL if creation has failed for all. A failed Server counts twice, and one that is
- * being removed does not count. */
+/* Returns the Server template (see pool_location) with the fewest members, for the next Server. A
+ * failed member counts twice, and one that is being removed does not count. Skips templates with a
+ * member whose machine cannot be created (is_stuck); returns NULL if all have one. */
 yyjson_val *pool_best_location(const struct pool *pool);
 
 /* Sets pool->checked to the per-server results of the last health check, or to NULL unless that
  * check has completed successfully. */
 int pool_load_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
-/* Determines a pool member's health and stores it in `member`. `known` is the member's entry in the
- * pool's last status. */
+/* Determines a pool member's health from its last port check and, for an agent check, its Node's
+ * Ready condition, and stores it in `member`. `known` is the member's entry in the pool's last
+ * status, or NULL. An agent check also requeues the pool for the next check period. */
 int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
                      struct tt_err *err) TT_MUST_USE;
-/* Keeps a health check running for the pool's members that should respond. Cancels the check if no
- * such member remains or the pool is being deleted. If the request has changed, cancels the check
- * and requeues the pool to start a new one. */
+/* Keeps a health check running for the pool's members that have an address and a port check and are
+ * in a step from POOL_JOINING to POOL_FAILED. Cancels the check if no such member remains or the
+ * pool is being deleted. If the request has changed, cancels the check and requeues the pool to
+ * start a new one. */
 int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
-/* Adds the creation of a new Server for the pool to the pass. */
+/* Adds the creation of a Server to the pass, with a generated name and the template that
+ * pool_best_location returns. Does not add it to pool->members. */
 int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
-/* Creates or updates the objects that a pool member needs for its next lifecycle step. */
+/* Copies pool_mutable_fields from the templates to a member's Server and Software. Also creates its
+ * Software in step POOL_INSTALLING, and creates or updates its LoadBalancerBackend from
+ * POOL_JOINING to POOL_FAILED if the pool has a load balancer and the member an IP address. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
-/* Publishes the addresses of the pool's serving members in its DNSRecordSet, except that of the
- * member at index `excluded` (POOL_NO_MEMBER excludes none). Keeps the old addresses if none would
- * remain. Deletes the DNSRecordSet if the pool no longer needs it or the records have moved. Leaves
- * a DNSRecordSet that the pool does not own unchanged. */
+/* Publishes the IPv4 addresses of the pool's Serving and Failing members in its DNSRecordSet,
+ * except that of the member at index `excluded` (POOL_NO_MEMBER excludes none). Keeps the old
+ * addresses if none would remain. Deletes the DNSRecordSet if pool_needs_records is false or its
+ * name server, zone or record name has changed. Leaves a DNSRecordSet that the pool does not own
+ * unchanged. */
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the pool has spec.records and at least one replica, and is not being deleted. */
 bool pool_needs_records(const struct pool *pool);
-/* Reports whether DNS resolves to all serving members and no longer to the one at index `leaving`.
- * Also returns true if the pool owns no DNSRecordSet or that member has never served. */
+/* Reports whether the pool's DNSRecordSet is Ready and lists all other serving members, but no
+ * longer the one at index `leaving`. Also returns true if the pool owns no DNSRecordSet or that
+ * member has never served. */
 bool pool_is_unpublished(const struct pool *pool, int64_t leaving);
 /* Reports whether clients may still have the member's address cached and, if so, requeues the pool
- * for the end of the TTL. Returns false for a failed member. The TTL counts from the first call,
- * which sets member->unpublished_ms, so call this only once the address has been removed from
- * DNS. */
+ * for the end of the TTL. Returns false for a member that has failed, never served or has no IPv4
+ * address, and if pool_needs_records is false. The TTL counts from the first call, which sets
+ * member->unpublished_ms, so call this only once the address has been removed from DNS. */
 bool pool_may_be_cached(const struct pool *pool, struct member *member);
 
 #endif

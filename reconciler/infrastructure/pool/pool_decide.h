@@ -57,6 +57,8 @@ struct pool_decision {
     bool needs_new;  /* create another member */
     int64_t leaving; /* index of the member to remove, or POOL_NO_MEMBER */
 };
+/* Decides whether to create one more member and which member, if any, to remove now. Both may apply
+ * at once. Failed members are removed first, then outdated or stuck ones, then surplus ones. */
 struct pool_decision pool_decide(const struct pool_desired *desired,
                                  const struct pool_member *members, size_t count);
 

@@ -59,7 +59,7 @@ struct stack_pass {
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
-/* Formats a message that is valid until the end of the pass. */
+/* Formats a message in the pass's arena. Returns "" if the arena is full. */
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
 /* Checks that the pass's transaction can hold another object and its internal records. Otherwise
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
@@ -71,19 +71,23 @@ int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bo
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
 /* Creates or updates the objects of the Stack's resources in dependency order, repairs drift, and
- * records each resource's progress in stack->states. */
+ * records each resource's progress in stack->states. The caller allocates that array. A rejected
+ * resource becomes STACK_FAILED and is not an error; TT_EBUSY means that the pass is full. */
 int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the objects that the Stack manages but that are no longer in its active spec, in reverse
  * dependency order. Releases retained objects instead of deleting them. Sets *ret_left to the
  * number whose removal is still pending, which excludes objects that are kept deliberately, such as
  * protected ones. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
-/* Selects the spec to apply (the Stack's own or, during a rollback, the last ready one) and sets
- * `generation`, `last_ready` and `failure` in `stack`. */
+/* Sets stack->spec to the Stack's own spec or, if its current generation has failed, to that of the
+ * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
+ * `stack`. */
 int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Saves a StackRevision once all of the Stack's resources are ready, updates stack->last_ready and
- * deletes the oldest revisions beyond the history limit. Starts a rollback instead if a resource
- * has failed, spec.failurePolicy is Rollback and an earlier generation was ready. */
+/* Saves a StackRevision once all of the Stack's resources are ready or drifted, updates
+ * stack->last_ready and deletes all but the newest five revisions. Otherwise starts a rollback, by
+ * setting stack->failure, if a resource has failed or missed the progress deadline,
+ * spec.failurePolicy is Rollback and an earlier generation was ready. Call it after stack_apply.
+ * Does nothing during a rollback or if this generation is already saved. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */
@@ -93,10 +97,12 @@ yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name
 /* Returns the wall-clock time at which the resource entered its step or began to wait for its
  * current dependency, or 0 if that was in this pass. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
-/* Returns the wall-clock time at which work on this generation began. */
+/* Returns the Unix time in milliseconds at which the Stack's current generation was first
+ * reconciled: status.observedSince, or the pass's time for a new generation. */
 uint64_t stack_start_time(const struct stack_pass *stack);
-/* Writes the Stack's status. `idle` is the reason why nothing is reconciled (an invalid or
- * suspended spec), or "". */
+/* Adds the update of the Stack's status to the pass: its Ready condition, progress, outputs and
+ * resource states. A non-empty `idle` explains why nothing is reconciled (an invalid or suspended
+ * spec); Ready then becomes False with that message, and the other three stay unchanged. */
 int stack_write_status(struct stack_pass *stack, struct tt_str idle,
                        struct tt_err *err) TT_MUST_USE;
 

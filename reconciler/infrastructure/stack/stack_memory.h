@@ -18,7 +18,8 @@
 struct tt_map *stack_caches_new(void);
 /* Sets stack->is_cached, which marks the resources that were ready in the last pass and are
  * unchanged since. They can be skipped unless this pass writes one of their dependencies. Call it
- * after reading the Stack's graph. */
+ * after reading the Stack's graph. Leaves is_cached NULL if this Stack's generation was rolled back
+ * or `caches` is full. */
 void stack_load_cache(struct tt_map *caches, struct stack_pass *stack);
 
 #endif

@@ -21,8 +21,9 @@ struct stack_parsed {
     yyjson_val *root;           /* the parsed Stack */
     struct tt_graph graph;
 };
-/* Loads the Stack `ref` into stack->view, and also its dependency graph if `parsed` has cached
- * it. */
+/* Loads the Stack `ref` into stack->view, whose item is NULL if it does not exist. If `parsed`
+ * holds this exact version of it, reuses the parsed Stack and also sets stack->graph; otherwise the
+ * caller builds the graph. */
 int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
                      const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
 /* Caches the parsed Stack in `parsed` if a full transaction cut the pass short, except during

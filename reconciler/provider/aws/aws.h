@@ -1,4 +1,5 @@
-/* Runs a chain of AWS requests as one effect. The aws_*.c files are built on this API.
+/* Runs a chain of AWS requests as one effect. A struct aws_work ("the work") is the state of one
+ * such chain. The aws_*.c files are built on this API.
  *
  *   aws_server_apply → DescribeInstances → then: RunInstances → then: wait → ... → done
  *
@@ -43,12 +44,13 @@ bool aws_has_changed(const struct aws_work *work);
 /* Begins an AWS Query API request for `action` of `service`. Add parameters with aws_put and send
  * it with aws_send. */
 void aws_query(struct aws_work *work, const char *service, const char *action);
-/* Adds a parameter to the request begun by aws_query. `name` is a printf format for its name. */
+/* Adds a parameter to the request begun by aws_query. `value` is copied and URL-escaped; `name` is
+ * a printf format for the parameter's name. */
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...) TT_PRINTF(3, 4);
-/* Sends the request begun by aws_query and passes the response to `then`. Retries with backoff if
- * AWS throttles it or responds with 503. `expected` lists the errors that `then` handles, such as
- * "InvalidGroup.NotFound InvalidGroup.Duplicate", or is AWS_ANY_ERROR. Other errors, and
- * authentication or permission errors, end the work. */
+/* Sends the request begun by aws_query and passes the response to `then`. Retries up to four times
+ * with backoff if AWS throttles it or responds with 503. `expected` lists the errors that `then`
+ * handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or is AWS_ANY_ERROR. Other
+ * errors, and authentication or permission errors, fail the effect without calling `then`. */
 void aws_send(struct aws_work *work, const char *expected, aws_then then);
 /* A REST request. `path` includes the query, with sorted names and escaped values. `body` may be
  * "". */
@@ -59,11 +61,12 @@ struct aws_rest {
     struct tt_str path;  /* "/name?encryption=" */
     struct tt_str body;  /* XML */
 };
+/* Sends a REST request, copying its path and body. Handles the response like aws_send. */
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
                    aws_then then);
 
-/* Calls `next` after an exponential backoff, to poll AWS again. After too many waits, the work
- * fails with TT_ETIMEOUT and the printf-style message `what`, and the next effect checks again. */
+/* Calls `next` after an exponential backoff, to poll AWS again. If `work` has already waited 16
+ * times, fails the effect instead, with TT_ETIMEOUT and the printf-style message `what`. */
 void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
     TT_PRINTF(3, 4);
 
@@ -72,6 +75,8 @@ void aws_sleep(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work 
 
 /* Completes the effect successfully with a copy of the JSON text `result`, and ends `work`. */
 void aws_done(struct aws_work *work, struct tt_str result);
+/* Fails the effect with `code` and the printf-style message `why`, and ends `work`. Reports
+ * TT_ETIMEOUT (outcome unknown) instead of `code` if aws_has_changed is true. */
 void aws_fail(struct aws_work *work, int code, const char *why, ...) TT_PRINTF(3, 4);
 
 /* ---- The request chains, selected by the effect request's `do` (provider.h) ---- */

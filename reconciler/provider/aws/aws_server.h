@@ -57,12 +57,16 @@ void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_
 /* Removes the permissions in `removed` from `rules`. */
 void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
 
-/* Reconciles the Server's EC2 security group with its FirewallRules and passes the group's ID to
- * `then`. */
+/* Creates the Server's EC2 security group if it is missing, reconciles its ingress permissions with
+ * the input's `firewall` rules and passes its ID to `then`. A failure ends the effect without
+ * calling `then`. */
 void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
-/* Deletes the Server's EC2 security group and completes the effect. */
+/* Deletes the Server's EC2 security group, waiting while it is in use, and completes the effect.
+ * Succeeds if there is no such group. */
 void aws_group_remove(struct aws_work *work);
-/* Reads the security group and passes its rules to `then`, in a provider's JSON format. */
+/* Reads the Server's EC2 security group and passes JSON text to `then`: an array of what remains of
+ * the input's `firewall` rules, followed by all other permissions. Passes "null" if the input has
+ * no `firewall` and the group has no permissions. */
 void aws_group_refresh(struct aws_work *work,
                        void (*then)(struct aws_work *work, struct tt_str actual));
 
