@@ -27,9 +27,10 @@ enum {
 struct scenario {
     struct world *world;
     struct tt_rng rng;
-    int64_t replicas; /* the pool's spec.replicas */
-    int64_t version;  /* the software version in the pool's spec */
-    unsigned health;  /* percentage of statuses that are healthy */
+    int64_t replicas;   /* the pool's spec.replicas */
+    int64_t version;    /* the software version in the pool's spec */
+    unsigned health;    /* percentage of statuses that are healthy */
+    unsigned addresses; /* assigned so far; each machine gets its own */
     /* Results of the last find(). */
     struct tt_object_ref found[OBJECTS_MAX];
     char names[OBJECTS_MAX][NAME_SIZE];
@@ -118,7 +119,6 @@ static void answer(struct tt_object *object)
                                        TT_STR("so")};
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
     yyjson_mut_val *values = tt_json_mut_get(object->root, "spec.values");
-    struct tt_str name = tt_json_mut_get_str(object->root, "metadata.name");
     if (tt_json_mut_get(object->root, "metadata.deletionTimestamp") != NULL) {
         bool is_removed;
         tt_object_remove_finalizer(object, TT_STR(FINALIZER), &is_removed);
@@ -129,11 +129,14 @@ static void answer(struct tt_object *object)
     assert_true(tt_object_set_condition(object, &ready, 0, false));
     assert_true(tt_json_set(object->doc, object->root, "status.observedGeneration",
                             yyjson_mut_sint(object->doc, generation)));
-    char address[NAME_SIZE];
-    const char *end = name.ptr + name.len;
-    (void)snprintf(address, sizeof address, "10.%d.%d.%d", end[-1], end[-2], end[-3]);
-    assert_true(tt_json_mut_get(object->root, "spec.provider") == NULL ||
-                tt_json_set_str(object->doc, object->root, "status.address", tt_str_c(address)));
+    if (tt_json_mut_get(object->root, "spec.provider") != NULL &&
+        tt_json_mut_get(object->root, "status.address") == NULL) {
+        char address[NAME_SIZE];
+        unsigned number = current->addresses++;
+        (void)snprintf(address, sizeof address, "10.0.%u.%u", number / 250, number % 250 + 1);
+        assert_true(
+            tt_json_set_str(object->doc, object->root, "status.address", tt_str_c(address)));
+    }
     assert_true(
         values == NULL || !is_good ||
         tt_json_set(object->doc, object->root, "status.values", tt_json_copy(object->doc, values)));
