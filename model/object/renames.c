@@ -110,7 +110,11 @@ static void rename_field(struct walk *walk, const struct rename *rename, void *o
         return;
     }
     if (!walk->is_mutable) {
-        return; /* tutti never stores both names */
+        /* Only a request has both names, and this walk then only collects its warnings. */
+        if (walk->warnings != NULL && !walk->is_field_set) {
+            warn(walk->warnings, rename, from, to);
+        }
+        return;
     }
     struct tt_str former = walk->to == TT_SPELLING_CURRENT ? from : to;
     struct tt_str current = walk->to == TT_SPELLING_CURRENT ? to : from;

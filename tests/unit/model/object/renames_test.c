@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "model/patch/three_way.h"
+#include "model/schema/registry.h"
 
 /* The cases use ' for ". */
 #define INFRA(kind)   "{'kind':'" kind "','apiVersion':'infra.tutti.dev/v1',"
@@ -101,6 +102,26 @@ static void the_former_name_wins_unless_it_is_null(void **state)
                TT_SPELLING_CURRENT, POOL("'maxConcurrentReplacements':1"));
 }
 
+static size_t count_warnings(struct tt_arena *arena, const char *pool)
+{
+    TT_AUTO(tt_registry) registry = NULL;
+    struct tt_issues warnings;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
+    tt_issues_init(&warnings, arena);
+    tt_renames_warn(tt_kinds_kind(kinds, TT_STR("infra.tutti.dev/v1"), TT_STR("ServerPool")),
+                    json(arena, pool), &warnings);
+    return warnings.count;
+}
+
+static void a_former_name_causes_a_warning_even_beside_the_current_one(void **state)
+{
+    assert_int_equal(count_warnings(*state, POOL("'maxConcurrentReplacements':1")), 0);
+    assert_int_equal(count_warnings(*state, POOL("'preparingMax':2")), 1);
+    assert_int_equal(count_warnings(*state, POOL("'maxConcurrentReplacements':1,'preparingMax':2")),
+                     1);
+}
+
 static void the_last_applied_annotation_does_not_depend_on_the_spelling(void **state)
 {
     yyjson_mut_doc *former = parse(*state, POOL("'preparingMax':2"));
@@ -118,6 +139,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(conversion_is_reversible_and_idempotent),
         cmocka_unit_test(the_former_name_wins_unless_it_is_null),
+        cmocka_unit_test(a_former_name_causes_a_warning_even_beside_the_current_one),
         cmocka_unit_test(the_last_applied_annotation_does_not_depend_on_the_spelling),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
