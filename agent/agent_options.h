@@ -39,14 +39,15 @@ struct agent_options {
 };
 
 /* Parses a comma-separated list of URLs and appends them to `endpoints`, advancing *count. Fails if
- * the total exceeds TT_ENDPOINTS_MAX. `option` is the option name used in error messages. */
+ * a URL is invalid or the total exceeds TT_ENDPOINTS_MAX. `option` is the option name used in error
+ * messages. */
 int agent_servers_parse(const char *list, const char *option, struct tt_endpoint *endpoints,
                         uint32_t *count, struct tt_err *err) TT_MUST_USE;
 /* Parses and validates the options, and creates the data directory if it is missing. With --help,
  * sets ret->help and does neither the validation nor the creation. */
 int agent_options_parse(int argc, char **argv, struct agent_options *ret,
                         struct tt_err *err) TT_MUST_USE;
-/* Frees what the options own, and `options` itself. */
+/* Frees what the options own, and `options` itself, which must be heap-allocated and not NULL. */
 void agent_options_free(struct agent_options *options);
 void agent_options_help(struct tt_buf *buf);
 

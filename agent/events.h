@@ -34,10 +34,12 @@ struct events_subject {
     const struct pod *pod; /* borrowed; NULL = record nothing */
     size_t index;          /* container index; SIZE_MAX = the whole pod */
 };
-/* Records an Event for a pod or container. Does nothing if `events` is NULL, as in tests. */
+/* Queues an Event for a pod or container, with the message formatted from `fmt`. Does nothing if
+ * `events` is NULL or closing. */
 void events_pod(struct events *events, struct events_subject subject, enum events_type type,
                 const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
-/* Records an Event for this node. `uid` is "" while the Node's UID is unknown. */
+/* Queues an Event for this node. `uid` is the Node's UID, or "" while it is unknown. Does nothing
+ * if `events` is NULL or closing. */
 void events_node(struct events *events, const char *uid, enum events_type type, const char *reason,
                  const char *message);
 

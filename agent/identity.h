@@ -47,9 +47,10 @@ void identity_init(struct identity *identity, const struct identity_files *files
 /* Rereads the certificate and reschedules its renewal. Call after the files have been replaced. If
  * the certificate is unreadable, no renewal is scheduled. */
 void identity_replaced(struct identity *identity);
-/* Starts renewing the certificate if that is due, and retries a failed renewal after a delay. An
- * expired certificate is not renewed; the function logs that a new join is required. Call about
- * once a second. The caller must reload its TLS contexts to pick up the renewed certificate. */
+/* Starts an asynchronous renewal of the certificate if one is due, or retries a failed one after a
+ * delay. For an expired certificate, only logs that a new one is required. Call about once a second
+ * with the Unix time `wall_ms` and the monotonic time `mono_ms`. The caller must reload its TLS
+ * contexts to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 /* Wipes the key of the pending CSR. No renewal may be in flight: close the client first. */
 void identity_fini(struct identity *identity);

@@ -27,11 +27,13 @@ struct node_config {
     const char *root;             /* its file system is the ephemeral storage */
     struct sync_limits limits;    /* allocatable resources */
 };
-/* Reads this machine's capacity: CPU, memory, the storage at `root` and the pod limit. */
+/* Reads this machine's capacity: online CPUs, total memory and the size of the file system at
+ * `root`. Memory and storage are 0 if unreadable. The pod limit is always 110. */
 void node_read_limits(const char *root, struct sync_limits *ret_limits);
 struct node *node_new(const struct node_config *config);
-/* Updates the Ready condition from the container runtime's state. `reason` explains why the runtime
- * is not ready; `version` is the runtime's version, or "" if unknown. */
+/* Records the container runtime's state as the Node's Ready condition, which is written to the
+ * servers asynchronously. `reason` explains why the runtime is not ready; `version` is the
+ * runtime's version, or "" if unknown. Both are copied and must not be NULL. */
 void node_runtime_condition(struct node *node, bool ready, const char *reason, const char *version);
 /* Stops maintaining the Node object and its heartbeat; the Node is not deleted. Frees `node` and
  * calls `closed` once its in-flight requests have finished. */

@@ -1,6 +1,6 @@
 /* A single API request that owns its path and body and frees itself after `done` returns.
  *
- * Ownership: the path, body and query are copied.
+ * Ownership: content_type and accept are borrowed until `done`; the target and body are copied.
  * Thread: the loop thread.
  * Errors: as in api/client/api_client.h. */
 #ifndef AGENT_REQUEST_H

@@ -25,16 +25,16 @@ struct revoked {
     bool is_failure_logged;            /* the current failure has been logged */
 };
 /* Deletes the certificate revocation list on disk unless it comes from `store_id`, the store that
- * the node has just joined with a token, so that the node can connect to a recreated cluster. Call
- * before revoked_init. */
+ * the node has just joined with a token, so that the node can connect to a recreated cluster. An
+ * unreadable file is kept. Call before revoked_init. */
 void revoked_joined(const char *root, const char *store_id);
 /* Initializes `revoked` and applies the certificate revocation list stored under `root`, if any, to
  * both TLS contexts. */
 void revoked_init(struct revoked *revoked, struct tt_api_client *client,
                   struct tt_tls_context *port_tls, struct tt_tls_context *client_tls,
                   const char *root);
-/* Requests the certificate revocation list from the servers if a poll is due. Call about once a
- * second. */
+/* Starts fetching the certificate revocation list if a poll is due and none is in flight. A new
+ * list is applied and saved when it arrives. Call about once a second with the monotonic time. */
 void revoked_tick(struct revoked *revoked, uint64_t mono_ms);
 
 #endif

@@ -48,7 +48,7 @@ void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args) TT_PRINTF
  * of bytes written to `len` and, if it needs one, writes the final NUL. Returns NULL and sets
  * `failed` if they exceed the limit or the buffer has already failed. */
 char *tt_buf_reserve(struct tt_buf *buf, size_t size);
-/* Removes the first `size` bytes, at most `len`, and moves the rest to the front. */
+/* Removes the first `size` bytes and moves the rest to the front. `size` must not exceed `len`. */
 void tt_buf_consume(struct tt_buf *buf, size_t size);
 /* Empties the buffer, clears `failed` and returns its bytes (never NULL), which the caller frees
  * with tt_free. Stores their length in *ret_size unless `ret_size` is NULL. */
@@ -78,16 +78,17 @@ struct tt_bytes {
 /* Copies the bytes into a new byte string. Here and in the other constructors, the caller owns one
  * reference to the result and releases it with tt_bytes_unref. */
 struct tt_bytes *tt_bytes_new(const void *bytes, size_t size);
-/* Returns the range [from, from + size) of `of` without copying. The slice holds a reference, so
- * the whole underlying byte string stays in memory until the slice is released. */
+/* Returns the range [from, from + size) of `of`, which must contain it, without copying. The slice
+ * holds a reference, so the whole underlying byte string stays in memory until the slice is
+ * released. */
 struct tt_bytes *tt_bytes_slice(struct tt_bytes *of, size_t from, size_t size);
 /* Returns a new byte string that holds a copy of the concatenated parts. */
 struct tt_bytes *tt_bytes_join(struct tt_bytes *const *parts, size_t count);
 /* Allocates an uninitialized byte string. Fill it through *ret_data before sharing it, and do not
  * modify it afterwards. */
 struct tt_bytes *tt_bytes_new_uninit(size_t size, uint8_t **ret_data);
-/* Truncates a partly filled byte string to `size` bytes. The caller must hold the only
- * reference. */
+/* Truncates a partly filled byte string to `size` bytes, which must not exceed its size. The caller
+ * must hold the only reference. */
 void tt_bytes_shorten(struct tt_bytes *unshared, size_t size);
 static inline struct tt_str tt_bytes_view(const struct tt_bytes *bytes)
 {

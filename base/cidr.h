@@ -1,4 +1,4 @@
-/* IPv4 addresses as integers, and CIDR ranges such as 10.244.1.0/24.
+/* IPv4 addresses as integers in host byte order, and CIDR ranges such as 10.244.1.0/24.
  *
  * Ownership: values only.
  * Thread: any.
@@ -14,8 +14,8 @@ struct tt_cidr {
     uint32_t first; /* lowest address, in host byte order */
     unsigned bits;  /* prefix length, 0 to 32 */
 };
-/* Parses an IPv4 address of four decimal parts without leading zeros into *ret_address. Returns
- * false if `text` is malformed. */
+/* Parses an IPv4 address of four decimal parts without leading zeros into *ret_address, in host
+ * byte order. Returns false if `text` is malformed. */
 bool tt_ipv4_parse(struct tt_str text, uint32_t *ret_address);
 void tt_ipv4_format(uint32_t address, char out[TT_IPV4_TEXT_SIZE]);
 /* Parses an IPv4 CIDR range such as "10.244.0.0/16" into *ret_cidr. Returns false if it is

@@ -42,14 +42,17 @@ struct tt_date {
 struct tt_date tt_date_of_days(int64_t days);
 
 enum { TT_TIME_TEXT_SIZE = 40 };
-/* Writes a metav1.Time, such as "2026-01-02T03:04:05Z", and returns its length. */
+/* Formats Unix milliseconds as a NUL-terminated metav1.Time in UTC, such as "2026-01-02T03:04:05Z",
+ * and returns its length. */
 size_t tt_time_format(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]);
-/* Writes a metav1.MicroTime, such as "2026-01-02T03:04:05.000006Z", and returns its length. */
+/* Formats Unix microseconds as a NUL-terminated metav1.MicroTime in UTC, such as
+ * "2026-01-02T03:04:05.000006Z", and returns its length. */
 size_t tt_time_format_micro(uint64_t wall_us, char out[TT_TIME_TEXT_SIZE]);
-/* Writes a log timestamp, such as "2026-01-02T03:04:05.004Z", and returns its length. */
+/* Formats Unix milliseconds as a NUL-terminated log timestamp in UTC, such as
+ * "2026-01-02T03:04:05.004Z", and returns its length. */
 size_t tt_time_format_ms(uint64_t wall_ms, char out[TT_TIME_TEXT_SIZE]);
-/* Parses an RFC 3339 timestamp, which may have a fraction and an offset, into Unix milliseconds.
- * Returns false if it is malformed or precedes 1970. */
+/* Parses an RFC 3339 timestamp, which may have a fraction and must end in Z or an offset, into Unix
+ * milliseconds. Returns false if it is malformed or precedes 1970. */
 bool tt_time_parse(struct tt_str rfc3339, uint64_t *ret_wall_ms);
 
 /* A timestamp that may precede 1970, as user-supplied timestamps can. */

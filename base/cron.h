@@ -23,7 +23,7 @@ bool tt_cron_parse(struct tt_str text, struct tt_cron *ret);
  * eight years. Times are seconds since 1970; the caller applies any time zone offset. */
 int64_t tt_cron_next(const struct tt_cron *cron, int64_t after);
 /* Returns the schedule's latest time at or before `until`, or INT64_MIN if there is none within
- * eight years. Times are seconds since 1970. */
+ * eight years and since 1970. Times are seconds since 1970. */
 int64_t tt_cron_last(const struct tt_cron *cron, int64_t until);
 
 #endif

@@ -18,7 +18,8 @@ struct tt_str tt_egress_host(struct tt_str url);
 /* Reports whether the allowlist `allowed` permits `url`. The list has the form
  * "api.example.com,*.shop.example:8443,http://10.9.8.7:3001"; NULL allows nothing. Entries that
  * start with "http://" match only plain HTTP, and all others match only HTTPS. "*." matches
- * subdomains at any depth. Case is ignored; a port must appear in both or in neither. */
+ * subdomains at any depth. Case is ignored in the host, but the scheme must be lower case. A port
+ * must appear in both or in neither. */
 bool tt_egress_allows(struct tt_str url, const char *allowed);
 
 #endif

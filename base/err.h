@@ -52,7 +52,8 @@ static inline void tt_err_init(struct tt_err *err)
 int tt_err_fail(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
 /* Adds a formatted context message to `err`, which must be initialized or NULL, and returns the
- * negative `code`. Sets err->code only if `err` holds no error yet. Call it through TT_WRAP. */
+ * negative `code`. Sets err->code only if `err` holds no error yet, and drops the message if it
+ * already has TT_ERR_FRAME_MAX. Call it through TT_WRAP. */
 int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
     TT_PRINTF(5, 6);
 #ifdef __clang_analyzer__ /* the analyzer sees one file at a time, so make the result explicit */
@@ -69,14 +70,15 @@ int tt_err_wrap(struct tt_err *err, const char *file, int line, int code, const 
 #define TT_TOO_LARGE(err, subject) TT_FAIL(err, TT_ETOOLARGE, "%s is too large", subject)
 
 /* Converts the positive `errno_value` to an error code (ENOSPC to TT_ENOSPACE, ENOENT to
- * TT_ENOTFOUND, and so on), reports "<fmt>: <strerror>" and returns the code. */
+ * TT_ENOTFOUND, TT_EIO by default), reports "<fmt>: <strerror>" and returns the code. */
 int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value, const char *fmt,
                  ...) TT_PRINTF(5, 6);
 #define TT_FAIL_ERRNO(err, errno_value, ...)                                                       \
     tt_err_errno((err), __FILE__, __LINE__, (errno_value), __VA_ARGS__)
 
 /* Writes the error's chain of messages to `out` as "outer: inner: cause", truncated to fit and
- * always NUL-terminated. Returns the length written, without the NUL. */
+ * always NUL-terminated. Returns the length written, without the NUL. `err` must not be NULL, and
+ * `out_size` must be positive. */
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size);
 /* Returns the error's root cause (its innermost message), borrowed from `err`, or "" if there is
  * none. */
@@ -86,10 +88,11 @@ const char *tt_err_cause(const struct tt_err *err);
 const char *tt_err_name(int code);
 /* Returns the HTTP status for a code: 200 for TT_OK and 500 for an unknown code. */
 int tt_err_http_status(int code);
-/* Returns the Kubernetes Status reason for a code, or "" for TT_OK. */
+/* Returns the Kubernetes Status reason for a code: "" for TT_OK and "InternalError" for an unknown
+ * code. */
 const char *tt_err_reason(int code);
 bool tt_err_retryable(int code);
-/* Returns the exit code of tuttictl for an error code, or 0 for TT_OK. */
+/* Returns the exit code of tuttictl for an error code: 0 for TT_OK and 1 for an unknown code. */
 int tt_err_exit_code(int code);
 
 /* Logs file:line and the expression, then aborts. Assertions stay enabled in release builds; never

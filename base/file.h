@@ -17,11 +17,13 @@ int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf,
  * On failure the old file remains, unless only the final directory fsync failed. */
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,
                          struct tt_err *err) TT_MUST_USE;
-/* Creates a directory and its parents. Succeeds if the directory already exists. */
+/* Creates a directory and its missing parents with `mode`, reduced by the umask. Succeeds if the
+ * directory already exists, without changing its mode. */
 int tt_dir_create(const char *path, unsigned mode, struct tt_err *err) TT_MUST_USE;
 int tt_dir_sync(const char *path, struct tt_err *err) TT_MUST_USE;
-/* Removes a tree of any depth, and succeeds if it does not exist. Never follows symbolic links or
- * enters mount points (TT_EBUSY). Removes as much as possible and returns the first failure. */
+/* Removes a tree of any depth, and succeeds if it does not exist. `path` may also be a file.
+ * Removes symbolic links without following them, and fails with TT_EBUSY at a mount point without
+ * entering it. Removes as much as possible and returns the first failure. */
 int tt_dir_remove_tree(const char *path, struct tt_err *err) TT_MUST_USE;
 bool tt_path_exists(const char *path);
 

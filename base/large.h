@@ -24,8 +24,8 @@ void *tt_large_alloc(size_t size);
 /* Allocates a zeroed block without touching fresh pages. Returns NULL if `size` is below
  * TT_LARGE_SIZE_MIN, or if the allocator is not started or is exhausted. */
 void *tt_large_alloc_zeroed(size_t size);
-/* Reports whether `p` came from the large-block allocator (tt_large_alloc). Returns false for
- * NULL. */
+/* Reports whether `p` points into the large-block allocator's address range, and so did not come
+ * from the heap. Returns false for NULL. */
 bool tt_large_owns(const void *p);
 /* Returns the capacity of a block in bytes. */
 size_t tt_large_size(const void *block);

@@ -15,9 +15,11 @@
 
 struct tt_line_file;
 /* Creates a writer that appends to `path` on its own thread. Before the file would exceed
- * `size_max` bytes, the writer renames it to "<path>.1", replacing the previous one. */
+ * `size_max` bytes, the writer renames it to "<path>.1", replacing the previous one. A single
+ * larger addition is still written whole. The first write creates the file, with mode 0600. */
 struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max);
-/* Flushes the pending lines and frees the writer. Accepts NULL. */
+/* Blocks until the queued lines are written, without syncing them, and frees the writer. Accepts
+ * NULL. */
 void tt_line_file_free(struct tt_line_file *file);
 /* Queues a copy of `lines`, which must end in a newline, to be appended to the file contiguously.
  * Returns false, dropping them, if the queue is full. */

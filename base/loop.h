@@ -37,7 +37,8 @@ void tt_loop_stop(struct tt_loop *loop);
 /* Stops the loop and waits for its thread; does nothing unless tt_loop_start started one. Later
  * posts fail with TT_ECLOSED until tt_loop_free. Call it only on the owner's thread. */
 void tt_loop_join(struct tt_loop *loop);
-/* Stops the loop, joins its thread and frees it. Accepts NULL. */
+/* Stops the loop, joins its thread and frees it. If the loop never ran, runs its queued messages on
+ * the calling thread without calling `on_stop`, so close its handles first. Accepts NULL. */
 void tt_loop_free(struct tt_loop *loop);
 /* Runs the loop on the calling thread until it is stopped, as an alternative to tt_loop_start for
  * the main thread and tests. */
@@ -47,7 +48,7 @@ struct tt_mailbox *tt_loop_mailbox(struct tt_loop *loop);
 int tt_loop_post(struct tt_loop *loop, struct tt_msg *msg) TT_MUST_USE;
 /* Reports whether the caller runs on the loop's thread. Intended for assertions. */
 bool tt_loop_is_current(const struct tt_loop *loop);
-/* Returns the monotonic time, which is cached for each loop iteration. */
+/* Returns the monotonic time in milliseconds, which is cached for each loop iteration. */
 uint64_t tt_loop_now_ms(struct tt_loop *loop);
 /* Names the operation that the loop runs from now until the next mark. If the iteration stalls, the
  * watchdog logs its slowest operation. `operation` must be a static string. */

@@ -31,8 +31,8 @@ void tt_free(void *p); /* accepts NULL */
 /* Allocates uninitialized memory whose size comes from external input; free it with tt_free.
  * Returns NULL if `size` exceeds `size_max`, memory is exhausted or a test injects a failure. */
 void *tt_try_malloc(size_t size, size_t size_max) TT_MUST_USE;
-/* Causes the nth (1-based) tt_try_malloc from now to return NULL; 0 disables the injection.
- * Process-wide; for torture tests only. */
+/* Causes the nth (1-based) tt_try_malloc from now to return NULL, not counting calls above their
+ * `size_max`; 0 disables the injection. Process-wide; for torture tests only. */
 void tt_try_malloc_fail_at(uint64_t nth);
 
 #define TT_NEW(type) ((type *)tt_xcalloc(1, sizeof(type)))

@@ -59,13 +59,14 @@ struct tt_option_file {
 };
 enum { TT_OPTION_FILE_SIZE_MAX = 64 << 10 };
 /* Parses a daemon's command line (without the executable name) and the file at file->path, if set,
- * into the options of `set`, which must contain no lists. Rejects positional arguments. The last
- * `command_only` options of the set (--config, --help) are not allowed in the file. Values may
- * point into file->text, so call tt_buf_fini on it only after their last use. */
+ * into the options of `set`, which must contain no lists. Rejects positional arguments and more
+ * than 64 arguments. The last `command_only` options of the set (--config, --help) are not allowed
+ * in the file. Values may point into file->text, so call tt_buf_fini on it only after their last
+ * use. */
 int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only, int argc,
                             char **argv, struct tt_option_file *file,
                             struct tt_err *err) TT_MUST_USE;
-/* Appends the help text to `buf` in two columns, one option per line. */
+/* Appends the help text to `buf` in two columns, one option per line. Omits aliases. */
 void tt_options_help(const struct tt_option_set *set, struct tt_buf *buf);
 
 #endif

@@ -63,8 +63,9 @@ struct tt_msg {
 
 struct tt_mailbox;
 /* Creates a mailbox, a cross-thread queue of at most `count_max` messages, not counting responses.
- * The first post after a drain calls wake(ctx) on the posting thread, under the mailbox's lock, so
- * `wake` (may be NULL) must not use the mailbox. */
+ * The first post after tt_mailbox_drain or a successful tt_mailbox_sleep, and the first post ever,
+ * calls wake(ctx) on the posting thread, under the mailbox's lock, so `wake` (may be NULL) must not
+ * use the mailbox. */
 struct tt_mailbox *tt_mailbox_new(size_t count_max, void (*wake)(void *ctx), void *ctx);
 /* Frees a mailbox, which must be drained and closed. */
 void tt_mailbox_free(struct tt_mailbox *box);

@@ -75,7 +75,8 @@ uint64_t tt_str_hash(struct tt_str s);
 
 /* Text codecs. Decoders return the number of bytes, or -1 if the input is invalid or out_size is
  * too small. */
-/* Encodes `bytes` into `out` as 2 * `size` hex digits and a NUL. Returns the number of digits. */
+/* Encodes `bytes` into `out` as 2 * `size` lower-case hex digits and a NUL. Returns the number of
+ * digits. */
 size_t tt_hex_encode(const void *bytes, size_t size, char *out);
 ptrdiff_t tt_hex_decode(struct tt_str text, void *out, size_t out_size);
 /* Returns the base64 length of `size` bytes, including the padding but not the NUL. */

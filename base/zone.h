@@ -12,8 +12,9 @@
 
 struct tt_zone;
 int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err *err) TT_MUST_USE;
-/* Loads a zone such as "Europe/Berlin" from /usr/share/zoneinfo, blocking on the read. Returns
- * TT_EBADREQUEST for a malformed name or file, and TT_ENOTFOUND if the zone is not installed. */
+/* Loads a zone such as "Europe/Berlin" from /usr/share/zoneinfo, blocking on the read. The caller
+ * frees *ret_zone with tt_zone_free. Returns TT_EBADREQUEST for a malformed name or file, and
+ * TT_ENOTFOUND if the zone is not installed. */
 int tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err) TT_MUST_USE;
 void tt_zone_free(struct tt_zone *zone); /* accepts NULL */
 /* Returns the time zone's offset from UTC, in seconds, at the Unix time `utc`: local time is UTC

@@ -51,7 +51,9 @@ int tt_replica_new(const struct tt_replica_config *config, struct tt_replica **r
                    struct tt_err *err) TT_MUST_USE;
 int tt_replica_start(struct tt_replica *replica, struct tt_err *err) TT_MUST_USE;
 /* Shuts Raft down cleanly and blocks until the core thread has exited. Pending ops fail with
- * TT_ECLOSED, or TT_ETIMEOUT if their outcome is unknown. */
+ * TT_ECLOSED, or with TT_ETIMEOUT if they are appended or forwarded writes that may still take
+ * effect. Exception: a membership change that this server appended fails with TT_ECLOSED, although
+ * it may still commit. Does nothing if the replica was never started. */
 void tt_replica_stop(struct tt_replica *replica);
 void tt_replica_free(struct tt_replica *replica);
 TT_DEFINE_AUTO(tt_replica)
@@ -62,8 +64,8 @@ struct tt_cluster *tt_replica_cluster(struct tt_replica *replica);
 uint64_t tt_replica_member_id(const struct tt_replica *replica);
 /* Allows `members`, the configuration at log index `index` as another server reported it, to
  * connect until a committed configuration at least as new is known (tt_node_introduce). Copies
- * `members`. Has no effect if the replica is stopping or its mailbox is full. Callable from any
- * thread. */
+ * `members` (at most TT_MEMBERS_MAX) and takes effect asynchronously. Has no effect if the replica
+ * is stopping or its mailbox is full. Callable from any thread. */
 void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
                           const struct tt_member *members, size_t count);
 /* Returns the percentage of a CPU core that taking a snapshot may use: 15 until `log_size`, the

@@ -137,8 +137,8 @@ void replica_core_start(struct replica_core *core);
  * Call it after each batch of inputs. */
 void replica_core_turn(struct replica_core *core);
 /* Checks disk space, proposes a due compaction, paces and resumes snapshot jobs, persists the
- * peers' watermarks and updates the status for other threads. Call it about every 100 ms. A leader
- * change is published earlier, by the turn that observes it. */
+ * peers' watermarks and updates the status for other threads. Call it every 100 ms, or once a
+ * second while idle. A leader change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
 /* Reports any loss of leadership to the listeners, fails the pending ops (tt_node_stop) and rejects
  * new ones. Background jobs may still be in flight; each calls env.idle when it completes. */
@@ -147,11 +147,12 @@ void replica_core_stop(struct replica_core *core);
 bool replica_core_idle(const struct replica_core *core);
 
 /* Opens the replica's data directory, or initialises a new one, recovers the log, restores the
- * newest recorded snapshot into the store and removes old snapshots. Returns TT_ECORRUPT if the
- * data is damaged, after attempting to move it into quarantine. */
+ * newest recorded snapshot into the store and removes old snapshots. Blocks on the disk. Returns
+ * TT_ECORRUPT if the data is damaged, after attempting to move it into quarantine. */
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
 /* Reports the free disk space to the node. If this server is the leader and low on space, starts a
- * leadership transfer to a voter that is not, at most every 5 s. Part of housekeeping. */
+ * leadership transfer to a voter that is not, at most every 5 s. Does nothing if the free space
+ * cannot be read. Part of housekeeping. */
 void replica_space_check(struct replica_core *core);
 /* Starts a background write of each peer's highest reported term, vote and commit index if they
  * have changed, at most once a second and one write at a time. Called periodically. */

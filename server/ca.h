@@ -13,7 +13,8 @@
  * to fill. */
 struct tt_cell *server_ca_new(void);
 /* Reads the CA certificates in the PEM file at `path` and publishes them to other threads through
- * `cell`. If the file is unreadable or has no certificate, the cell keeps its previous value. */
+ * `cell`, which must come from server_ca_new. If the file is unreadable, too large or has no
+ * certificate, the cell keeps its previous value. */
 void server_ca_read(struct tt_cell *cell, const char *path);
 
 #endif

@@ -27,9 +27,10 @@ struct server_introduction {
 void server_introduction_init(struct server_introduction *introduction,
                               const struct server_options *options, struct tt_pool *pool,
                               struct tt_replica *replica, struct tt_mailbox *reply);
-/* Requests the current member list from the --join addresses in the background and passes it to the
- * replica, if this server has had no leader for 3 s; repeats with backoff. Does nothing without
- * --join or if this server was removed. Call it about once a second. */
+/* Starts a background request for the member list to the --join addresses if this server has had no
+ * leader for 3 s; later calls repeat it with backoff. The replica receives the list only if its
+ * cluster ID and this server's member ID match. Does nothing without --join or if this server was
+ * removed. Call it about once a second; `now_ms` is monotonic time. */
 void server_introduction_tick(struct server_introduction *introduction,
                               const struct tt_cluster_status *status, uint64_t now_ms);
 

@@ -25,9 +25,9 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
  * without that option, even if the root key is derived from a passphrase. */
 const struct tt_secret *server_keys_root(const struct server_keys *keys);
 
-/* Checks that this server can decrypt the stored data. Returns false if an object needs a root key
- * that the server lacks, and stores that key's ID in *ret_missing. Checks only the first Secret,
- * Stack and StackRevision. *ret_any reports whether any of them exists. */
+/* Checks that this server has the root keys of the first Secret, the first Stack and the first
+ * StackRevision in the store `version`; decrypts nothing. Returns false if a key is missing, and
+ * stores its ID in *ret_missing. *ret_any reports whether any such object exists. */
 bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
                        uint64_t *ret_missing);
 

@@ -24,8 +24,8 @@ void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *p
 /* Returns unused memory to the kernel: the allocator's cached blocks and, periodically, the cached
  * pages of values stored on disk. Call it about once a second, always on the same thread. */
 void server_reclaimer_tick(struct server_reclaimer *reclaimer);
-/* Calls server_release_memory, to release the memory that only startup needed. Later calls do
- * nothing. */
+/* Returns the memory that only startup needed to the kernel: free blocks and the read-only pages of
+ * the executable and its libraries. Later calls do nothing. */
 void server_reclaimer_settle(struct server_reclaimer *reclaimer);
 /* Returns free blocks and the read-only pages of the executable and its libraries to the kernel.
  * Pages that are still used are faulted back in. */

@@ -22,10 +22,10 @@ struct server_reconcilers {
     struct tt_effects *effects;
 };
 
-/* Starts the threads that run the controllers. `reconcilers` must be zeroed. `common` holds the
- * settings that all their engines share; its name, effects, controllers and sync_interval_ms are
- * ignored. The pointers in `common` and `env`, and `sealer`, are borrowed until
- * server_reconcilers_fini. */
+/* Starts the threads that run the controllers and effectors. `reconcilers` must be zeroed. `common`
+ * holds the settings that all engines share; its name, effects, controllers and sync_interval_ms
+ * are ignored. `sealer` is the effect dispatcher's encryption interface, or NULL without a root
+ * key. It and the pointers in `common` and `env` are borrowed until server_reconcilers_fini. */
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;

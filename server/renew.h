@@ -28,19 +28,22 @@ struct server_renewal {
 };
 void server_renewal_init(struct server_renewal *renewal, const struct server_options *options,
                          struct tt_pool *pool, struct tt_mailbox *reply);
-/* Reports whether the certificate should be checked now: once a minute, more often if it is
- * short-lived, and never while a check is running. */
+/* Reports whether the certificate should be checked at the monotonic time `now_ms`: initially,
+ * after server_renewal_check_soon, and otherwise once a minute or more often if it is short-lived.
+ * Returns false while a check is running. */
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms);
 /* Makes the next certificate renewal check due now. Call it when the certificate was replaced. */
 void server_renewal_check_soon(struct server_renewal *renewal);
-/* Starts a check on the thread pool that renews the server's certificate if needed. `input` is
- * copied. May be called only if server_renewal_is_due returns true for `now_ms`. */
+/* Starts a check on the thread pool that renews the server's certificate if needed; if the pool is
+ * full, the check stays due. `input` is copied, but input->tls is borrowed until the check ends.
+ * Asserts that server_renewal_is_due returns true for the monotonic time `now_ms`. */
 void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
                           uint64_t now_ms);
 
-/* Checks the server's certificate and renews it if it is due; blocks. Always sets *ret_interval_ms
- * to the time until the next check, and sets *ret_renewed if the file was replaced. If renewal is
- * due, returns TT_EUNAVAILABLE without --ca-key and TT_EFORBIDDEN if the certificate is revoked. */
+/* Replaces the server's certificate file with a renewed one if two thirds of its validity have
+ * passed at input->wall_ms; blocks. Always sets *ret_interval_ms to the time until the next check.
+ * On success, *ret_renewed reports whether the file was replaced. If renewal is due, returns
+ * TT_EFORBIDDEN if the certificate is revoked, or else TT_EUNAVAILABLE without --ca-key. */
 int server_renew_if_due(const struct server_options *options,
                         const struct server_renew_input *input, bool *ret_renewed,
                         uint64_t *ret_interval_ms, struct tt_err *err) TT_MUST_USE;

@@ -1,8 +1,8 @@
 /* Divides the server's resource limits for clients among its API threads.
  *
  * The kernel spreads connections over the threads, so each gets an equal share, and the totals hold
- * for any number of threads. File descriptors are reserved first for the log, the peers and the
- * agents; clients get the rest.
+ * unless a share is raised to its minimum. File descriptors are reserved first for the log, the
+ * peers and the agents; clients get the rest.
  *
  * Ownership: none.
  * Thread: the main thread, at startup.
@@ -12,7 +12,8 @@
 
 #include "lib/http/server.h"
 
-/* Raises the file descriptor limit to its hard maximum, and returns the resulting limit. */
+/* Tries to raise the process's soft file descriptor limit to the hard limit, and returns the soft
+ * limit then in effect. Logs a warning if it is too low for the maximum number of clients. */
 uint64_t server_descriptors(void);
 struct server_share {
     struct tt_http_limits http; /* limits without a server-wide total are 0 */

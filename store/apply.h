@@ -36,8 +36,9 @@ bool store_apply_delete(struct tt_store *store, struct tt_str key);
  * reclaimer classifies it as rarely read. */
 struct store_item *store_row_new(const struct tt_store *store, struct tt_str key,
                                  const struct tt_value *value);
-/* Inserts a sealed item from a snapshot being restored, as it was at the compaction revision, and
- * takes its reference. Its key must be absent. Adds no history and consumes no revision. */
+/* Inserts an item from a snapshot being restored, as it was at the compaction revision, and takes
+ * its reference. The caller must have set its revisions (store_item_seal), and its key must be
+ * absent. Adds no history and consumes no revision. */
 void store_apply_row(struct tt_store *store, struct store_item *item);
 /* Returns the hash of a store state (hash.h), which cluster members compare to detect
  * divergence. */

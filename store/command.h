@@ -38,7 +38,8 @@ ProtobufCMessage *store_decode(struct store_decoder *decoder,
 int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uint32_t feature_level,
                          struct store_command *ret_command, struct tt_err *err) TT_MUST_USE;
 /* Decodes a command with protobuf-c only, accepting any encoding and any feature level.
- * store_command_decode falls back to it for bytes that are not in canonical form. */
+ * store_command_decode falls back to it for bytes that are not in canonical form. Does not check
+ * the total size against STORE_COMMAND_SIZE_MAX. */
 int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
                              struct store_command *ret_command, struct tt_err *err) TT_MUST_USE;
 static inline struct tt_str store_str(ProtobufCBinaryData data)

@@ -17,7 +17,7 @@ enum store_body { STORE_BODY_TXN = 1, STORE_BODY_COMPACT, STORE_BODY_RAISE, STOR
 
 /* A decoded command, with storage for its transaction. */
 struct store_command {
-    uint64_t leader_time_ms; /* the leader's wall clock */
+    uint64_t leader_time_ms; /* the leader's clock, in Unix milliseconds */
     uint32_t feature_level;  /* minimum level that can apply the command */
     enum store_body body;    /* selects the member below that is set */
     uint32_t raise;          /* STORE_BODY_RAISE: new feature level */

@@ -24,15 +24,18 @@ TT_DEFINE_AUTO(tt_direct)
 /* Returns the interface for submitting commands to the test proposer. It is valid as long as
  * `direct`. */
 struct tt_proposer *tt_direct_proposer(struct tt_direct *direct);
-/* Returns the test proposer's single-server implementation of tt_cluster. Its `read_index` responds
- * immediately. `change` fails with TT_EINVALID, except for TRANSFER and SNAPSHOT, which succeed and
- * do nothing. `listen` calls `gained` immediately if the proposer is the leader. */
+/* Returns the test proposer's single-server implementation of tt_cluster. Its `read_index` posts
+ * its response to op->reply without waiting. `change` fails with TT_EINVALID, except for TRANSFER
+ * and SNAPSHOT, which succeed and do nothing. `listen` calls `gained` immediately if the proposer
+ * is the leader. */
 struct tt_cluster *tt_direct_cluster(struct tt_direct *direct);
 /* Simulates gaining Raft leadership in a new term (`leading` is true) or losing it, and calls the
- * listeners before returning. Does nothing if the proposer is already in that state. */
+ * listeners before returning. Does nothing if the proposer is already in that state. The listeners
+ * must not call the proposer, whose lock is held. */
 void tt_direct_lead(struct tt_direct *direct, bool leading);
 /* Fails the next `count` proposals with `code`, to test error handling. With TT_ETIMEOUT the
- * proposals are still applied; with other codes they are not. */
+ * proposals are still applied; with other codes they are not. Replaces any earlier count. Proposals
+ * rejected for lack of leadership or a wrong term are not counted. */
 void tt_direct_fail_next(struct tt_direct *direct, unsigned count, int code);
 
 #endif

@@ -45,7 +45,8 @@ struct store_history {
 
 /* Records a change to one key as revision history->revision + 1. `item` is the new item (NULL for a
  * delete) and `prev` the one that it replaced in the tree (NULL for a create); the history takes
- * ownership of `prev`. */
+ * ownership of `prev`. `time_ms` is the Raft leader's time of the change, in Unix milliseconds; it
+ * determines when the change is old enough to compact. */
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
 /* Drops the changes up to and including `revision`, where compacted < revision <=
@@ -69,9 +70,10 @@ uint64_t store_history_bytes(const struct store_item *prev);
 /* Adds all of the history's memory (its chunks of changes and their directory) to `list`, to be
  * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
-/* Returns the revision to compact to, in whole chunks, so that at least `bytes_over` bytes (or all
- * changes) are released and each retained chunk has a change at or after the leader time
- * `time_ms_min`. Returns history->compacted if no compaction is needed. */
+/* Returns the revision to compact to, in whole chunks, or history->compacted if no compaction is
+ * needed. Compacting to it releases at least `bytes_over` bytes, or else all changes. It also drops
+ * the chunks whose newest change is older than `time_ms_min`, a leader time in Unix
+ * milliseconds. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
                            uint64_t time_ms_min);
 

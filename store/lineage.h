@@ -55,10 +55,9 @@ struct tt_version {
     bool last;                         /* locked: the trees and history are freed with it */
 };
 
-/* Creates a private clone of `version` for a snapshot. A snapshot reads the rows once in key order,
- * and takes so long that many are replaced in the meantime. The clone has the same contents, but
- * can release rows that were already read (store_clone_release_before). Returns one reference,
- * which must not be shared. Callable from any thread. */
+/* Creates a private clone of `version` for writing a snapshot. The clone has the same contents, but
+ * can release rows that the snapshot has already written (store_clone_release_before). Returns one
+ * reference, which must not be shared. Callable from any thread. */
 struct tt_version *store_version_clone(struct tt_version *version);
 /* Reduces the memory that a snapshot's private `clone` retains: releases its items that sort before
  * `key` (empty: all) and that the store has since replaced. Keeps items newer than the compaction
@@ -89,9 +88,9 @@ void store_lineage_publish(struct store_lineage *lineage, struct store_slot *slo
  * versions), so that the trees and the history are freed with it. The version stays published until
  * store_lineage_new replaces it. */
 void store_lineage_end(struct store_lineage *lineage, const struct store_slot *slot);
-/* Ends the lineage (it calls store_lineage_end itself), empties `slot` and releases the slot's
- * reference. Versions that readers hold stay valid. The lineage is freed with its last version,
- * possibly within this call, so the caller must not use it again. */
+/* Shuts down a store's sequence of versions: marks the published version as the last, empties
+ * `slot` and releases the slot's reference. Versions that readers hold stay valid. The lineage is
+ * freed with its last version, possibly within this call, so the caller must not use it again. */
 void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot);
 
 #endif

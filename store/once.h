@@ -38,12 +38,14 @@ struct store_once *store_once_new(void);
 void store_once_free(struct store_once *once);
 /* Looks up the result of the already applied request `request_id` from `actor`, so that a retry is
  * not applied again. Fills *ret_record, whose strings borrow from the table's entry, or returns
- * false if there is none or it has expired at the leader time `time_ms`. */
+ * false if there is none or it has expired at `time_ms`, the current leader time in Unix
+ * milliseconds. */
 bool store_once_find(const struct store_once *once, struct tt_str actor, struct tt_str request_id,
                      uint64_t time_ms, struct store_once_record *ret_record);
 /* Copies the result of an applied request into the exactly-once table, so that retries can return
  * it. Replaces any entry for the same actor and request ID, and evicts the oldest entries to stay
- * within the limits. record->sequence must exceed all existing sequences. */
+ * within the limits. record->request_id must not be empty, and record->sequence must exceed all
+ * existing sequences. */
 void store_once_add(struct store_once *once, struct store_state *state,
                     struct store_tree_writer *writer, const struct store_once_record *record);
 /* Removes the entries of the exactly-once table that are more than STORE_ONCE_HOURS older than

@@ -76,10 +76,12 @@ int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err 
 /* Makes the applied commands visible to readers as a new version and calls the listeners. Does
  * nothing if no command was applied since the last publish. */
 void tt_store_publish(struct tt_store *store);
-/* Registers a listener that is called after each publish. Borrows it until tt_store_unlisten. */
+/* Registers a listener that is called after each tt_store_publish that creates a version, and after
+ * a snapshot is restored. Borrows it until tt_store_unlisten. */
 void tt_store_listen(struct tt_store *store, struct tt_store_listener *listener);
 void tt_store_unlisten(struct tt_store *store, struct tt_store_listener *listener);
-/* Returns the rolling hash of the applied state, which is equal on members at the same index. */
+/* Returns the hash of the applied state, including changes that are not published yet. It is equal
+ * on members at the same Raft index. */
 uint64_t tt_store_hash(const struct tt_store *store);
 /* Formats that older binaries cannot read are written only after the feature level has been raised
  * explicitly, so a downgrade is possible until then (docs/ops/install.md). */
@@ -89,20 +91,24 @@ uint32_t tt_store_feature_level(const struct tt_store *store);
  * it has no effect if that revision is already compacted or in the future. */
 struct tt_bytes *tt_command_compact(uint64_t revision);
 /* Encodes a store command that raises the cluster's feature level, which determines the command
- * features that may be used. Applying it has no effect if `level` is not above the current
- * level. */
+ * features that may be used. Applying it has no effect if `level` is not above the current level.
+ * Applying a level above TT_FEATURE_LEVEL_MAX fails with TT_ECORRUPT. */
 struct tt_bytes *tt_command_feature_level(uint32_t level);
 /* Encodes a store command that deletes the keys with leap->delete_prefix (empty: none), jumps the
  * revision forward and discards the history. Recovery and restore use it to force clients that saw
- * a lost revision to relist. */
+ * a lost revision to relist. If the revision would not advance or would exceed
+ * TT_LEAP_REVISION_MAX, applying it only deletes the keys. */
 struct tt_bytes *tt_command_leap(const struct tt_leap *leap);
-/* Writes the leader's time into an encoded command just before it is appended; apply makes the time
- * monotonic. The field is overwritten in place, so the bytes must not be shared yet. Returns
- * TT_ECORRUPT if the command does not begin with the timestamp field. */
+/* Writes `wall_ms`, the leader's Unix time in milliseconds, into an encoded command just before it
+ * is appended to the log. An earlier time does not move the store's clock back. The field is
+ * overwritten in place, so the bytes must not be shared yet. Returns TT_ECORRUPT if the command
+ * does not begin with the timestamp field. */
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns the revision to compact to when the history exceeds 64 MiB or 5 minutes of leader time,
- * otherwise 0. The leader proposes the compaction. */
+/* Returns the revision to compact to if the history exceeds 64 MiB or its oldest block of changes
+ * is at least 5 minutes old, otherwise 0. Age is measured against the timestamp of the latest
+ * applied command, so it does not grow while the store is idle. The leader proposes the
+ * compaction. */
 uint64_t tt_store_compaction_due(const struct tt_store *store);
 
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
@@ -116,7 +122,8 @@ struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version);
  * 100 ms, so avoid it on a latency-sensitive thread. */
 void tt_snapshot_writer_release_early(struct tt_snapshot_writer *writer);
 /* Appends about `max_size` bytes of the stream to `out`, exceeding that by less than one frame (2
- * MiB). Sets *ret_done after the last frame. */
+ * MiB). Sets *ret_done after the last frame. Returns TT_ETOOLARGE if a frame does not fit in `out`;
+ * the stream cannot be continued then. */
 int tt_snapshot_writer_next(struct tt_snapshot_writer *writer, size_t max_size, struct tt_buf *out,
                             bool *ret_done, struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_writer_free(struct tt_snapshot_writer *writer);

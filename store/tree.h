@@ -79,9 +79,9 @@ struct store_item *store_tree_put_at(struct store_tree *tree, struct store_tree_
 /* Removes `key`. Returns its item, which the caller must retire, or NULL if the key is absent. */
 struct store_item *store_tree_remove(struct store_tree *tree, struct store_tree_writer *writer,
                                      struct tt_str key);
-/* Disposes of a node that was removed from the tree. Frees it if the current write batch created
- * it; otherwise older versions may still use it, so it goes on the writer's list to be freed
- * later. */
+/* Disposes of a node that was removed from the tree. Frees it (for an item, drops one reference) if
+ * the current write batch created it; otherwise older versions may still use it, so it goes on the
+ * writer's list to be freed later. */
 void store_tree_retire(struct store_tree_writer *writer, struct store_node *node);
 /* Returns the number of items whose key is less than `key`. */
 uint64_t store_tree_rank(const struct store_tree *tree, struct tt_str key);

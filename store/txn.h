@@ -51,9 +51,9 @@ struct tt_txn {
 /* Converts a put, in place, into an edit that carries only the changed bytes (borrowed from the
  * put's value), which shrinks the log and replication traffic. The transaction must contain
  * `compare`, for the put's key, and no earlier operation on that key. Leaves the put unchanged if
- * it would save fewer than 128 bytes, either value is not JSON, `version` does not hold the key at
- * the compared revision, the splice offset or the bytes before it change, or the cluster's feature
- * level does not allow edits. */
+ * the old and new values share fewer than 128 leading and trailing bytes, either value is not JSON,
+ * `version` does not hold the key at the compared revision, the splice offset or the bytes before
+ * it change, or the cluster's feature level does not allow edits. */
 void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
 /* Encodes `txn` as a protobuf Command in *ret_command (one reference), ready to be proposed to

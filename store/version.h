@@ -62,7 +62,8 @@ uint64_t tt_version_compacted(const struct tt_version *version);
 uint64_t tt_version_index(const struct tt_version *version);
 /* Returns the number of live keys. */
 uint64_t tt_version_count(const struct tt_version *version);
-/* Returns the total size of the live keys and values. */
+/* Returns the total size in bytes of the live keys, values and encryption key IDs, without the
+ * history. */
 uint64_t tt_version_bytes(const struct tt_version *version);
 
 /* Caches that are compiled from rows and need to detect changes to them (tt_store_mark). */
@@ -90,7 +91,8 @@ const struct tt_item *tt_version_get(const struct tt_version *version, struct tt
 struct tt_scan;
 /* Creates an iterator over the keys in [from, to) as they were at `at_revision` (0: the version's
  * own). An empty `to` means no upper bound. The scan takes a reference on the version and does not
- * borrow `from` or `to`. */
+ * borrow `from` or `to`. Returns TT_EEXPIRED if `at_revision` is below the compaction revision, and
+ * TT_EINVALID if it is newer than the version. */
 int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to,
                 uint64_t at_revision, struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
 /* Returns the next item, borrowed until the scan is freed, or NULL at the end. */

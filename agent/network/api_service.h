@@ -2,15 +2,16 @@
  *
  * Ownership: the arguments are copied.
  * Thread: a single thread.
- * Errors: none; servers that are local to this machine or given by host name are omitted. */
+ * Errors: none; servers with an unusable address are omitted. */
 #ifndef AGENT_NETWORK_API_SERVICE_H
 #define AGENT_NETWORK_API_SERVICE_H
 
 #include "agent/network/services.h"
 #include "api/client/kubeconfig.h"
 
-/* Adds the Service default/kubernetes to `services`, with `servers` as the endpoints of port
- * 443. */
+/* Adds the Service default/kubernetes to `services`, with `servers` as the endpoints of port 443.
+ * Omits servers that are not given by IPv4 address, or whose address is unspecified, loopback,
+ * link-local or multicast. */
 void api_service_set(struct services *services, const struct tt_endpoint *servers, uint32_t count);
 
 #endif

@@ -2,7 +2,8 @@
  *
  * Each sandbox has a file in a directory, so allocations survive an agent restart. An allocation
  * whose network interface no longer exists, as after a reboot, is discarded. Addresses are
- * allocated round-robin, so a released address is reused as late as possible.
+ * allocated round-robin, so a released address is reused as late as possible. They are IPv4
+ * addresses in host byte order.
  *
  * Ownership: the table owns its entries.
  * Thread: a single thread that may block on small files.
@@ -43,8 +44,8 @@ void attachments_free(struct attachments *table);
 /* Sets the CIDR from which new pod IPs are allocated; existing allocations are kept. Its first host
  * address is reserved for the node. `range` must have at least four addresses. */
 void attachments_set_range(struct attachments *table, struct tt_cidr range);
-/* Returns the node's own IPv4 address in the pod CIDR, which is the pods' gateway, or 0 if no CIDR
- * is set. */
+/* Returns the pods' gateway, which is the first host address of the node's pod CIDR, as an IPv4
+ * address in host byte order. Returns 0 if no CIDR is set. */
 uint32_t attachments_gateway(const struct attachments *table);
 /* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
  * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. A new
@@ -56,7 +57,7 @@ const struct attachment *attachments_get(const struct attachments *table, struct
 /* Releases the pod IP and host ports allocated to `sandbox`, if any, and deletes their file. */
 void attachments_remove(struct attachments *table, struct tt_str sandbox);
 /* Returns the next sandbox's IP and host port allocation, or NULL after the last. Start with
- * *cursor set to 0. */
+ * *cursor set to 0. The order is unspecified; do not remove entries while iterating. */
 const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
 
 #endif

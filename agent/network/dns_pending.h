@@ -15,7 +15,7 @@
 enum { DNS_PENDING_MAX = 1024, DNS_PENDING_CLIENT_MAX = 256 };
 
 struct dns_forward {
-    uint64_t until_ms;         /* deadline; 0 = free slot */
+    uint64_t until_ms;         /* monotonic deadline; 0 = free slot */
     struct sockaddr_in client; /* recipient of the response */
     uint64_t query_hash;       /* hash of the question section */
     uint16_t id;               /* message ID sent upstream */

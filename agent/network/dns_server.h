@@ -16,8 +16,8 @@
 struct dns_server;
 int dns_server_new(struct tt_loop *loop, const struct services *services,
                    struct dns_server **ret_server, struct tt_err *err) TT_MUST_USE;
-/* Closes the DNS server, which frees itself. The Service table passed to dns_server_new may be
- * freed after this call. */
+/* Stops the DNS server, which frees itself asynchronously once its sockets have closed. The Service
+ * table passed to dns_server_new may be freed as soon as this call returns. */
 void dns_server_close(struct dns_server *server);
 
 #endif

@@ -27,8 +27,8 @@ struct dns_stream {
  * dns_stream_close even if this function fails. */
 int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
                      const struct sockaddr_in *address, struct tt_err *err) TT_MUST_USE;
-/* Closes all connections and the listener. `closed` receives the listener's handle, whose `data` is
- * `stream`. */
+/* Starts closing all connections and the listener. Later calls `closed` with the listener's handle,
+ * whose `data` is `stream`; keep `stream` valid until then. */
 void dns_stream_close(struct dns_stream *stream, uv_close_cb closed);
 
 #endif

@@ -33,7 +33,8 @@ struct isolation_target {
     bool is_new;                      /* the ruleset is empty; apply everything */
 };
 /* Writes the nftables rules of changed namespaces, or of all if target->is_new is set, to
- * target->rules. The caller must then call ruleset_commit. */
+ * target->rules. The caller must then call ruleset_commit. If a namespace's object is unparsable or
+ * too large, its pods can communicate only with the node. */
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,
                     struct tt_err *err) TT_MUST_USE;
 

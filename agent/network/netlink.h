@@ -41,7 +41,8 @@ void netlink_u32(struct netlink *netlink, uint16_t type, uint32_t value);
  * netlink_nest_end. */
 size_t netlink_nest(struct netlink *netlink, uint16_t type, const void *value, size_t size);
 void netlink_nest_end(struct netlink *netlink, size_t nest);
-/* Sends the message and waits for the acknowledgement. `what` names the operation in errors. */
+/* Sends the message under construction and blocks until the kernel acknowledges or rejects it.
+ * Returns TT_ETOOLARGE if an attribute did not fit. `what` names the operation in errors. */
 int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -26,16 +26,16 @@ struct network_config {
 };
 int network_new(const struct network_config *config, struct network **ret_network,
                 struct tt_err *err) TT_MUST_USE;
-/* Sets the container runtime's CNI plugin and configuration directories, where the pod network
- * installs its files. The network is not set up before the first call. Call whenever the runtime
- * becomes ready. The strings are copied. */
+/* Sets the container runtime's CNI plugin and configuration directories, where the pod network then
+ * installs its files asynchronously. The network is not set up before the first call. Call whenever
+ * the runtime becomes ready. The strings are copied. */
 void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
 struct network_request {
     struct tt_loop *loop;                          /* borrowed; the caller's loop */
     void (*done)(struct network_request *request); /* once, on that loop, never synchronously */
     const char *namespace;   /* borrowed; for network_get_env; "" = API Service only */
-    uint32_t address;        /* for network_wait_drained; otherwise 0 */
+    uint32_t address;        /* for network_wait_drained; host byte order */
     struct tt_buf variables; /* result of services_variables; caller frees */
     size_t omitted;          /* result: Services over the limit */
     bool is_complete;        /* result: all Services have been listed */
@@ -46,18 +46,20 @@ struct network_request {
     struct tt_timer wait;    /* keeps the caller's loop alive; logs delays */
 };
 /* Requests from the network thread the Service environment variables for containers in
- * request->namespace. Set that, request->loop and request->done first. Calls `done` with the result
- * in request->variables, which the caller frees with tt_buf_fini. */
+ * request->namespace. Set that, request->loop and request->done first. Later calls `done` with the
+ * result in request->variables, which the caller frees with tt_buf_fini. The result may be partial
+ * or empty unless request->is_complete is set. */
 void network_get_env(struct network *network, struct network_request *request);
 enum { NETWORK_DRAIN_S = 4 };
 /* Calls request->done once no Service routes to the pod IP request->address any more, or after at
- * most NETWORK_DRAIN_S seconds. Does not block. Set request->loop, done and address first. */
+ * most NETWORK_DRAIN_S seconds. Does not block. Does not wait if the network thread's mailbox is
+ * full. Set request->loop, done and address first. */
 void network_wait_drained(struct network *network, struct network_request *request);
 /* Removes tutti's CNI configuration file from `config_dir`, if it exists, so that the container
  * runtime falls back to its other configurations. The plugin binary is kept. */
 void network_uninstall(const char *config_dir);
-/* Stops the network thread and frees `network`. Running pods keep their connectivity. Accepts
- * NULL. */
+/* Stops the network thread, waits for it to exit and frees `network`. Running pods keep their
+ * connectivity. Accepts NULL. */
 void network_free(struct network *network);
 
 #endif

@@ -11,10 +11,11 @@
 enum { NODE_LINK_MTU_MIN = 1280 };
 
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
- * changes to other interfaces cannot affect them. */
+ * changes to other interfaces cannot affect them. Both are IPv4 addresses in host byte order. */
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
-/* Returns the pod MTU: the MTU of the non-loopback interface that has `node_address` (a default MTU
- * if there is none), minus the VXLAN overhead, but at least NODE_LINK_MTU_MIN. */
+/* Returns the MTU for pod interfaces: the node's MTU minus 50 bytes of VXLAN overhead, but at least
+ * NODE_LINK_MTU_MIN. The node's MTU is that of the non-loopback interface with the IPv4 address
+ * `node_address`, in host byte order, or 1500 if there is none. */
 uint32_t node_link_mtu(uint32_t node_address);
 
 #endif

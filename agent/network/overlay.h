@@ -17,15 +17,18 @@ enum { OVERLAY_PORT = 8473 };
 
 struct overlay_node {
     struct tt_cidr range; /* pod CIDR */
-    uint32_t address;     /* node address (tunnel endpoint) */
+    uint32_t address;     /* node's IPv4 tunnel endpoint; host byte order */
 };
-/* Creates the VXLAN interface, replacing an existing one that has a different local address. An
- * existing one with the same address is left unchanged, including its MTU. */
+/* Creates the VXLAN interface with this node's IPv4 `address`, in host byte order, as its tunnel
+ * endpoint. Replaces an existing interface that has a different address; one with the same address
+ * is left unchanged, including its MTU. */
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err) TT_MUST_USE;
 /* Adds or replaces the VXLAN route and neighbour entries for the pods of `node`. `gateway` is the
- * source address for this node's own packets and must not be 0. Call overlay_set_up first. */
+ * source address for this node's own packets, in host byte order, and must not be 0. Call
+ * overlay_set_up first. */
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err) TT_MUST_USE;
-/* Removes the VXLAN route and neighbour entries for the pods of `node`, if they exist. */
+/* Removes the VXLAN route and neighbour entries for the pods of `node`, if they exist. Ignores
+ * errors. */
 void overlay_remove(const struct overlay_node *node);
 
 #endif

@@ -23,13 +23,14 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
 
 struct peers_local {
     struct overlay_node node; /* this node */
-    uint32_t gateway;         /* this node's gateway address */
+    uint32_t gateway;         /* this node's gateway address; host byte order */
     struct ruleset *rules;    /* receives the peers' rules; the caller commits */
     const char *table;        /* nftables table name */
 };
 /* Updates the kernel's routes to the pods of the other nodes that have changed, and records their
  * nftables rules in own->rules, which the caller must commit. `own` describes this node. With
- * `is_new`, as for a new ruleset, adds the routes and rules of all nodes again. */
+ * `is_new`, as for a new ruleset, adds the routes and rules of all nodes again. Skips a node whose
+ * CIDR or address conflicts with another's. Nodes that share this node's address need no route. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
 
 #endif

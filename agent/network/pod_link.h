@@ -19,14 +19,15 @@ struct pod_link {
     char name[IFNAMSIZ];    /* host-side interface name */
     const char *pod_ifname; /* pod-side interface name, e.g. "eth0" */
     int namespace_fd;       /* the pod's network namespace */
-    uint32_t address;       /* pod IP */
-    uint32_t gateway;       /* the node's address as seen by pods */
+    uint32_t address;       /* pod IP; host byte order */
+    uint32_t gateway;       /* the node's address as seen by pods; host byte order */
     uint32_t mtu;           /* in bytes, for both ends */
 };
-/* Derives the host-side interface name from a sandbox ID. */
+/* Formats the host-side interface name: POD_LINK_PREFIX and the first 10 characters of the ID. */
 void pod_link_name(struct tt_str sandbox_id, char out[IFNAMSIZ]);
 int pod_link_add(const struct pod_link *link, struct tt_err *err) TT_MUST_USE;
-/* Deletes the veth pair and its routes. Succeeds if it does not exist. */
+/* Deletes the veth pair with the host-side interface `name`, and its routes. Succeeds if it does
+ * not exist. */
 int pod_link_remove(const char *name, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -11,11 +11,11 @@
 
 enum { POD_RULES_TABLE_SIZE = 200 };
 
-/* Formats the name of the node's nftables table. It includes the node name, since agents may share
- * a machine. */
+/* Formats the name of the node's nftables table, "tutti-NODE", truncated to fit. It includes the
+ * node name because agents may share a machine. */
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE]);
 /* Appends the nftables commands that create the base sets, maps and chains of `table`, for a node
- * with the pod CIDR `range` and the address `gateway`. */
+ * with the pod CIDR `range` and the IPv4 address `gateway`, in host byte order. */
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out);
 /* Records the pod's nftables rules for host ports and hairpin traffic, under its sandbox ID, for
  * the next ruleset_commit. */

@@ -15,7 +15,8 @@
 
 struct ruleset;
 /* Creates a ruleset that manages the nftables table `table` in the ip family. `base` holds the
- * commands that add what all later rules depend on. Both are copied. */
+ * commands that add what all later rules depend on. Both are copied. The kernel is not changed
+ * until ruleset_commit. */
 struct ruleset *ruleset_new(const char *table, struct tt_str base);
 /* Frees the ruleset but keeps its nftables table in the kernel. Accepts NULL. */
 void ruleset_free(struct ruleset *ruleset);

@@ -2,6 +2,7 @@
  *
  * The table is fed by the Service and EndpointSlice watches; services_apply turns changes into
  * ruleset sections. Loopback, link-local and multicast endpoint addresses are always ignored.
+ * Addresses are IPv4, in host byte order.
  *
  * Ownership: keeps a compact copy of each object.
  * Thread: a single thread.
@@ -24,7 +25,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
                         yyjson_val *object);
 /* The result of looking up a Service by name. */
 struct services_name {
-    uint32_t address;          /* cluster IP; 0 = headless */
+    uint32_t address;          /* cluster IP; 0 = headless or ExternalName */
     const char *external_name; /* externalName or NULL; valid until the next update */
 };
 /* Looks up a Service and sets *ret_name to its cluster IP and externalName. Returns false if it
@@ -32,7 +33,8 @@ struct services_name {
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name);
 /* Writes up to `count_max` ready endpoint addresses of a Service to `out` and returns the number
- * written. A non-empty `host` selects only the endpoints with that hostname. */
+ * written. A non-empty `host` selects only the endpoints with that hostname. An address that is in
+ * several EndpointSlices is written once for each. */
 size_t services_endpoints(const struct services *services, struct tt_str ns, struct tt_str name,
                           struct tt_str host, uint32_t *out, size_t count_max);
 /* A target of a named Service port: the cluster IP, or a ready endpoint of a headless Service. */
@@ -46,14 +48,16 @@ struct services_port {
     struct tt_str name, protocol; /* "http", "tcp" */
 };
 /* Writes up to `count_max` SRV targets of a named Service port to `out` and returns their number:
- * the cluster IP, or the ready endpoints of a headless Service. */
+ * the cluster IP, or the ready endpoints of a headless Service. Returns 0 if the Service or port
+ * does not exist. */
 size_t services_targets(const struct services *services, struct tt_str ns, struct tt_str name,
                         const struct services_port *port, struct services_target *out,
                         size_t count_max);
 enum { SERVICES_VARIABLES_MAX = 2048 };
 /* Appends the Service environment variables as "NAME=VALUE" lines, at most SERVICES_VARIABLES_MAX.
- * Covers the API Service and, unless `ns` is "", the namespace's Services with a cluster IP, sorted
- * by name. Returns the number of Services omitted because of the limit. */
+ * Covers the API Service and, unless `ns` is "", the namespace's Services with a cluster IP and a
+ * port, sorted by namespace and name. Returns the number of Services omitted because of the
+ * limit. */
 size_t services_variables(const struct services *services, struct tt_str ns, struct tt_buf *out);
 /* Reports whether `address` is a ready endpoint of any Service with a cluster IP, according to the
  * table. The kernel's rules may not reflect the table yet. */

@@ -31,7 +31,8 @@ struct env_context {
     struct budget *budget;         /* charged for lookups; NULL = one per call */
 };
 /* Resolves the environment variables, command and arguments of the container config->index to their
- * final values, and stores them in `config`. */
+ * final values, and stores them in `config`. Variables come from Services, envFrom and env, in that
+ * order; the last with a given name wins. */
 int env_resolve(const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct tt_err *err) TT_MUST_USE;
 /* Resolves the downward API fieldRef `path`, such as "status.podIP" or "metadata.labels['app']",

@@ -38,8 +38,9 @@ bool expander_is_newest(const struct expander *expander, const struct rt_env *va
  * limit later, in expander_add. */
 int expander_value(const struct expander *expander, struct tt_str text, const char **ret_text,
                    struct tt_err *err) TT_MUST_USE;
-/* Expands the $(NAME) references in one element of a container's command or arguments into
- * *ret_text, and counts its size towards the container's total limit. */
+/* Expands one element of a container's command or arguments into *ret_text, and counts its size
+ * towards the container's total limit. Replaces $(NAME) with the variable's value and "$$" with
+ * "$"; undefined references stay unchanged. */
 int expander_word(struct expander *expander, struct tt_str text, const char **ret_text,
                   struct tt_err *err) TT_MUST_USE;
 

@@ -24,8 +24,9 @@ struct guards {
  * allowlisted. Call before creating the sandbox. */
 int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err *err) TT_MUST_USE;
 /* Checks that the container, with its resolved `image`, satisfies runAsNonRoot, and that this node
- * has the AppArmor, SELinux and seccomp support that it requests. Sets config->seccomp_profile for
- * a Localhost profile. Returns TT_EBADREQUEST if a check fails. */
+ * has the AppArmor, SELinux and seccomp support that it requests. Privileged containers skip the
+ * AppArmor and SELinux checks. Sets config->seccomp_profile for a Localhost profile. Returns
+ * TT_EBADREQUEST if a check fails. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

@@ -19,7 +19,8 @@ enum {
     MILESTONE_READY = 4,   /* the readiness probe is passing */
 };
 /* Reads from disk the MILESTONE_* bits (postStart finished, started, ready) of the instance `id` of
- * the pod's container `index`. Returns 0 if none are recorded for it. */
+ * the pod's container `index`. Returns 0 if none are recorded for it. `root` is the agent's data
+ * directory. */
 unsigned milestones_read(const char *root, const struct pod *pod, size_t index, const char *id);
 void milestones_write(const char *root, const struct pod *pod, size_t index, const char *id,
                       unsigned reached);

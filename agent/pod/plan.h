@@ -67,7 +67,9 @@ struct plan {
 };
 void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 
-/* Reports whether the terminated instance `ended` is to be restarted, now or after a backoff. */
+/* Reports whether the terminated instance `ended` is to be restarted, now or after a backoff,
+ * according to restartPolicy and its exit code. Sidecars always are; ephemeral containers and
+ * successful init containers never are. Does not consider whether the pod is being deleted. */
 bool plan_restarts(const struct pod *pod, const struct pod_container *container,
                    const struct rt_container *ended);
 /* Returns the backoff between the exit of the instance `ended` and its restart: its backoff_ms, or

@@ -66,7 +66,8 @@ struct pod_resources pod_requests(const struct pod *pod);
  * millicores for cpu and base units (bytes) otherwise. Returns false if it is absent or invalid. */
 bool pod_quantity(const struct pod_container *container, const char *kind, const char *name,
                   int64_t *ret_value);
-/* Returns a securityContext field of the container, falling back to the pod's, or NULL. */
+/* Returns the securityContext field `name` of the container, else of the pod, or NULL if neither
+ * has it. */
 yyjson_val *pod_security(const struct pod *pod, const struct pod_container *container,
                          const char *name);
 /* Returns the pod's fsGroup, which owns the volumes created for it, or 0 if it is unset. */

@@ -15,7 +15,8 @@
 
 void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json);
 void pod_cache_drop(const char *root, struct tt_str uid);
-/* Calls `found` for each cached pod. Its `uid` and `json` are valid only during the call. */
+/* Calls `found` for each readable pod file in the cache, before returning. `json` is not validated.
+ * It and `uid` are valid only during the call. */
 void pod_cache_load(const char *root,
                     void (*found)(void *ctx, struct tt_str uid, struct tt_str json), void *ctx);
 

@@ -8,7 +8,8 @@
 
 #include "agent/pod/pod.h"
 
-/* Fills in pod->objects with the ConfigMaps, Secrets and RuntimeClass that the pod references. The
+/* Lists in pod->objects the kind and name of each ConfigMap, Secret and RuntimeClass that the pod
+ * references, without duplicates. Beyond POD_OBJECTS_MAX, sets pod->has_more_objects instead. The
  * pod's containers must already be parsed. */
 void pod_objects_read(struct pod *pod);
 

@@ -50,11 +50,13 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
 /* Starts a mark-and-sweep round over the watched objects that pods reference. Call refs_mark for
  * each pod next, and then refs_end, which stops the watches of unmarked objects. */
 void refs_begin(struct refs *refs);
-/* Marks the objects that `pod` references as in use, and starts watching those not yet watched. */
+/* Marks the objects that `pod` references as in use, and starts watching those not yet watched, up
+ * to REFS_MAX in total. Their content arrives asynchronously. */
 void refs_mark(struct refs *refs, const struct pod *pod);
 void refs_end(struct refs *refs);
 struct ref_source refs_source(struct refs *refs);
-/* Stops all watches of referenced objects, frees `refs` and calls `closed`. */
+/* Starts closing all watches of referenced objects. Once they have closed, frees `refs` and calls
+ * `closed`; if there are none, that happens before this function returns. */
 void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx);
 
 #endif

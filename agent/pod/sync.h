@@ -59,17 +59,19 @@ void sync_pod_cached(struct sync *sync, struct tt_str json);
 void sync_pod_deleted(struct sync *sync, struct tt_str uid);
 /* Signals that the list of desired pods is complete, so any other pod in the runtime is an orphan.
  * Drops the pods known only from the on-disk cache and requeues all pods; later calls also resend
- * the pod statuses. Does nothing if a pod from the servers failed to parse. */
+ * the pod statuses. Does nothing if any pod from the servers has ever failed to parse. */
 void sync_pods_complete(struct sync *sync);
-/* Makes the sync loop list the container runtime's sandboxes and containers again, because the
- * runtime reported a change. */
+/* Schedules a new list of the container runtime's sandboxes and containers, after which all pods
+ * are synced. Call when the runtime reports a change. The list is repeated several times over 2.5
+ * s, because it may lag behind the report. */
 void sync_runtime_changed(struct sync *sync);
 /* Schedules all pods to be synced because an object that pods reference, such as a ConfigMap or
  * Secret, changed. Also marks their volumes for a refresh and clears the backoff of configuration
- * and mount failures. */
+ * and mount failures, except for pods that are too large. */
 void sync_refs_changed(struct sync *sync);
 /* Requeues a pod because one of its service account tokens changed. Also marks its volumes for a
- * refresh and clears the backoff of its configuration and mount failures. */
+ * refresh and clears the backoff of its configuration and mount failures, unless it is too large.
+ * Ignores an unknown pod. */
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid);
 
 /* The location of a container instance's log, as returned by sync_find_log. */

@@ -132,31 +132,34 @@ struct env_context sync_env_context(const struct sync_pod *sp);
 
 /* Records in `slot` that its container or sandbox failed to start, and returns the retry delay in
  * milliseconds. TT_EBUSY and TT_EEXISTS do not count as failures and get a fixed delay;
- * TT_ETOOLARGE marks the failure as permanent. */
+ * TT_ETOOLARGE marks the failure as permanent. `mono_ms` is the current monotonic time. The caller
+ * sets slot->retry_ms. */
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);
 /* Reports whether the failure `err` to start a container or sandbox should be recorded as a
  * Kubernetes Event: never for TT_ECANCELED and TT_EEXISTS, for TT_EBUSY only after 5 s of waiting
- * and if the slot has no failure reason yet, otherwise always. Call before sync_slot_fail. */
+ * and if the slot has no failure reason yet, otherwise always. Call before sync_slot_fail, with the
+ * current monotonic time. */
 bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err,
                            uint64_t mono_ms);
-/* Starts executing `action` (such as starting or stopping a container) asynchronously. Skips it,
- * for a later pass to plan again, if its container or sandbox has an action running or is backing
- * off from a failed stop or removal, or if it loads the runtime and either SYNC_HEAVY_MAX such
- * actions are running or the pass is over budget. */
+/* Starts `action` asynchronously, or skips it for a later pass to plan again. A container or
+ * sandbox runs one action at a time, and a failed stop or removal delays only further stops and
+ * removals. PLAN_PREPARE, PLAN_START and PLAN_REMOVE_SANDBOX are also skipped if SYNC_HEAVY_MAX of
+ * them are running or the pass is over budget. PLAN_CLEAN and PLAN_DELETE have their own backoff.
+ * Only PLAN_DELETE starts while the sync loop is closing. */
 void sync_step(struct sync_pod *sp, const struct plan_action *action);
-/* Runs the postStart hook of a container whose start a previous agent did not complete. Does
- * nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are running; a later pass
- * retries. */
+/* Starts the postStart hook of the instance `id` of container `index`, whose start a previous agent
+ * did not complete. Does nothing if the sync loop is closing or SYNC_HEAVY_MAX heavy actions are
+ * running; a later pass retries. */
 void sync_resume_hook(struct sync_pod *sp, size_t index, const char *id);
 /* Cancels the running httpGet and sleep lifecycle hooks of all pods. Exec hooks keep running. */
 void sync_hooks_cancel(struct sync *sync);
 /* Stops waiting for the running postStart hooks of a deleted pod, so that its containers can be
  * stopped. */
 void sync_detach_hooks(struct sync_pod *sp);
-/* Updates the content of the pod's volumes on the thread pool. `sp` is not freed until that is
- * done. Defers the update during a retry backoff or if the pass is over budget. A failure to
+/* Starts updating the content of the pod's volumes on the thread pool. `sp` is not freed until that
+ * is done. Defers the update during a retry backoff or if the pass is over budget. A failure to
  * compute the content is logged and not retried. */
 void sync_refresh_volumes(struct sync_pod *sp);
 /* Computes the desired content of the pod's volumes (volumes_plan), and counts the cost towards the
@@ -168,7 +171,7 @@ int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
 bool sync_is_over_budget(const struct sync *sync);
 void sync_clean(struct sync_pod *sp);
 /* Initializes `request` and requests the Service environment variables for a container of `pod`;
- * only those of the API Service if enableServiceLinks is false. Calls `done` with them in
+ * only those of the API Service if enableServiceLinks is false. Later calls `done` with them in
  * `request`. Returns false, without calling `done`, if the node has no pod network. */
 bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
@@ -178,15 +181,15 @@ bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
  * cache, or TT_ECANCELED if the agent is stopping. */
 int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
                         struct tt_err *err) TT_MUST_USE;
-/* Initializes `request` and calls `done` once no Service routes to the pod, or after at most
- * NETWORK_DRAIN_S seconds. Returns false, without calling `done`, if the pod has no IP on the pod
- * network. */
+/* Initializes `request` and starts an asynchronous wait. Calls `done` once no Service routes to the
+ * pod, or after at most NETWORK_DRAIN_S seconds. Returns false, without calling `done`, if the pod
+ * has no IP on the pod network. */
 bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
                        struct network_request *request,
                        void (*done)(struct network_request *request));
 /* Starts the probes that are due for the pod's running containers, and resumes postStart hooks that
- * a previous agent did not complete. Starts neither for a pod that is being deleted
- * (sync_check.c). */
+ * a previous agent did not complete. Runs at most 8 probes of the pod at a time. Starts nothing for
+ * a pod that is being deleted. sp->pod must not be NULL. */
 void sync_check_pod(struct sync_pod *sp);
 /* Records, in memory and on disk, that the postStart hook of the instance `id` of container `index`
  * succeeded, so that a restarted agent does not run it again. */
@@ -195,9 +198,9 @@ void sync_checks_cancel(struct sync *sync);
 /* Starts rotating the logs of running containers that have reached 10 MiB: renames each to
  * ATTEMPT.log.1, replacing the previous one, and has the runtime reopen it (sync_rotate.c). */
 void sync_rotate_logs(struct sync *sync);
-/* Writes the pod's status to the API server if it changed. Does nothing during another request for
- * the pod or a retry backoff, or if the pod is finished or being deleted and has no sandbox or
- * container left. */
+/* Starts writing the pod's status to the API server if it changed. Does nothing during another
+ * request for the pod or a retry backoff, or if the pod is finished or being deleted and has no
+ * sandbox or container left. */
 void sync_report(struct sync_pod *sp);
 /* Starts deleting the Pod object from the API server, with no grace period and its UID as a
  * precondition. Does nothing during another request for the pod or a retry backoff. */

@@ -9,9 +9,10 @@
 
 #include "base/str.h"
 
-/* Returns the last 4 KiB of `file`, with invalid UTF-8 replaced by '?'. If the file is empty or
- * unreadable, returns the last 80 lines (at most 2 KiB) of the container log at `log` instead.
- * Either path may be NULL. Returns NULL if there is no message; the caller frees the result. */
+/* Returns the last 4 KiB of `file`, with NUL bytes and invalid UTF-8 replaced by '?'. If the file
+ * is empty or unreadable, returns the last 80 lines (at most 2 KiB) of the container log at `log`
+ * instead. Either path may be NULL. Returns NULL if there is no message; the caller frees the
+ * result. */
 char *termination_message_read(const char *file, const char *log);
 
 #endif

@@ -42,8 +42,8 @@ struct tokens_config {
 };
 struct tokens *tokens_new(const struct tokens_config *config);
 struct token_source tokens_source(struct tokens *tokens);
-/* Requests the ServiceAccount tokens that are due for renewal, and retries failed requests. Call
- * about once a second. */
+/* Starts asynchronous requests for the ServiceAccount tokens that are due for renewal or whose last
+ * request failed at least 5 s ago. Call about once a second. */
 void tokens_tick(struct tokens *tokens);
 /* Discards the ServiceAccount tokens of a pod. Call after the pod is deleted. */
 void tokens_drop(struct tokens *tokens, struct tt_str pod_uid);

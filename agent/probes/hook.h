@@ -37,7 +37,7 @@ yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name
 /* Returns the duration of a sleep handler, or 0 for other handlers. */
 uint64_t hook_sleep_ms(yyjson_val *action);
 int hook_start(struct hook *hook, struct tt_err *err) TT_MUST_USE;
-/* Cancels a running httpGet or sleep hook, whose `done` then receives TT_ECANCELED. Does nothing
+/* Cancels a running httpGet or sleep hook, whose `done` later receives TT_ECANCELED. Does nothing
  * for an exec hook, which is canceled only by closing the driver. */
 void hook_cancel(struct hook *hook);
 

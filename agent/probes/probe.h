@@ -38,7 +38,8 @@ struct probe {
 };
 void probe_start(struct probe *probe, struct tt_loop *loop);
 void probe_cancel(struct probe *probe);
-/* Returns the status code in an HTTP response, or 0 if it has no valid status line. */
+/* Returns the status code at the start of an HTTP response, or 0 unless the response begins with
+ * "HTTP/", a version and a code from 100 to 599. */
 unsigned probe_http_status(struct tt_str response);
 
 #endif

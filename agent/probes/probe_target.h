@@ -15,11 +15,12 @@ struct probe_subject {
     size_t index;       /* container index */
     const char *pod_ip; /* default host, unless the action names one */
 };
-/* Resolves a port number or a named container port. Returns 0 if there is no such port. */
+/* Resolves `port`, a JSON number or the name of a port of the subject's container, to a port
+ * number. Returns 0 if the name is unknown or the number is not in 1-65535. */
 uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port);
 /* Sets the probe's host, port, is_tls and request from the httpGet action `get`. Initializes
- * `request` with the request text; the caller frees it after the probe, and also on failure.
- * Returns TT_ETOOLARGE if the text exceeds 8 KiB. */
+ * `request` with the request text; the caller frees it after the probe, and also on failure. Omits
+ * headers that contain a line break. Returns TT_ETOOLARGE if the text exceeds 8 KiB. */
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                     struct tt_buf *request, struct tt_err *err) TT_MUST_USE;
 /* Sets the probe's host and port from the tcpSocket or httpGet action `target`. The host defaults

@@ -20,7 +20,9 @@
 #define CRI_ANNOT_MESSAGE     "tutti.io/termination-message"     /* file path */
 #define CRI_ANNOT_MESSAGE_LOG "tutti.io/termination-message-log" /* fall back to the log */
 
-/* Builds a pod's sandbox config. `name_server` is the cluster's name server, or NULL. */
+/* Builds a pod's CRI sandbox config. `name_server` is the cluster's name server, or NULL. `attempt`
+ * numbers the pod's sandboxes from 0. `log_directory` is the pod's, and is borrowed. May read the
+ * node's /etc/resolv.conf. */
 Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const struct pod *pod,
                                                  const char *name_server, uint32_t attempt,
                                                  const char *log_directory);

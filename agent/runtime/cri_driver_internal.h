@@ -45,8 +45,8 @@ struct cri_op {
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
 };
 
-/* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. On
- * failure, the caller still owns `op`. */
+/* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. `path`
+ * is the gRPC method. On failure, op->next is not called and the caller still owns `op`. */
 int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
                  struct tt_err *err) TT_MUST_USE;
@@ -54,7 +54,7 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
  * `op` with the error if the call cannot be sent. */
 void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms);
-/* Frees `op` and calls the `done` callback of its rt_call. */
+/* Frees `op` and calls the `done` callback of its rt_call with `err`, which is NULL on success. */
 void cri_op_end(struct cri_op *op, const struct tt_err *err);
 
 /* Starts listing the runtime's sandboxes and containers, to complete the RT_RECOVER `call` with a

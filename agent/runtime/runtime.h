@@ -137,7 +137,8 @@ struct rt_driver_ops {
     const char *(*version)(const struct rt_driver *driver);
     /* Returns the borrowed CNI directories, valid once the runtime is ready; "" if not reported. */
     const struct rt_network_dirs *(*network_dirs)(const struct rt_driver *driver);
-    /* Fails running calls with TT_ECANCELED, frees the driver and calls `closed`. */
+    /* Starts closing: running calls fail with TT_ECANCELED. Later frees the driver and calls
+     * `closed`. */
     void (*close)(struct rt_driver *driver, void (*closed)(void *ctx), void *ctx);
 };
 struct rt_driver {

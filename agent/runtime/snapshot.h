@@ -59,7 +59,8 @@ struct rt_snapshot *rt_snapshot_new(size_t sandbox_count, size_t container_count
                                     struct tt_err *err);
 void rt_snapshot_sort(struct rt_snapshot *snapshot);
 void rt_snapshot_free(struct rt_snapshot *snapshot);
-/* Returns the part of `snapshot` for the pod `uid`. The result is empty if `snapshot` is NULL. */
+/* Returns a borrowed view of the sandboxes and containers of the pod `uid`. `snapshot` must be
+ * sorted. The view is empty if `snapshot` is NULL or has no such pod. */
 struct rt_pod rt_snapshot_pod(const struct rt_snapshot *snapshot, struct tt_str uid);
 /* Returns an instance of the named container, or NULL. `age` 0 is the newest, 1 the previous
  * one. */

@@ -31,8 +31,9 @@ struct log_filter {
 enum { LOG_RECORD_MAX = 128 << 10 };
 /* Consumes complete CRI log records from *input and appends their text to `out`, until it has
  * appended at least `limit` bytes or reached filter->bytes_max. Drops lines older than
- * filter->since_ms and prepends timestamps if filter->timestamps is set. An unterminated record
- * stays in *input until it reaches LOG_RECORD_MAX bytes. */
+ * filter->since_ms and prepends timestamps if filter->timestamps is set. A malformed record is
+ * output unchanged, as a line. An unterminated record stays in *input until it reaches
+ * LOG_RECORD_MAX bytes. */
 void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limit,
                     struct tt_buf *out);
 /* Reports whether the log output has reached its limit, filter->bytes_max. */

@@ -37,8 +37,9 @@ int port_new(const struct port_config *config, struct port **ret_port,
              struct tt_err *err) TT_MUST_USE;
 /* Closes connections whose certificate has expired or was revoked. Call about once a second. */
 void port_recheck(struct port *port);
-/* Closes the agent's HTTPS server: calls each service's `drain`, gives requests 500 ms to finish,
- * frees the server and calls `closed`. The services must stay valid until then. */
+/* Starts closing the agent's HTTPS server: calls each service's `drain` and gives requests up to
+ * 500 ms to finish. Later frees the server and calls `closed`. The services must stay valid until
+ * then. */
 void port_close(struct port *port, void (*closed)(void *ctx), void *ctx);
 /* Responds with the error's message and the HTTP status for its code. */
 void port_respond_error(struct tt_http_exchange *ex, const struct tt_err *err);

@@ -24,8 +24,8 @@ struct sessions_config {
     struct rt_driver *driver; /* borrowed; closing it cancels pending sessions */
 };
 struct sessions *sessions_new(const struct sessions_config *config);
-/* Writes the four HTTP handlers for /exec, /attach, /portForward and /connect to `services` and
- * returns their number. */
+/* Writes the four HTTP handlers for /exec, /attach, /portForward and /connect to `services`, which
+ * must have room for them, and returns their number. */
 size_t sessions_services(struct sessions *sessions, struct port_service *services);
 /* Frees `sessions` once the last runtime call has completed. Close the agent's HTTPS server
  * (port_close) first. */

@@ -28,8 +28,9 @@ struct deliver_config {
  * set even on failure and must be closed. */
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
                 struct tt_err *err) TT_MUST_USE;
-/* Stops applying the hub's Deliveries, frees `deliver` and calls `closed`. Close the API clients at
- * the same time, to cancel its requests. */
+/* Stops applying the hub's Deliveries and returns without waiting. Once its watches have closed and
+ * its in-flight requests have finished, frees `deliver` and calls `closed`. Close the API clients
+ * right after this call, to cancel those requests. */
 void deliver_close(struct deliver *deliver, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -32,7 +32,8 @@ struct deliver_input {
 };
 /* Decides whether an object that the hub delivers must be created, replaced, deleted or left
  * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the
- * object to send. */
+ * object to send. An existing object is replaced or deleted only if its TT_PLACED_BY annotation
+ * equals input->owner. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
 

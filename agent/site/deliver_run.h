@@ -27,8 +27,9 @@ struct deliver_order {
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
     void *ctx;
 };
-/* Starts reconciling one Delivery: applies its object to the local cluster and reports the status
- * to the hub. Calls order->done with the result, possibly before returning. */
+/* Starts reconciling one Delivery: applies its object to the local cluster, or deletes it for
+ * spec.remove, and reports any change of status to the hub. Calls order->done with the result,
+ * possibly before returning. */
 void deliver_run(const struct deliver_order *order);
 
 #endif

@@ -35,7 +35,7 @@ struct site_options {
  * into itself and must not be moved. */
 int site_options_parse(int argc, char **argv, struct site_options *ret,
                        struct tt_err *err) TT_MUST_USE;
-/* Frees what the options own, and `options` itself. */
+/* Frees what the options own, and `options` itself, which must be heap-allocated and not NULL. */
 void site_options_free(struct site_options *options);
 void site_options_help(struct tt_buf *buf);
 

@@ -17,7 +17,8 @@ struct atomic_writer_file {
     unsigned group;      /* owning group; 0 = unchanged */
 };
 /* Atomically replaces the content of `directory` with `files` by switching its ..data symlink,
- * unless the last commit had the same files. Creates `directory` if it is missing. */
+ * unless the last commit had the same files in the same order. Creates `directory` if it is
+ * missing. */
 int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
                          size_t count, struct tt_err *err) TT_MUST_USE;
 /* Creates or overwrites the file at `path` with the content, mode and group of `file`; file->path

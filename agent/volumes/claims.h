@@ -52,8 +52,8 @@ struct claims *claims_new(const struct claims_config *config);
 struct claim_source claims_source(struct claims *claims);
 void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json);
 void claims_volume_deleted(struct claims *claims, struct tt_str name);
-/* Reports newly created PersistentVolume directories to the servers and retries failed operations.
- * Call about once a second. */
+/* Starts reporting newly created PersistentVolume directories to the servers, and retries failed
+ * removals and reports after 10 s. Call about once a second. */
 void claims_tick(struct claims *claims);
 /* Stops reporting the state of local PersistentVolumes to the servers. Call before closing the API
  * client. Accepts NULL. */

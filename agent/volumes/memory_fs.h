@@ -16,8 +16,8 @@ struct memory_fs_options {
     unsigned mode;     /* mode of the root directory */
     bool no_exec;      /* mount with noexec */
 };
-/* Mounts a tmpfs on the existing `directory`, unless it is already on a memory file system. Any
- * content on disk is removed first. */
+/* Mounts a tmpfs on the existing `directory`, unless it is already on a memory file system. Before
+ * mounting, deletes the directory's content. An existing mount keeps its options. */
 int memory_fs_mount(const char *directory, const struct memory_fs_options *options,
                     struct tt_err *err) TT_MUST_USE;
 

@@ -37,7 +37,9 @@ int mounts_apply(const struct mount_parts *parts, struct tt_err *err) TT_MUST_US
 /* Unmounts and removes what mounts_apply created in ROOT/pods/UID/parts: the subPath bind mounts
  * and the hosts and termination message files, if any. Never touches a volume's files. */
 int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;
-/* Formats the host path of a container instance's termination message file. */
+/* Formats the host path of a container instance's termination message file,
+ * ROOT/pods/UID/parts/CONTAINER.message.ATTEMPT. Returns TT_EBADREQUEST if `uid` is not a valid
+ * path segment or the path is too long. */
 int mounts_message_path(const char *root, const char *uid, const char *container, uint32_t attempt,
                         char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
 

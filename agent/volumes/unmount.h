@@ -14,9 +14,9 @@
 
 /* Unmounts every mount stacked on `path`. Succeeds if there is none or the path does not exist. */
 int unmount_all_at(const char *path, struct tt_err *err) TT_MUST_USE;
-/* Unmounts everything under `directory`, at any depth. Succeeds if the directory does not exist. A
- * mount that cannot be detached stays; tt_dir_remove_tree reports it and does not descend into
- * it. */
+/* Unmounts everything under `directory`, at any depth, but not `directory` itself. Succeeds if the
+ * directory does not exist. A mount that cannot be detached stays and is not reported as an
+ * error. */
 int unmount_all_below(const char *directory, struct tt_err *err) TT_MUST_USE;
 
 #endif

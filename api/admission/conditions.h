@@ -45,7 +45,8 @@ int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel
                      bool *ret_result, struct tt_err *err) TT_MUST_USE;
 /* Evaluates the CEL match conditions of a webhook or policy and sets *ret_matches to whether all
  * are true (true if there are none). A false condition yields TT_OK even if others fail to
- * evaluate. Otherwise returns the last evaluation error, and *ret_matches is meaningless. */
+ * evaluate. If none is false and some fail, returns the last error, and *ret_matches is
+ * meaningless. */
 int tt_conditions_match(const struct tt_conditions *conditions,
                         const struct tt_evaluation *evaluation, bool *ret_matches,
                         struct tt_err *err) TT_MUST_USE;

@@ -27,9 +27,9 @@ int admission_read(struct tt_admission *admission, const struct tt_item *item,
  * exist, sets *ret_root to NULL and returns TT_OK without adding a condition. */
 int admission_find(struct tt_admission *admission, const struct tt_object_ref *ref,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_name to the name of the default class (such as a StorageClass): the newest object in
- * the collection `classes` whose `annotation` is "true", or "" if there is none. Makes the write
- * being admitted conditional on the annotated classes staying unchanged. */
+/* Sets *ret_name to the name of the default class (such as a StorageClass): the most recently
+ * created object in the collection `classes` whose `annotation` is "true", or "" if there is none.
+ * Makes the write being admitted conditional on the annotated classes staying unchanged. */
 int admission_default_class(struct tt_admission *admission, const struct tt_object_ref *classes,
                             const char *annotation, struct tt_str *ret_name,
                             struct tt_err *err) TT_MUST_USE;

@@ -49,9 +49,10 @@ struct tt_admission {
  * and make the write conditional on the key being unused. */
 int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object_create *params, struct tt_err *err) TT_MUST_USE;
-/* Runs the first admission stage of an update from `old` to `object`: tt_object_prepare_update,
- * then the mutating webhooks. Modifies `object` in place. Returns TT_EPENDING if a webhook must be
- * called first (review.h). */
+/* Runs the first admission stage of an update from `old` to `object`: prepares the object
+ * (tt_object_prepare_update) and runs the mutating webhooks. `part` is what the request updates:
+ * the main resource, the status or the ephemeral containers. Modifies `object` in place. Returns
+ * TT_EPENDING if a webhook must be called first (review.h). */
 int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_object *old, enum tt_object_part part,
                      struct tt_err *err) TT_MUST_USE;
@@ -68,12 +69,13 @@ int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Runs the admission plugins for a client's update of the status subresource. They may modify
  * `object` or reject the update with an error. Returns TT_ETOOLARGE if a site agent's status
- * exceeds the size limit. */
+ * exceeds 16 KiB of JSON. */
 int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
-/* Checks the object against the ResourceQuotas of its namespace and charges them in the same
- * transaction (quota.c). `old` is the object before an update, or NULL for a create. */
+/* Checks the object against the ResourceQuotas of its namespace (else TT_EFORBIDDEN) and adds the
+ * updates of their usage to the transaction. `old` is the object before an update, or NULL for a
+ * create. Charges only increases in usage. Does nothing for a cluster-scoped object. */
 int tt_admit_quota(struct tt_admission *admission, const struct tt_object *object,
                    const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
@@ -90,16 +92,16 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
                    struct tt_err *err) TT_MUST_USE;
 /* Checks that an Event written by a node agent is about the agent's Node (in "default") or about
  * one of its pods (in the pod's namespace), has no finalizers or owners, and is at most 8 KiB.
- * Called by tt_admit_grant. */
+ * Returns TT_EFORBIDDEN otherwise. Does nothing unless admission->grant.event_node is set. */
 int tt_admit_own_event(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err) TT_MUST_USE;
 /* Rejects a node agent's update of the existing Event `old` if that Event has finalizers or owners.
- * Called by tt_admit_update. */
+ * Does nothing unless admission->grant.event_node is set. */
 int tt_admit_own_event_update(const struct tt_admission *admission, const struct tt_object *old,
                               struct tt_err *err) TT_MUST_USE;
-/* Checks that a node agent's new Event is named after the involved object and does not exceed the
- * per-object limit. Also adds a write of a per-node key to the transaction, which serializes the
- * node's Event creates. Like the other tt_admit_own_event functions, does nothing unless
+/* Checks that a node agent's new Event is named <involved object>.<suffix> and that the object has
+ * fewer than 128 Events (else TT_EFORBIDDEN). Also adds a write of a per-node key to the
+ * transaction, which serializes the node's Event creates. Does nothing unless
  * admission->grant.event_node is set. */
 int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_object *event,
                               struct tt_err *err) TT_MUST_USE;
@@ -135,10 +137,10 @@ struct tt_delete_options {
  * defaults. */
 int tt_delete_options_read(yyjson_mut_val *root, struct tt_delete_options *ret_options,
                            struct tt_err *err) TT_MUST_USE;
-/* Admits a deletion: checks preconditions and protected Namespaces, runs the admission plugins,
- * which may reject it, then calls tt_object_prepare_delete, which sets *ret_outcome to how the
- * deletion proceeds. `object` is a copy of the object stored at `mod_revision`, and is modified in
- * place if it is marked for deletion. */
+/* Admits a deletion: checks its preconditions and that the object is not protected, and runs the
+ * admission plugins, which may reject it. Sets *ret_outcome to how the deletion proceeds; nothing
+ * is deleted yet, and no webhook runs. `object` is a copy of the object stored at `mod_revision`,
+ * and is modified in place if it is marked for deletion. */
 int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, uint64_t mod_revision,
                     const struct tt_delete_options *options, enum tt_deletion *ret_outcome,
                     struct tt_err *err) TT_MUST_USE;

@@ -43,7 +43,7 @@ struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews);
  * against the limits. `reviews` remains usable, such as for the request's next object. */
 void tt_reviews_clear(struct tt_reviews *reviews);
 /* Records a finished webhook call in `reviews`, so that the next admission attempt can use its
- * response. Takes ownership of `call`. */
+ * response. Takes ownership of `call`. `call` must come from tt_reviews_take. */
 void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call);
 void tt_reviews_fini(struct tt_reviews *reviews); /* accepts a zeroed struct */
 
@@ -67,20 +67,22 @@ int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call 
  * call->endpoint. The port defaults to 443. Returns false if the call's arena is full. */
 bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client) TT_MUST_USE;
 
-/* Runs the mutating webhooks in order, and again those that allow reinvocation if the object
- * changed after them. Sets review->object and review->doc from `object`. Sets *ret_changed if the
- * object was patched: it then has the shape of its kind, but must be defaulted and validated again.
- * Returns TT_EPENDING if a webhook must be called first. Like tt_review_validate and
- * tt_review_readonly, does nothing if admission->reviews is NULL. */
+/* Runs the matching mutating webhooks in order, and at most once more those that allow reinvocation
+ * if the object changed after them. Sets review->object and review->doc from `object`. Sets
+ * *ret_changed if the object was patched: it then has the shape of its kind, but must be defaulted
+ * and validated again. Returns TT_EPENDING if a webhook must be called first. Like
+ * tt_review_validate and tt_review_readonly, does nothing if admission->reviews is NULL. */
 int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
                      struct tt_object *object, bool *ret_changed, struct tt_err *err) TT_MUST_USE;
-/* Evaluates the policies on the object to be written, then runs the validating webhooks in
- * parallel. Returns TT_EPENDING if webhooks must be called first. */
+/* Evaluates the policies on the object to be written, then checks the responses of the matching
+ * validating webhooks. Queues the calls that have no response yet, all at once, and returns
+ * TT_EPENDING if there are any. Does nothing if admission->reviews is NULL. */
 int tt_review_validate(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 /* Runs the mutating webhooks, the policies and the validating webhooks for a request without a
  * mutable object: a deletion, a CONNECT, or a subresource with its own body type. A returned patch
- * counts as a failed call. Returns TT_EPENDING if webhooks must be called first. */
+ * counts as a failed call. Returns TT_EPENDING if webhooks must be called first. Does nothing if
+ * admission->reviews is NULL. */
 int tt_review_readonly(struct tt_admission *admission, struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 

@@ -42,9 +42,9 @@ int tt_item_text(const struct tt_item *item, const struct tt_sealer *sealer, str
 int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct tt_str key,
                   struct tt_value *value, struct tt_err *err) TT_MUST_USE;
 struct tt_kind;
-/* Reports whether objects of the kind are encrypted at rest: Secrets, Stacks, StackRevisions,
- * TerraformStateRevisions, and Deliveries (only those that carry secrets to sites are
- * encrypted). */
+/* Reports whether objects of the kind may be encrypted at rest: true for Secret, Stack,
+ * StackRevision, TerraformStateRevision and Delivery. The result for Delivery is always true,
+ * although a Delivery without secrets is stored as plain text. */
 bool tt_kind_is_sealed(const struct tt_kind *kind);
 
 #endif

@@ -24,12 +24,14 @@ struct tt_token_source {
  * deletionTimestamp passed more than TT_TOKEN_SKEW_S ago. */
 int tt_token_find(const struct tt_token_source *source, const char *resource, struct tt_str ns,
                   struct tt_str name, yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
-/* Checks that every object that the token is bound to exists with the expected uid. The node in a
- * pod's token is informational and is not checked. */
+/* Checks that every object that the token is bound to exists with the expected uid, and returns
+ * TT_ENOTFOUND otherwise. An object whose deletionTimestamp passed more than TT_TOKEN_SKEW_S ago
+ * counts as missing. The node in a pod's token is informational and is not checked. */
 int tt_token_check(const struct tt_token_source *source, const struct tt_account_token *token,
                    struct tt_err *err) TT_MUST_USE;
 /* Returns the highest modification revision among the objects that a ServiceAccount token is bound
- * to, or 0 if one is missing. The objects are unchanged for as long as this value is. */
+ * to, or 0 if one is missing. Ignores the node in a pod's token. The objects are unchanged for as
+ * long as this value is. */
 uint64_t tt_token_stamp(const struct tt_version *version, const struct tt_account_token *token);
 
 #endif

@@ -37,13 +37,14 @@ struct tt_account_token {
 };
 
 /* Signs the ServiceAccount token with `key` and appends it to `buf` as a JWT. The issuer is taken
- * from the key. */
+ * from the key. `token` must have at least one audience and the account's uid, and must expire
+ * after it is issued. */
 int tt_account_token_sign(const struct tt_token_key *key, const struct tt_account_token *token,
                           struct tt_buf *buf, struct tt_err *err) TT_MUST_USE;
-/* Parses the JWT `text` into *ret_token and verifies its signature, issuer, validity period and
- * form. The caller must check the audience and the bound objects (tt_token_check). Returns
- * TT_ENOTFOUND if its key is no longer live or is not in `keys`, which may be older than the
- * token. */
+/* Parses the JWT `text` into *ret_token and verifies its signature, issuer, form and validity at
+ * `wall_ms` (Unix time). The caller must check the audience and the bound objects (tt_token_check).
+ * Returns TT_ENOTFOUND if its key is no longer live or is not in `keys`, which may be older than
+ * the token. */
 int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *keys,
                           struct tt_str text, uint64_t wall_ms, struct tt_account_token *ret_token,
                           struct tt_err *err) TT_MUST_USE;

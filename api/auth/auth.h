@@ -72,8 +72,9 @@ struct tt_auth_basis {
     const struct tt_rbac *rbac; /* compiled roles, for users */
 };
 /* Reports whether the subject may make the request described by `attributes`, whose verb or
- * resource may be unknown to this server, as in an access review. Sets *ret_rows to the stored role
- * and binding that grant it; its members are NULL if the request is denied or a fixed rule allows
+ * resource may be unknown to this server, as in an access review. For a non-resource path or an
+ * unknown verb, only tutti:admins and RBAC can allow it. Sets *ret_rows to the stored role and
+ * binding that grant it; its members are NULL if the request is denied or a fixed rule allows
  * it. */
 bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
                     const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);

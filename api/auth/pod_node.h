@@ -10,10 +10,10 @@
 
 #include "store/version.h"
 
-/* Returns spec.nodeName of `item`, which may be of any kind, or "" if it has none. Caches the
- * name's offset in the item. `text` is the item's JSON, decrypted if necessary. `before` is the
- * item that it replaced, or NULL; it speeds up the lookup, because most changes do not move the
- * name. */
+/* Returns spec.nodeName of `item`, which may be of any kind, borrowed from `text`, or "" if it has
+ * none. Caches the name's offset in the item. `text` is the item's JSON, decrypted if necessary.
+ * `before` is the item that it replaced, or NULL; it speeds up the lookup, because most changes do
+ * not move the name. */
 struct tt_str tt_pod_node(const struct tt_item *item, struct tt_str text,
                           const struct tt_item *before);
 

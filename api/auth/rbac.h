@@ -45,9 +45,10 @@ struct tt_rbac_grant {
  * *ret_grant only if so. Ignores the fixed rules of auth.h, such as that for tutti:admins. */
 bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject,
                     const struct tt_rbac_request *request, struct tt_rbac_grant *ret_grant);
-/* Calls `found` for each role bound to the subject or one of its groups, cluster-wide or in `ns`
- * (which may be ""), until it returns false. An aggregated ClusterRole yields one call per
- * ClusterRole that it aggregates (grant->part). */
+/* Calls `found` for each binding of a role to the subject or one of its groups, cluster-wide or in
+ * `ns` (which may be ""), until it returns false. Duplicates are not removed: a role is reported
+ * again for every binding and every subject entry that matches. An aggregated ClusterRole yields
+ * one call per ClusterRole that it aggregates (grant->part). */
 void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx);
 

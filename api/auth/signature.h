@@ -23,13 +23,14 @@ struct tt_signature {
 int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_signature,
                        struct tt_err *err) TT_MUST_USE;
 /* Verifies that the request has an AWS Signature Version 4 made with `secret` within
- * TT_SIGNATURE_SKEW_S of `wall_ms`. It must be a POST to "/" with the host, x-amz-date and
- * x-amz-target headers signed, and the HTTP server must retain request headers. Returns
- * TT_ENOTFOUND if the signature does not match, and TT_EUNAUTHORIZED for other failures. */
+ * TT_SIGNATURE_SKEW_S of `wall_ms` (Unix time). It must be a POST to "/" without a query, with the
+ * host, x-amz-date and x-amz-target headers signed. The HTTP server must have `keeps_headers` set.
+ * Returns TT_ENOTFOUND if the signature does not match, and TT_EUNAUTHORIZED for other failures. */
 int tt_signature_check(const struct tt_signature *signature, const struct tt_http_request *request,
                        struct tt_str secret, uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;
-/* Returns the value of the header `name` (lower case), or TT_STR_NONE unless it occurs exactly
- * once. For "host", always returns the request's authority. */
+/* Returns the value of the request header `name` (lower case), or TT_STR_NONE unless it occurs
+ * exactly once. Finds headers only if the HTTP server has `keeps_headers` set, except for "host",
+ * which always yields the request's authority. */
 struct tt_str tt_signature_header(const struct tt_http_request *request, struct tt_str name);
 
 #endif

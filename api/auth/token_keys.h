@@ -30,13 +30,15 @@ struct tt_token_key {
 };
 struct tt_token_keys;
 
-/* Creates a set of ServiceAccount token signing keys that contains one new key. `issuer` is an
- * https URL. */
+/* Creates a set of ServiceAccount token signing keys that contains one new key. `issuer` must be an
+ * https URL without a query or trailing "/" (else TT_EINVALID). `wall_ms` is the current Unix
+ * time. */
 int tt_token_keys_new(struct tt_str issuer, uint64_t wall_ms, struct tt_token_keys **ret_keys,
                       struct tt_err *err) TT_MUST_USE;
-/* Creates a copy of `keys` with a new signing key and the previous one retired. An empty `issuer`
- * keeps the current one. Drops keys that are no longer live, or all old keys if `distrust` is set.
- * Returns TT_ECONFLICT if the result would exceed TT_TOKEN_KEYS_MAX keys. */
+/* Creates a copy of `keys` with a new signing key and the previous one retired at `wall_ms` (Unix
+ * time). An empty `issuer` keeps the current one. Drops keys that are no longer live, or all old
+ * keys if `distrust` is set. Returns TT_ECONFLICT if the result would exceed TT_TOKEN_KEYS_MAX
+ * keys. */
 int tt_token_keys_rotate(const struct tt_token_keys *keys, struct tt_str issuer, bool distrust,
                          uint64_t wall_ms, struct tt_token_keys **ret_keys,
                          struct tt_err *err) TT_MUST_USE;
@@ -51,15 +53,16 @@ int tt_token_keys_parse(struct tt_str text, struct tt_token_keys **ret_keys,
                         struct tt_err *err) TT_MUST_USE;
 
 size_t tt_token_keys_count(const struct tt_token_keys *keys);
-/* Returns the key at `index`. Index 0 is the newest key, which signs. */
+/* Returns the key at `index`, which must be less than tt_token_keys_count. Index 0 is the newest
+ * key, which signs. */
 const struct tt_token_key *tt_token_keys_at(const struct tt_token_keys *keys, size_t index);
 /* Returns the key with this ID, or NULL. */
 const struct tt_token_key *tt_token_keys_find(const struct tt_token_keys *keys, struct tt_str id);
-/* Reports whether tokens signed by the key can still be valid at `wall_ms`: the key is active or
- * was retired less than TT_TOKEN_TTL_S_MAX ago. */
+/* Reports whether tokens signed by the key can still be valid at `wall_ms` (Unix time): the key is
+ * active or was retired less than TT_TOKEN_TTL_S_MAX ago. */
 bool tt_token_key_is_live(const struct tt_token_key *key, uint64_t wall_ms);
-/* Appends the public keys that are live at `wall_ms` (tt_token_key_is_live) as a JWK Set (RFC
- * 7517). */
+/* Appends, as a JWK Set (RFC 7517), the public keys whose tokens can still be valid at `wall_ms`
+ * (Unix time). */
 void tt_token_keys_jwks(const struct tt_token_keys *keys, uint64_t wall_ms, struct tt_buf *buf);
 
 #endif

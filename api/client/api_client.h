@@ -95,7 +95,8 @@ uint32_t tt_api_client_endpoint(const struct tt_api_client *client);
  * Returns TT_ECANCELED, without calling `done`, if the client is closing. */
 int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call,
                       struct tt_err *err) TT_MUST_USE;
-/* Cancels a running call, whose `done` still runs. Does nothing if the call is not running. */
+/* Cancels a running call asynchronously: keep it alive until its `done` has run. Does nothing if
+ * the call is not running. */
 void tt_api_call_cancel(struct tt_api_call *call);
 /* Pauses or resumes receiving the response of a running call (see tt_http_call_pause). */
 void tt_api_call_pause(struct tt_api_call *call, bool paused);

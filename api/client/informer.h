@@ -42,8 +42,9 @@ struct tt_informer_config {
     void (*on_error)(void *ctx, const struct tt_err *err); /* may be NULL */
     void *ctx;
 };
-/* Creates an informer, which immediately starts to list and watch the configured resource and
- * reports changes through the config's callbacks. */
+/* Creates an informer, which starts to list and watch the configured resource. Returns before the
+ * list completes; objects and changes are reported later through the config's callbacks.
+ * config->changed is required. */
 int tt_informer_new(const struct tt_informer_config *config, struct tt_informer **ret_informer,
                     struct tt_err *err) TT_MUST_USE;
 /* Stops the informer; no callback of its config runs afterwards. Later frees it and calls `closed`

@@ -78,8 +78,9 @@ struct tt_api_worker_config {
 int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *config,
                       struct tt_api_worker **ret_worker, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_api_worker_port(const struct tt_api_worker *worker);
-/* Stops the worker: ends its watches (clients resume on another server), drains its requests for up
- * to `drain_ms` and then calls `closed`. Call it on the worker's loop. */
+/* Starts stopping the worker and returns: ends its watches (clients resume on another server),
+ * drains its requests for up to `drain_ms` and then calls `closed`. Call it once, on the worker's
+ * loop. */
 void tt_api_worker_stop(struct tt_api_worker *worker, uint64_t drain_ms, void (*closed)(void *ctx),
                         void *ctx);
 /* Frees a stopped worker. Call it after the `closed` callback of tt_api_worker_stop has run and the

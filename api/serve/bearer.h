@@ -40,7 +40,8 @@ void api_bearers_fini(struct api_bearers *bearers);
 /* Authenticates the request by the token in its Authorization header (Bearer, or the Basic password
  * on routes that allow it) and sets rq->subject and rq->bearer. If `version` is NULL, uses the
  * newest local store version; TT_ENOTFOUND then means that it may be stale, and the caller must
- * retry with an up-to-date one (api_barrier). */
+ * retry with an up-to-date one (api_barrier). With a `version`, that case is TT_EUNAUTHORIZED, like
+ * any invalid token. */
 int api_bearer_identify(struct api_request *rq, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 /* Reports whether this cluster signed the request's token, for any audience, and the token is
@@ -56,8 +57,9 @@ void api_bearer_release(struct api_request *rq);
 int api_bearer_confirm(struct api_request *rq, struct tt_version *version,
                        struct tt_err *err) TT_MUST_USE;
 
-/* Returns the signing keys as of `version`, borrowed until the next call. Sets *ret_keys to NULL if
- * there are none (token_keys.c). */
+/* Sets *ret_keys to the ServiceAccount token signing keys in `version`, or to NULL if there are
+ * none. The worker caches them, and they are borrowed until the next call of this function or of
+ * one that checks a token. */
 int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,
                    const struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
 /* Parses the ServiceAccount token `text` into *ret_token and verifies everything except its

@@ -26,8 +26,9 @@ struct api_dialect {
  * error to the on_response callback of rq->dialect, possibly before returning. Reuses `rq` and
  * resets rq->op. `http` and its strings must live as long as `rq`. Streaming is not supported. */
 void api_subrequest(struct api_request *rq, const struct tt_http_request *http);
-/* Suspends the request until the store is past `revision` or `wait_ms` has elapsed, then calls
- * `resume` with the current store version. */
+/* Suspends the request and returns. Later calls `resume` with the current store version, once the
+ * store is past `revision` or at the first worker tick after `wait_ms` has elapsed. A timeout is
+ * not an error. `resume` is not called if the client disconnects or loses its permission. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err));

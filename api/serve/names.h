@@ -24,9 +24,10 @@ struct api_names {
     struct tt_propose_op op;         /* registers a new identity; valid while is_pending */
     bool is_pending;                 /* one at a time; a later request retries */
 };
-/* Records in the store, asynchronously, that the name of a server or agent that presented a
- * certificate is in use, unless that is already recorded. Does nothing for other roles, for a NULL
- * `peer`, or while another registration by this worker is pending. */
+/* Tries to record in the store, asynchronously and without reporting failure, that the name of a
+ * server or agent that presented a certificate is in use, unless that is already recorded. Does
+ * nothing for other roles, for a NULL `peer`, or while another registration by this worker is
+ * pending. */
 void api_name_register(struct tt_api_worker *worker, const struct tt_peer_identity *peer);
 
 /* Builds the store key t/<table>/<id> of an internal record, in the request's arena. */

@@ -35,8 +35,8 @@ bool api_path_is_resource(const struct api_path *path);
 int api_path_parse(const struct api_routing *routing, struct tt_arena *arena,
                    enum tt_http_method method, struct tt_str path, struct api_path *ret_path,
                    struct tt_err *err) TT_MUST_USE;
-/* Determines the verb of a resource request. A GET of exec, attach or portforward counts as POST,
- * and a proxied HEAD or OPTIONS as GET. `watch` (the query parameter) makes a GET without a
+/* Sets *ret_verb to the verb of a resource request. A GET of exec, attach or portforward counts as
+ * POST, and a proxied HEAD or OPTIONS as GET. `watch` (the query parameter) makes a GET without a
  * subresource a watch. Returns TT_EMETHOD if the method is not valid for the path. */
 int api_path_verb(const struct api_path *path, enum tt_http_method method, bool watch,
                   enum tt_verb *ret_verb, struct tt_err *err) TT_MUST_USE;

@@ -47,9 +47,9 @@ struct api_query {
 int api_query_parse(struct tt_arena *arena, struct tt_str query, struct api_query *ret_query,
                     struct tt_err *err) TT_MUST_USE;
 
-/* Decodes %XX escapes, and '+' if `is_query` is set, into the arena. Text without escapes is
- * borrowed and not validated. Otherwise returns TT_EBADREQUEST for an invalid escape, a NUL or
- * invalid UTF-8. */
+/* Decodes %XX escapes, and '+' as a space if `is_query` is set, into the arena. Text without
+ * escapes is borrowed and not validated. Otherwise returns TT_EBADREQUEST for an invalid escape, a
+ * NUL or invalid UTF-8. */
 int api_percent_decode(struct tt_arena *arena, struct tt_str text, bool is_query,
                        struct tt_str *ret_text, struct tt_err *err) TT_MUST_USE;
 

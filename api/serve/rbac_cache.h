@@ -55,14 +55,16 @@ bool api_rbac_is_current(struct tt_api *api);
  * its next request. */
 const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
 /* Suspends the request and returns true if it uses RBAC and the RBAC index lacks a change of the
- * store snapshot `version`; `resume` later continues with the same version. Returns false if the
- * request can proceed. Must be called before a request uses a version. */
+ * store snapshot `version`; `resume` later continues with the same version, unless the request
+ * times out after API_WRITE_WAIT_MS. Returns false if the request can proceed. Must be called
+ * before a request uses a version. */
 bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                    int (*resume)(struct api_request *rq, struct tt_version *version,
                                  struct tt_err *err));
 /* Suspends the request and returns true if the registry of kinds lacks a CustomResourceDefinition
  * change of `version`; `resume` later continues with the same version and must take a new registry
- * snapshot. Returns false if the request can proceed. */
+ * snapshot. The request fails instead after API_WRITE_WAIT_MS. Returns false if the request can
+ * proceed. */
 bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));

@@ -92,9 +92,10 @@ struct api_request {
     struct api_reviews *reviews;        /* webhook calls (reviews.h); NULL if none */
 };
 
-/* Suspends the request until the local store has every write committed so far (a linearizable
- * read), then calls `resume` with that version. A handler may suspend a request only once per
- * invocation, and must then return 0. */
+/* Suspends the request for a linearizable read, then calls `resume` with a borrowed version that
+ * has every write committed so far. If no leader confirms that, or the client has lost its
+ * permission, the request fails without calling `resume`. A handler may suspend a request only once
+ * per invocation, and must then return TT_OK. */
 void api_barrier(struct api_request *rq,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err));
@@ -132,7 +133,8 @@ void api_respond_json(struct api_request *rq, int http_status, struct tt_str bod
 /* Responds with a body of the given content type and ends the request. */
 void api_respond_typed(struct api_request *rq, int http_status, const char *content_type,
                        struct tt_str body);
-/* Responds with the concatenation of `parts` as the JSON body and ends the request. */
+/* Responds with the concatenation of `parts` as the JSON body and ends the request. A part without
+ * an owner is copied; the others must stay valid until they are released (lib/http/server.h). */
 void api_respond_parts(struct api_request *rq, int http_status, const struct tt_http_part *parts,
                        size_t part_count);
 /* One object, to be rendered in the requested format. */
@@ -146,8 +148,8 @@ int api_respond_object(struct api_request *rq, int http_status, const struct api
                        struct tt_err *err) TT_MUST_USE;
 int api_respond_item(struct api_request *rq, const struct tt_item *item,
                      struct tt_err *err) TT_MUST_USE;
-/* Responds with a Success Status for an object that was deleted (200), or bound or evicted
- * (201). */
+/* Responds with a Success Status that names the object `name` and its `uid`, and ends the request.
+ * `http_status` must be 200 (deleted) or 201 (bound or evicted). */
 void api_respond_success(struct api_request *rq, int http_status, struct tt_str name,
                          struct tt_str uid);
 /* Starts a streaming response with status 200 and the given content type. `on_drain` is called when
@@ -186,7 +188,8 @@ const char *api_object_title(struct api_request *rq, struct tt_str name);
 int api_not_found(struct api_request *rq, struct tt_str name, struct tt_err *err);
 bool api_is_dry_run(const struct api_request *rq);
 /* Sets *ret_json to the request body as JSON, converted from protobuf or YAML if necessary. A JSON
- * body is borrowed and not validated. Returns TT_EMEDIATYPE for other content types. */
+ * body, or one without a content type that is not protobuf, is borrowed and not validated. Returns
+ * TT_EMEDIATYPE for other content types. */
 int api_body_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err *err) TT_MUST_USE;
 /* Converts the first YAML document of the body to JSON in the request's arena, regardless of the
  * content type. Uses the worker's scratch arena without resetting it. */
@@ -221,8 +224,8 @@ size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare 
 int api_authorize(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
 /* Suspends the request and returns true if this server is still loading CustomResourceDefinitions
- * or RBAC changes, at most once per request. A handler that lists kinds must then return TT_OK, and
- * is called again later. */
+ * or RBAC changes. The handler must then return TT_OK, and is called again later. Returns false if
+ * nothing is loading or the request has already waited for kinds. */
 bool api_kinds_defer(struct api_request *rq);
 
 #endif

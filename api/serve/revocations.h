@@ -35,7 +35,8 @@ void api_store_id(const struct tt_api *api, struct tt_version *version, char out
  * identity that covers it (tt_revocation_covers). `store_id` is the result of api_store_id. */
 bool api_is_revoked(struct tt_version *version, const char *store_id,
                     const struct tt_peer_identity *peer);
-/* Returns the revision at which the identity was revoked, or 0 if it is not revoked. */
+/* Returns the store revision at which the identity (`role`, `name`) was last revoked, or 0 if it is
+ * not revoked. Ignores revocations by serial. */
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name);
 /* Initializes the buffers `from` and `to` (exclusive) with the range of store keys that holds all
  * certificate revocations. The caller must release both with tt_buf_fini. */

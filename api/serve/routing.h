@@ -27,7 +27,7 @@ struct api_routing {
 };
 
 /* Builds the table from the NULL-terminated `features`. Aborts if two claim the same route or
- * operation. */
+ * operation, or if a table is full. */
 void api_routing_init(struct api_routing *routing, const struct api_feature *const *features);
 /* Finds the non-resource route for a method and path, and sets *ret_rest to the part of the path
  * that a trailing "*" matched. Returns TT_ENOTFOUND, or TT_EMETHOD if the path exists only for

@@ -18,7 +18,7 @@ int api_selectors_parse(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
  * "spec.nodeName") to equal, or "" if there is no such requirement. */
 struct tt_str api_selectors_exact(const struct api_request *rq, const char *path);
 /* Reports whether the label and field selectors of a list, watch or deletecollection are both
- * empty, and so select every object. */
+ * empty, and so select every object. Call api_selectors_parse first. */
 bool api_selectors_all(const struct api_request *rq);
 bool api_selectors_match(const struct api_request *rq, yyjson_val *object);
 

@@ -141,7 +141,8 @@ void api_on_request(void *ctx, struct tt_http_exchange *ex);
 /* Ends the request of an exchange whose client has disconnected. */
 void api_on_cancelled(void *ctx, struct tt_http_exchange *ex);
 /* Checks the token or access key of a request whose large body has not arrived yet, and lets the
- * HTTP server accept the body if it is valid. api_on_request authenticates the request again. */
+ * HTTP server accept the body if this cluster issued it. This is a partial check; api_on_request
+ * authenticates the request. */
 void api_on_announced(void *ctx, struct tt_http_exchange *ex);
 /* Routes and authorizes the HTTP request rq->http for the authenticated caller rq->subject, and
  * runs its handler. Returns TT_OK if the request was responded to or is waiting. The caller must
@@ -173,7 +174,8 @@ void api_pools_free(struct tt_api_worker *worker);
  * depends on the node's pods, and so can be lost while the request is open. */
 bool api_guard_needed(const struct api_request *rq);
 
-/* Ends the streaming responses whose clients are no longer authorized in `version`. */
+/* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it
+ * is new, the RBAC index has changed (users), or one of the node's pods was deleted (agents). */
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version);
 /* Ends the streams whose bearer token is no longer valid. Checks at most once every
  * API_BEARER_RECHECK_MS. */
@@ -196,7 +198,8 @@ void api_features_drain(struct tt_api_worker *worker);
 void api_features_close(struct tt_api_worker *worker);
 void api_features_free(struct tt_api_worker *worker);
 
-/* Returns the state that the feature's open hook created for this worker. */
+/* Returns the state that the feature's open hook created for this worker, or NULL if it has no such
+ * hook. `feature` must be one of the API's features. */
 void *api_state(const struct tt_api_worker *worker, const struct api_feature *feature);
 /* Prevents the worker from finishing its shutdown until a matching api_worker_release. */
 void api_worker_hold(struct tt_api_worker *worker);

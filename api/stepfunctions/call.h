@@ -75,9 +75,9 @@ void states_respond(struct states_call *call, yyjson_mut_val *result);
 /* Responds to the Step Functions call with a 400 error. `type` is the error name that the AWS SDKs
  * know, and `fmt` formats the message. */
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...) TT_PRINTF(3, 4);
-/* Responds to the Step Functions call with the message of its last internal API request, and the
- * error name for that HTTP status (such as AccessDeniedException for 403; ValidationException by
- * default). */
+/* Responds with the error of the call's last internal API request, under the matching AWS error
+ * name (ValidationException by default). The status is 400, except that 500 and 503 are kept and
+ * 504 becomes 503. */
 void states_forward_error(struct states_call *call);
 /* Responds to a Step Functions delete operation with the outcome of its internal DELETE request. A
  * missing object counts as deleted. */
@@ -91,8 +91,8 @@ void states_respond_list(struct states_call *call, const char *name,
 
 /* Returns a string member of the client's request, or "" if it is absent. */
 struct tt_str states_text(const struct states_call *call, const char *member);
-/* Sets *ret_size to the request's maxResults, or to the default page size if it is absent or 0.
- * Returns false after responding with an error if it is out of range. */
+/* Sets *ret_size to the request's maxResults, or to 100 if it is absent or 0. Returns false after
+ * responding with an error if it is negative or above 1000. */
 bool states_page_size(struct states_call *call, size_t *ret_size);
 enum { STATES_TOKEN_MAX = 1024, STATES_EXECUTIONS_TOKEN_MAX = 3096 /* characters */ };
 /* Appends the request's maxResults and nextToken (at most `token_max` characters) to `query` as
@@ -107,8 +107,8 @@ yyjson_mut_val *states_time_ms(const struct states_call *call, uint64_t wall_ms)
 yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *value);
 
 /* Parses the request field `member` as an ARN of type `kind` ("stateMachine") into call->arn and
- * call->title (its name). On failure, responds and returns false: with InvalidArn if it does not
- * start with "arn:", otherwise with the error `missing`. */
+ * call->title (all that follows the type). On failure, responds and returns false: with InvalidArn
+ * if it does not start with "arn:", otherwise with the error `missing`. */
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                       const char *missing);
 /* Parses the request field `member` as the ARN of a state machine, version or alias into call->arn,
@@ -126,18 +126,20 @@ bool states_check_name(struct states_call *call, struct tt_str title);
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
                                  struct tt_str salt);
 
-/* Finds the execution whose ARN is in the request's member `member`, then calls `found` with
- * call->object and call->name set. If there is none, responds with an error (ExecutionDoesNotExist)
- * instead. */
+/* Starts a lookup of the execution whose ARN is in the request's member `member`. Calls `found`,
+ * possibly later, with call->object and call->name set. Responds with an error instead if the ARN
+ * is invalid, the read fails or there is no such execution (ExecutionDoesNotExist). */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
-/* Waits up to 5 minutes for the execution call->name to end, then calls `found` with call->object
- * set. On timeout (ServiceUnavailable) or a failed read, responds with an error instead. */
+/* Waits asynchronously, for up to 5 minutes, for the execution call->name to end, then calls
+ * `found` with call->object set. On timeout (ServiceUnavailable) or a failed read, responds with an
+ * error instead. */
 void states_await_end(struct states_call *call, void (*found)(struct states_call *call));
 /* Publishes a version of the state machine call->machine with this description, or reuses the
- * latest version if it has the same generation. Then calls `found` with the state machine in
- * call->object and the version in call->published. Responds with ConflictException instead if the
- * request's revisionId (if any) or call->generation (unless 0) is no longer current. */
+ * latest version if it has the same generation. Then calls `found`, asynchronously, with the state
+ * machine in call->object and the version in call->published. Responds with ConflictException
+ * instead if the request's revisionId (if any) or call->generation (unless 0) is no longer
+ * current. */
 void states_publish(struct states_call *call, struct tt_str description,
                     void (*found)(struct states_call *call));
 /* Returns the ARN of the state machine version that this call published, or "" if it published
@@ -150,10 +152,10 @@ bool states_check_description(struct states_call *call, struct tt_str descriptio
 /* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
  * with the same name. */
 bool states_is_owned(const struct states_call *call, yyjson_val *version);
-/* Waits up to 10 s in total for the removal of call->out, the version or alias just read, if it
- * belongs to an earlier state machine with the same name: returns true, and calls `retry` after the
- * removal or the timeout. Returns false, without responding, if the read failed, the object belongs
- * to call->object, or the wait has already timed out. */
+/* Suspends the call and returns true if call->out, the version or alias just read, belongs to an
+ * earlier state machine than call->object. Calls `retry` later, when the object has been removed or
+ * 10 s in total have passed. Returns false, without responding, if the read failed, the object
+ * belongs to call->object, or the wait has already timed out. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
 /* Sends an internal GET request for the version or alias of call->machine that the ARN named, with
  * the URL suffix `suffix` (may be NULL). `next` handles the response. */

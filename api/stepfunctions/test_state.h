@@ -40,9 +40,9 @@ bool test_state_is_fanout(const struct test_state *test);
 /* Parses and returns the result of the tested state's task, or NULL if there is none or it is not
  * valid JSON. */
 yyjson_mut_val *test_state_result(const struct test_state *test);
-/* Executes the task of the state under test in a new Execution for up to 5 minutes, then calls
- * `done` with test->result or test->error set. If the Execution cannot be created, responds with an
- * error and does not call `done`. */
+/* Starts a new Execution that runs the task of the state under test for up to 5 minutes. Later
+ * calls `done` with test->result or test->error set. If the Execution cannot be created, responds
+ * with an error and does not call `done`. */
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test_state));
 /* Adds the members "request" (built from the task's resolved `parameters`) and "response" (if there
  * was one) of an executed HTTP task to the inspection data `data`, without anything that

@@ -19,8 +19,8 @@ bool states_work_sync(struct states_work *work, struct tt_version *version,
                       struct tt_arena *scratch);
 /* Returns the name of an unclaimed Task for `resource` in `ns`: the one at position `choices`
  * (counted from 1, in no particular order), the last one if there are fewer, or "" if there is
- * none. Does not claim it. If there is none and the index has overflowed, schedules a relist. The
- * name is valid until the next states_work_sync. */
+ * none. `choices` must be at least 1. Does not claim the Task. If there is none and the index has
+ * overflowed, schedules a relist. The name is valid until the next states_work_sync. */
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
                                size_t choices);
 

@@ -73,8 +73,9 @@ struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct t
  * tt_broadcaster_close first. Accepts NULL. */
 void tt_broadcaster_free(struct tt_broadcaster *broadcaster);
 /* Creates a watch that sends nothing until the caller, once the response stream has begun, calls
- * tt_watch_run. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
- * compacted, and TT_EBADREQUEST for an invalid selector. */
+ * tt_watch_run. Events are then sent from tt_broadcaster_work and tt_broadcaster_publish. Returns
+ * TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is compacted, and
+ * TT_EBADREQUEST for an invalid selector. */
 int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
@@ -89,7 +90,7 @@ void tt_watch_cancel(struct tt_watch *watch);
 bool tt_broadcaster_work(struct tt_broadcaster *broadcaster);
 bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
 /* Sends the changes since the last published revision to the live watches. Does nothing if
- * `version` is not newer. */
+ * `version` is not newer. A watch whose sink is full gets them later, from history. */
 void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);
 /* Sends the bookmarks that are due, and ends the watches that are stalled or past their deadline.
  * Call it periodically with the monotonic time. */

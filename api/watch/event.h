@@ -66,17 +66,18 @@ struct watch_form {
     bool columns;                  /* for tables: column definitions; first event only */
 };
 /* Returns the current change encoded as one line of a watch response, with the type `event` (not
- * WATCH_NONE) and the format `form`, or NULL if it cannot be encoded. WATCH_DELETED carries the
- * object's previous state. The caller owns the returned reference. */
+ * WATCH_NONE) and the format `form`, or NULL if the object cannot be read or encoded. WATCH_DELETED
+ * carries the object's previous state. The caller owns the returned reference. */
 struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_event event,
                                     const struct watch_form *form);
 
 /* Returns the JSON line of a BOOKMARK watch event at `revision`, or NULL if it exceeds 4 KiB.
- * `initial_end` marks it as the end of the initial events, except in the Table format. */
+ * `initial_end` marks it as the end of the initial events, except in the Table format. The caller
+ * owns the returned reference. */
 struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_form form,
                                      uint64_t revision, bool initial_end);
 /* Returns the JSON line of an ERROR watch event (410 Expired), for a watch at `revision` whose
- * history was compacted up to `compacted`. */
+ * history was compacted up to `compacted`. The caller owns the returned reference. */
 struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted);
 
 #endif

@@ -34,9 +34,9 @@ struct ctl_stream_info {
 };
 void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stream_info *ret);
 
-/* Verifies the checksums and structure of the backup file at `path`, and stores its revision, row
- * count and size in `ret`. Appends its JSON header line to `header` unless that is NULL. Returns
- * TT_ECORRUPT for a damaged file. */
+/* Verifies the checksums and structure of the backup file at `path`, and stores the revision, row
+ * count and size of its snapshot stream in `ret`. Appends the JSON header line, unvalidated, to
+ * `header` unless that is NULL. Returns TT_ECORRUPT for a damaged file, or an I/O error. */
 int ctl_backup_verify(const char *path, struct ctl_stream_info *ret, struct tt_buf *header,
                       struct tt_err *err) TT_MUST_USE;
 

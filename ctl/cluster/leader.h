@@ -2,7 +2,7 @@
  *
  * Ownership: the caller owns the session and the response.
  * Thread: one at a time.
- * Errors: only if no server responds; a cluster without a leader is not an error. */
+ * Errors: those of the kubeconfig and the first request; having no leader is not an error. */
 #ifndef CTL_CLUSTER_LEADER_H
 #define CTL_CLUSTER_LEADER_H
 

@@ -25,7 +25,7 @@ struct ctl_object {
     const char *source;         /* file name, or "standard input" */
     unsigned line;              /* first line of the document, 1-based */
     yyjson_mut_doc *doc;        /* in the manifest's arena */
-    yyjson_mut_val *root;       /* an object with apiVersion, kind and metadata */
+    yyjson_mut_val *root;       /* an object with apiVersion and kind */
     struct tt_yaml_mark *marks; /* source lines of the whole document, in order */
     size_t mark_count;          /* 0 for JSON input */
 };
@@ -37,14 +37,15 @@ struct ctl_manifest {
 };
 void ctl_manifest_init(struct ctl_manifest *manifest);
 void ctl_manifest_fini(struct ctl_manifest *manifest);
-/* Reads the manifests in `sources`, which are paths or "-" for standard input. For a directory,
- * reads its *.yaml, *.yml and *.json files in name order, and with `recursive` also its
- * subdirectories. Then moves Namespaces to the front and Stacks to the end. Returns TT_EBADREQUEST
- * if there are no objects. */
+/* Adds the objects in `sources`, which are paths or "-" for standard input, to an initialized
+ * manifest. For a directory, reads its *.yaml, *.yml and *.json files in name order, and with
+ * `recursive` also its subdirectories; names that start with "." are skipped. Then moves Namespaces
+ * to the front and Stacks to the end. Returns TT_EBADREQUEST if there are no objects. */
 int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_values *sources,
                       bool recursive, struct tt_err *err) TT_MUST_USE;
-/* Parses `text` as YAML or JSON and adds its objects to the manifest. `source` is the file name for
- * messages and must outlive the manifest. */
+/* Parses `text` and appends its objects to the manifest in input order; on failure, those before
+ * the error remain. Text that starts with '{' or '[' must be JSON; other text is YAML. `source` is
+ * the file name for messages and must outlive the manifest. */
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns the line number in the manifest file of the object's `field`

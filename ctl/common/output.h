@@ -18,8 +18,8 @@ enum ctl_format {
     CTL_FORMAT_YAML,
     CTL_FORMAT_NAME,
 };
-/* Parses the value of the -o option into an output format. NULL selects the table format. Returns
- * TT_EBADREQUEST for an unknown format. */
+/* Parses the value of the -o option: "wide", "json", "yaml" or "name". NULL selects the table
+ * format. Returns TT_EBADREQUEST for any other text, including "table". */
 int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err) TT_MUST_USE;
 /* Appends `val` as JSON, indented by two spaces and followed by a newline. */
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val);

@@ -29,8 +29,8 @@ TT_DEFINE_AUTO(ctl_resources)
 size_t ctl_resources_count(const struct ctl_resources *resources);
 const struct ctl_resource *ctl_resources_at(const struct ctl_resources *resources, size_t index);
 /* Finds an API resource type by a name such as "pods", "pod", "po", "Pod", "deployments.apps" or
- * "deployments.v1.apps". The first match in discovery order wins; *ret is borrowed from the set.
- * Returns TT_ENOTFOUND if there is none. */
+ * "deployments.v1.apps", ignoring case before the first dot. The first match in discovery order
+ * wins; *ret is borrowed from the set. Returns TT_ENOTFOUND if there is none. */
 int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name,
                        const struct ctl_resource **ret, struct tt_err *err) TT_MUST_USE;
 /* Finds an API resource type by an object's exact apiVersion and kind, such as "apps/v1" and

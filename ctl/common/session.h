@@ -15,7 +15,8 @@ struct ctl_session;
 int ctl_session_open(const struct ctl_common *common, struct ctl_session **ret,
                      struct tt_err *err) TT_MUST_USE;
 /* Opens a session with the kubeconfig's credentials to the single server at `address`
- * ("host:port"). */
+ * ("host:port"). Sends no request, so success does not mean that the server is reachable. The
+ * caller frees *ret with ctl_session_free. */
 int ctl_session_open_at(const struct ctl_common *common, struct tt_str address,
                         struct ctl_session **ret, struct tt_err *err) TT_MUST_USE;
 void ctl_session_free(struct ctl_session *session); /* accepts NULL */

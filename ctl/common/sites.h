@@ -23,6 +23,9 @@ struct ctl_sites_query {
     bool (*event)(void *ctx, const char *site, const struct ctl_event *event);
     void *ctx;
 };
+/* Lists the collection at the named sites and, if query->event is set, watches it until that
+ * callback returns false. Blocks, and calls back on the calling thread. Does not start watching if
+ * no site could be listed. */
 int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *query,
                    struct tt_err *err) TT_MUST_USE;
 

@@ -9,8 +9,9 @@
 #include "ctl/common/manifest.h"
 
 /* Appends to `buf` why the server rejected a manifest object: one line "FILE:LINE: LABEL: message"
- * per cause, or a single line if the Status has no causes, followed by a hint for common errors.
- * `status` is the response body and may be empty; `err` is the error derived from it. */
+ * per cause (at most 100), or a single line if there are none, followed by a hint for common
+ * errors. `label` is the object's display name. `status` is the response body and may be empty;
+ * `err` is the request's error and must not be NULL. */
 void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
                            struct tt_str status, const struct tt_err *err);
 

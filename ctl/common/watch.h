@@ -24,8 +24,9 @@ struct ctl_events {
 void ctl_events_init(struct ctl_events *events,
                      bool (*each)(void *ctx, const struct ctl_event *event), void *ctx);
 void ctl_events_fini(struct ctl_events *events);
-/* Decodes the next chunk of a watch response and calls events->each for every complete event.
- * Returns false if the callback requested a stop or if an error was stored in events->err. */
+/* Decodes the next chunk of a watch response and calls events->each for each complete event except
+ * ERROR. Returns false if the callback requested a stop, or after storing an ERROR event or an
+ * invalid or oversized line as an error in events->err. */
 bool ctl_events_feed(struct ctl_events *events, struct tt_str bytes);
 
 /* A watch request. It runs until `each` returns false or the server ends the watch. */
@@ -41,9 +42,9 @@ struct ctl_watch {
 int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch,
               struct tt_err *err) TT_MUST_USE;
 
-/* Parses the value of --timeout, a duration such as "30s", into a monotonic deadline that far from
- * now. If `text` is NULL, the duration is `default_s` seconds. Returns TT_EBADREQUEST for an
- * invalid or negative duration. */
+/* Parses the value of --timeout, a duration such as "30s", and stores the time that far from now on
+ * the monotonic clock in *ret_deadline_ms. If `text` is NULL, the duration is `default_s` seconds.
+ * Returns TT_EBADREQUEST for an invalid or negative duration. */
 int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadline_ms,
                        struct tt_err *err) TT_MUST_USE;
 /* Reports whether the object's current state satisfies the condition. `object` is NULL if it does
@@ -56,8 +57,9 @@ struct ctl_follow {
     ctl_check check;      /* called initially and after each change */
     void *ctx;
 };
-/* Watches one named object until follow->check returns true, and retries after a backoff if the
- * watch ends or fails transiently. Returns TT_ETIMEOUT at the deadline. */
+/* Blocks until follow->check returns true for the object that `target` names; it checks once even
+ * if the deadline has passed. Retries if the watch ends or fails transiently, so a state may be
+ * checked twice or missed. Returns TT_ETIMEOUT at the deadline, or a non-transient error. */
 int ctl_follow(struct ctl_session *session, const struct ctl_target *target,
                const struct ctl_follow *follow, struct tt_err *err) TT_MUST_USE;
 

@@ -17,7 +17,7 @@ struct ctl_workload {
 struct ctl_workload *ctl_workload_new(void);
 void ctl_workload_free(struct ctl_workload *workload);
 /* Loads the cluster's API resource types and parses the command's positional arguments, such as
- * "deployment/web", into workload->targets. */
+ * "deployment/web", into workload->targets. Borrows args->session, which must be open. */
 int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args,
                       struct tt_err *err) TT_MUST_USE;
 /* Calls `act` with `ctx` for each object in workload->targets, after setting workload->label to the
@@ -26,8 +26,8 @@ int ctl_workload_open(struct ctl_workload *workload, const struct ctl_args *args
 int ctl_workload_each(struct ctl_workload *workload, void *ctx,
                       int (*act)(void *ctx, const struct ctl_target *target, struct tt_err *err),
                       struct tt_err *err) TT_MUST_USE;
-/* Returns TT_EBADREQUEST unless the target is a Deployment, StatefulSet or DaemonSet, the kinds
- * whose pods are replaced when the template changes. */
+/* Returns TT_EBADREQUEST unless the target is a Deployment, StatefulSet or DaemonSet of the apps
+ * group. Call it from within ctl_workload_each, because the message uses workload->label. */
 int ctl_workload_check_rollout(const struct ctl_workload *workload, const struct ctl_target *target,
                                struct tt_err *err) TT_MUST_USE;
 /* Initialises `path` with the API path of the target in the session's namespace. The caller frees

@@ -23,8 +23,8 @@ void describe_fields(const struct ctl_description *d, yyjson_val *root,
 
 /* ---- formatters for describe_field.show: each adds `val` to the page under `label` ---- */
 
-/* Adds the line "label: value" to the page, with `val` as plain text, or "<none>" if it is
- * missing. */
+/* Adds the line "label: value" to the page, with a string `val` unquoted and any other as JSON.
+ * Shows "<none>" if it is missing, null or blank. */
 void describe_text(const struct ctl_description *d, const char *label, yyjson_val *val);
 /* Adds the line "label: value" to the page unless `val` is missing, null or "". */
 void describe_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
@@ -48,14 +48,16 @@ void describe_tolerations(const struct ctl_description *d, const char *label, yy
  * account, containers, volumes, priority class, node selector and tolerations. */
 void describe_template(const struct ctl_description *d, const char *label, yyjson_val *val);
 
-/* Adds a field to the page that counts, by phase, the Pods in d->related that the object `val`
- * owns. Shows "<unknown>" if d->related is NULL. */
+/* Adds a field to the page that counts the Pods in d->related whose controller is the object `val`:
+ * Running, Waiting (phase Pending), Succeeded and Failed. Other phases are not counted. Shows
+ * "<unknown>" if d->related is NULL. */
 void describe_phases(const struct ctl_description *d, const char *label, yyjson_val *val);
 
 /* Appends `val` to `buf`: a string without quotes, any other value as JSON, and nothing for
  * null. */
 void describe_scalar(struct tt_buf *buf, yyjson_val *val);
-/* Adds the line "label: text" to the page, with printf-style text. Text over 64 KiB is dropped. */
+/* Adds the line "label: text" to the page, with printf-style text of at most 64 KiB. Empty text is
+ * shown as "<none>". */
 void describe_printf(const struct ctl_description *d, const char *label, const char *fmt, ...)
     TT_PRINTF(3, 4);
 /* Adds a section named `label` to the page with the table's rows, header first, and frees the

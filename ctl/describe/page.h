@@ -23,7 +23,7 @@ void ctl_page_field(struct ctl_page *page, const char *label, struct tt_str valu
 /* Adds the line "Label: value" to the page, like ctl_page_field but with a tt_str label. */
 void ctl_page_entry(struct ctl_page *page, struct tt_str label, struct tt_str value);
 /* Opens a section with the line "Label:", followed by `value` unless it is empty. Later lines are
- * indented until ctl_page_close. */
+ * indented until ctl_page_close. Asserts that sections nest at most CTL_PAGE_DEPTH_MAX deep. */
 void ctl_page_open(struct ctl_page *page, struct tt_str label, struct tt_str value);
 void ctl_page_close(struct ctl_page *page);
 /* Adds each line of `text` without a label. */

@@ -24,10 +24,10 @@ struct ctl_cause {
 };
 void ctl_cause_init(struct ctl_cause *cause);
 void ctl_cause_fini(struct ctl_cause *cause);
-/* Determines why `object` is not ready, and stores the problem and the blocking object in `cause`,
- * which must be newly initialized; its text stays empty if the object is ready. `related` holds the
- * items listed at the path from ctl_describe_related (its ReplicaSets or Pods), or is NULL if they
- * are unknown. */
+/* Determines why `object` is not ready, and stores the problem and any blocking object in `cause`,
+ * which must be newly initialized. Its text stays empty if the object is ready or is a succeeded
+ * Pod, unless it is being deleted. `related` is the array of items listed at the path from
+ * ctl_describe_related (its ReplicaSets or Pods), or NULL if they are unknown. */
 void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
 /* Stores in `cause` why the object `id` is not ready, according to the status of the Stack that
  * manages it: the object that it waits for, and a message unless its step is Ready or Progressing.

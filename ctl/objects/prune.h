@@ -39,9 +39,9 @@ struct ctl_prune_run {
     void *ctx;
 };
 /* Deletes the previously applied objects that match the prune label selector and were not passed to
- * ctl_prune_keep, and calls run->pruned for each; a client dry run only calls it. Searches only the
- * namespaces passed to ctl_prune_keep, never cluster-scoped objects. Stops at the first failure and
- * returns its error. */
+ * ctl_prune_keep, and calls run->pruned for each; a client dry run only calls it. Skips objects
+ * that are already terminating, and does not wait for deletions to finish. Searches only the
+ * namespaces passed to ctl_prune_keep, never cluster-scoped objects. Stops at the first error. */
 int ctl_prune_run(struct ctl_prune *prune, const struct ctl_prune_run *run,
                   struct tt_err *err) TT_MUST_USE;
 

@@ -19,16 +19,17 @@ struct ctl_issue_revision {
     uint64_t revision;               /* 0 if unknown */
     uint64_t wall_ms;                /* Unix time of the cluster, else of this host */
 };
-/* Reads the current store revision, to record in a new certificate, from the cluster of
- * `kubeconfig`. If that is NULL, uses the default kubeconfig provided that it exists and trusts
- * `ca`; otherwise succeeds with an unknown revision. */
+/* Reads the store ID, revision and time, to record in a new certificate, from the cluster of the
+ * kubeconfig file at the path `kubeconfig`. If that is NULL, uses the default kubeconfig; if the
+ * default cannot be loaded or does not trust `ca`, succeeds with an unknown revision. */
 int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca,
                              struct ctl_issue_revision *ret, struct tt_err *err) TT_MUST_USE;
 /* Reads the cluster's store ID and current revision, to record in a new certificate, through an
  * open session. */
 int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret,
                            struct tt_err *err) TT_MUST_USE;
-/* Parses "STORE-ID/REVISION" into `ret`. Returns TT_EBADREQUEST for malformed text. */
+/* Parses "STORE-ID/REVISION" into `ret`, and sets ret->wall_ms to this host's current time. Returns
+ * TT_EBADREQUEST for malformed text or revision 0. */
 int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret,
                              struct tt_err *err) TT_MUST_USE;
 

@@ -7,7 +7,7 @@
  * Ownership: caller-allocated; borrows loop, kubeconfig and path. Call ctl_link_fini after
  * `closed`.
  * Thread: the loop's thread.
- * Errors: passed to `closed`. */
+ * Errors: passed to `closed`, except those that ctl_link_open returns. */
 #ifndef CTL_PODS_LINK_H
 #define CTL_PODS_LINK_H
 
@@ -35,17 +35,22 @@ struct ctl_link {
     uint32_t endpoint;             /* index of the kubeconfig endpoint in use */
     bool is_open;                  /* the server accepted the upgrade */
 };
+/* Starts connecting; `opened` or `closed` reports the result later. If it returns an error, no
+ * callback runs, but ctl_link_fini is still required. */
 int ctl_link_open(struct ctl_link *link, struct tt_err *err) TT_MUST_USE;
 void ctl_link_fini(struct ctl_link *link); /* accepts a zeroed link */
-/* Opens the SPDY stream `id`, which the caller chooses, on the connection to the pod. Call only
- * after the `opened` callback. `headers` holds streamtype and any other headers that the protocol
- * requires. */
+/* Queues a request to open the SPDY stream `id` to the pod; the reply arrives through `event`. IDs
+ * must be odd and increasing. Call only after the `opened` callback. `headers` holds streamtype and
+ * any other headers that the protocol requires. */
 void ctl_link_stream(struct ctl_link *link, uint32_t id, const struct tt_http_header *headers,
                      size_t header_count);
+/* Queues a copy of `bytes`, which must fit with an 8-byte header in 128 KiB, on stream `id`;
+ * `is_end` ends this side of the stream. Closes the link if the write queue overflows. */
 void ctl_link_send(struct ctl_link *link, uint32_t id, struct tt_str bytes, bool is_end);
-/* Reports whether the connection's send buffer is full. If so, the caller should wait for the
- * `writable` callback before sending more. */
+/* Reports whether the connection's write queue is more than half full. If so, the caller should
+ * wait for the `writable` callback before sending more. Returns false without a connection. */
 bool ctl_link_is_full(const struct ctl_link *link);
+/* Starts closing the connection; `closed` runs later. Does nothing without a connection. */
 void ctl_link_close(struct ctl_link *link);
 
 #endif

@@ -1,5 +1,6 @@
 /* Resolves command-line arguments to containers, for logs, exec and related commands. Pods are
- * selected by name, label or workload. Any default that is chosen is reported on standard error.
+ * selected by name, label or workload. If the first of several pods or containers is chosen by
+ * default, that is reported on standard error.
  *
  * Ownership: a list owns its strings.
  * Thread: one at a time.

@@ -14,8 +14,9 @@ struct ctl_remote {
     struct tt_str path;                     /* .../exec?command=... */
     bool has_input, has_terminal;           /* must match the query string */
 };
-/* Connects standard input, output and error to a process in a container (exec or attach) until the
- * session ends. Returns the remote exit code, or a negative error code. */
+/* Connects standard output and error, and with has_input also standard input, to a process in a
+ * container (exec or attach), and blocks until the session ends. With has_terminal, the local
+ * terminal is in raw mode meanwhile. Returns the remote exit code, or a negative error code. */
 int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -16,8 +16,8 @@ struct ctl_terminal {
 };
 int ctl_terminal_raw(struct ctl_terminal *terminal, struct tt_err *err) TT_MUST_USE;
 void ctl_terminal_restore(struct ctl_terminal *terminal);
-/* Writes the terminal size to `out` as {"Width":80,"Height":24}. Returns the length, or 0 if the
- * size is unknown. */
+/* Writes the size of the terminal on standard input to `out` as {"Width":80,"Height":24}, in
+ * characters. Returns the length, or 0 if the size is unknown or the text does not fit. */
 size_t ctl_terminal_size(char *out, size_t out_size);
 
 #endif

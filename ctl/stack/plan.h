@@ -1,6 +1,6 @@
 /* The client side of plans: requests a plan from the server, prints it, saves it, and verifies a
- * saved plan against the cluster. A saved plan records the paths and hash of its manifests but not
- * their contents, so it holds no secrets.
+ * saved plan against the cluster. A saved plan records the paths and hash of its manifests and the
+ * planned field changes, but no Secret values.
  *
  * Ownership: as documented for each member.
  * Thread: one at a time.
@@ -37,8 +37,9 @@ struct ctl_plan_sources {
     struct tt_option_values files; /* paths */
     bool recursive;                /* -R */
 };
-/* Saves the plan to `path`, with the paths and hash of its manifests. Returns TT_EBADREQUEST if a
- * manifest came from standard input. Defined in plan_file.c. */
+/* Writes the plan's changes, with the paths and hash of its manifests, to the file `path`, which is
+ * overwritten or created with mode 0600. Returns TT_EBADREQUEST if a manifest came from standard
+ * input. Defined in plan_file.c. */
 int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
                   const struct ctl_manifest *manifest, yyjson_val *plan,
                   struct tt_err *err) TT_MUST_USE;

@@ -41,8 +41,8 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
  * sensitive values. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_arguments(yyjson_mut_doc *doc, const struct ctl_tf_resource *resource,
                                  yyjson_val *schema) TT_MUST_USE;
-/* Returns a deep copy of `value` in `doc` with every "${" in its strings escaped, so that a Stack
- * does not interpolate it. Returns NULL if the arena is full. */
+/* Returns a deep copy of `value` in `doc` with "${" escaped as "$${" in string values, but not in
+ * keys, so that a Stack does not interpolate it. Returns NULL if the arena is full. */
 yyjson_mut_val *ctl_tf_literal(yyjson_mut_doc *doc, yyjson_val *value) TT_MUST_USE;
 /* Returns the name of the top-level attribute that `path`, a sensitive attribute path from a
  * Terraform state, refers to. Returns "" for nested paths and list items. */

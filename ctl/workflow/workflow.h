@@ -31,8 +31,8 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
                      void (*each)(void *ctx, yyjson_val *events), void *ctx,
                      struct tt_err *err) TT_MUST_USE;
 
-/* Prints one timeline line: the seconds since the start, the event's ID and type, and the beginning
- * of its details. */
+/* Prints one timeline line to standard output: `seconds` (the event's time since the start of the
+ * execution), the event's ID and type, and `details`, truncated if it is long. */
 void ctl_print_history_event(double seconds, uint64_t id, const char *type, struct tt_str details);
 
 #endif

@@ -121,7 +121,7 @@ struct tt_asl_event {
     const char *type;        /* "TaskStateEntered" */
     const char *details_key; /* "stateEnteredEventDetails"; NULL: the type has none */
     uint64_t id;             /* consecutive, starting at 1 */
-    uint64_t previous;       /* ID of the preceding event; 0: none */
+    uint64_t previous;       /* ID of the event that led to this one; 0: none */
     /* Object whose input, output and parameters are JSON values, not text. */
     yyjson_mut_val *details;
 };
@@ -132,7 +132,7 @@ struct tt_asl_task {
     struct tt_str resource; /* as written in the definition */
     struct tt_str token;    /* $$.Task.Token */
     yyjson_mut_val *input;  /* the state's Parameters or input */
-    uint64_t deadline_ms;   /* 0: none */
+    uint64_t deadline_ms;   /* Unix time; 0: none */
     uint64_t heartbeat_ms;  /* heartbeat timeout; 0: none */
 };
 
@@ -144,7 +144,7 @@ struct tt_asl_outcome {
     /* Execution state to pass to the next step. For a finished execution, this is the state for
      * TT_ASL_REDRIVE, or "" if it cannot be redriven. */
     struct tt_str state;
-    uint64_t wake_ms;            /* when to send TT_ASL_TIME; 0: only task signals are awaited */
+    uint64_t wake_ms;            /* Unix time to send TT_ASL_TIME; 0: no timer is pending */
     struct tt_asl_event *events; /* new events, ordered by ID */
     size_t event_count;
     struct tt_asl_task *tasks; /* tasks to start */
@@ -175,8 +175,9 @@ int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
                 struct tt_err *err) TT_MUST_USE;
 
 /* Returns the first entry of a Retry or Catch list whose ErrorEquals matches `error`, by name or
- * through States.ALL or States.TaskFailed, and stores its position in *ret_index. Returns NULL and
- * leaves *ret_index unchanged if none matches, as is always the case for States.Runtime. */
+ * through States.ALL or States.TaskFailed, and stores its position in *ret_index. Neither wildcard
+ * matches States.DataLimitExceeded, States.TaskFailed does not match States.Timeout, and nothing
+ * matches States.Runtime. Returns NULL and leaves *ret_index unchanged if no entry matches. */
 yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t *ret_index);
 
 #endif

@@ -46,7 +46,7 @@ void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc,
 /* Adds a diagnostic for each duplicate JSON object member in the definition. Returns true if it
  * added any. Does nothing if the definition is too large or is not valid JSON. */
 bool asl_report_duplicates(struct asl_check *c);
-/* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
+/* Returns the 1-based line of the first JSON syntax error in `text`, or 1 if it is valid. */
 size_t asl_syntax_error_line(struct tt_str text);
 
 /* Validates a state machine, branch or item processor and all its states, adding a diagnostic for

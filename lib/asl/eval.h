@@ -51,7 +51,8 @@ static inline bool asl_has_failed(const struct asl_eval *e)
 /* Charges `amount` to the evaluation's work budget. Records an error and returns false if the
  * budget is exceeded. */
 bool asl_spend(struct asl_eval *e, size_t amount);
-/* Returns `val`, first recording an out-of-memory error if it is NULL. */
+/* Returns `val`, the result of an allocation. If it is NULL, first fails the evaluation with an
+ * out-of-memory error, unless it has already failed. */
 yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
 
 /* Creates a JSON string from a copy of `text`. Records an error and returns NULL if the arena is
@@ -59,8 +60,8 @@ yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);
 /* Returns the number of values in `val`, including itself. Stops counting at `count_max`. */
 size_t asl_count(yyjson_mut_val *val, size_t count_max);
-/* Estimates the size of `val` as JSON, ignoring escapes. Returns more than `size_max` if the value
- * is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
+/* Estimates the size of `val` as JSON in bytes, ignoring escapes. Returns more than `size_max` if
+ * the value is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);
 /* Returns `val` as JSON in the arena, for use in a message. Text longer than `size_max` bytes is
  * truncated, possibly well before the limit. Returns "" if the arena is full. */

@@ -131,7 +131,7 @@ bool asl_is(const struct asl_thread *t, const char *type);
 struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *parent, size_t index);
 /* Prepends `t` to the list of children that starts at *first. */
 void asl_thread_add(struct asl_thread **first, struct asl_thread *t);
-/* Unlinks the thread from its parent's children. */
+/* Unlinks the thread, which must not be the root, from its parent's children. */
 void asl_thread_remove(struct asl_thread *t);
 /* Schedules `t`, a branch of the execution, to run: sets its phase, clears its timer and adds it to
  * the ready queue unless it is queued. */
@@ -144,8 +144,8 @@ struct asl_thread *asl_take_ready(struct asl_execution *x);
 yyjson_mut_val *asl_details(struct asl_execution *x);
 void asl_put(struct asl_execution *x, yyjson_mut_val *details, const char *key,
              yyjson_mut_val *val);
-/* Adds a string member to `details`, unless text.ptr is NULL. `text` is not copied and must outlive
- * `details`. */
+/* Adds a string member to `details`, unless text.ptr is NULL. `key` and `text` are not copied and
+ * must outlive `details`. */
 void asl_put_str(struct asl_execution *x, yyjson_mut_val *details, const char *key,
                  struct tt_str text);
 void asl_put_u64(struct asl_execution *x, yyjson_mut_val *details, const char *key, uint64_t value);
@@ -154,7 +154,7 @@ void asl_put_u64(struct asl_execution *x, yyjson_mut_val *details, const char *k
 void asl_event(struct asl_execution *x, struct asl_thread *t, const char *type,
                const char *details_key, yyjson_mut_val *details);
 /* Appends a history event whose type is the current state's type (such as "Pass") followed by
- * `suffix`. */
+ * `suffix`. Appends nothing if `t` runs in a distributed Map (is_quiet). */
 void asl_state_event(struct asl_execution *x, struct asl_thread *t, const char *suffix,
                      const char *details_key, yyjson_mut_val *details);
 

@@ -25,7 +25,8 @@ const struct tt_json_path *asl_expression_path(const struct asl_expression *expr
  * error if it matches nothing. */
 yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
 /* Evaluates a JSONPath or intrinsic function call like asl_evaluate, but returns NULL without
- * recording an error if a single-value path matches nothing. */
+ * recording an error if a single-value path matches nothing. An undefined variable, or such a path
+ * as a function argument, is still an error. */
 yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text);
 /* Returns a payload template with its expressions replaced by their values and the ".$" suffix
  * removed from member names, or NULL with the error in `e`. */

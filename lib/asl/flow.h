@@ -12,8 +12,8 @@
  * is absent, and {} if it is null. Resets e->input to the raw input. Returns NULL on error. */
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t);
 /* Reads a non-negative integer into *ret from the current state's `field` or through "<field>Path";
- * a numeric string is accepted. Returns false on error or if neither field is present, which
- * *ret_is_present distinguishes. */
+ * a numeric string is accepted. The path is resolved against e->input. Returns false if `e` holds
+ * an error or neither field is present. *ret_is_present tells whether either is. */
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
                 bool *ret_is_present);
 /* Reports whether `val` (may be NULL) is within the size and depth limits of a payload. Records
@@ -21,7 +21,8 @@ bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *fiel
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
 /* Evaluates the Assign template `assign` (may be NULL) and returns the thread's variables merged
  * with the result in *ret_variables. The caller stores them in t->scope.variables when the state
- * exits, so the rest of the state sees the old values. Returns false on error. */
+ * exits, so the rest of the state sees the old values. Sets t->assigned to the new values. Returns
+ * false on error or if the variables exceed the payload limit. */
 bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e,
                 yyjson_mut_val *assign, yyjson_mut_val **ret_variables);
 
@@ -38,10 +39,13 @@ void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_va
 /* Schedules a retry of the failed state, after its backoff, if the first Retry entry that matches
  * `error` has attempts left. Returns whether it did. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
-/* Passes a state's final failure to the matching catcher, or fails the thread if there is none. */
+/* Handles a state's failure without retrying: moves the thread to the Next state of the first Catch
+ * entry that matches `error`. Fails the thread if none matches, or if the entry's Assign or
+ * ResultPath fails or its output is too large. */
 void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
-/* Handles a state's failure: retries the state if possible, and otherwise calls asl_catch. */
+/* Handles a state's failure: schedules a retry if its Retry rules allow one. Otherwise moves to the
+ * Next state of the matching Catch entry, or fails the thread, as asl_catch does. */
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause);
 /* Fails the current state with the evaluation error recorded in `e`, applying its Retry and Catch

@@ -21,10 +21,12 @@ void asl_end_wait(struct asl_execution *x, struct asl_thread *t);
 
 void asl_run_task(struct asl_execution *x, struct asl_thread *t);
 /* Cancels the task of `t` because it or its heartbeat timed out, and fails the Task state with
- * States.Timeout (or States.HeartbeatTimeout, if Retry or Catch names that error). */
+ * States.Timeout, applying its Retry and Catch rules. A missed heartbeat before the deadline fails
+ * with States.HeartbeatTimeout instead if one of those rules names that error. */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t);
 /* Applies a worker's report on a task (such as success, failure or a heartbeat) to the branch `t`
- * that waits for it. Returns TT_EBADREQUEST, with no effect, if the output is not valid JSON. */
+ * that waits for it. If the output of a success cannot be parsed, returns TT_EBADREQUEST or
+ * TT_ETOOLARGE, with no effect. The invalid output of a submission is ignored. */
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
                     const struct tt_asl_signal *signal, struct tt_err *err) TT_MUST_USE;
 /* Adds the number of the thread's task to the step's list of cancelled tasks. Does not change the
@@ -45,8 +47,8 @@ void asl_rewind(struct asl_thread *t);
 /* Adds the estimated state size of the running Map items below `t` to x->held, and queues the Map
  * states that can start more items. Call it once on the root thread, after asl_load. */
 void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t);
-/* Resumes the Parallel and Map states of an unsuccessful execution that asl_rewind has prepared for
- * a redrive. */
+/* Queues the Parallel and Map states at and below `t` to continue in a redrive. The execution must
+ * have been rewound with asl_rewind. Does nothing if `t` is not waiting for branches or items. */
 void asl_resume_fanout(struct asl_execution *x, struct asl_thread *t);
 
 #endif

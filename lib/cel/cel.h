@@ -55,6 +55,7 @@ struct tt_cel_run {
     const struct tt_cel_value *values; /* variable values, in the order of their names */
     uint64_t *budget;                  /* remaining cost budget; decremented in place */
 };
+/* Compiles `text`, which may use the variables in `names`. The result borrows from `text`. */
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the expression might yield `type`, judging only by its outermost operation. False

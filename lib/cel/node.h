@@ -95,8 +95,9 @@ void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of);
 bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item);
 /* Returns the number of items in a list or of entries in a map. */
 size_t cel_count(const struct tt_cel_value *value);
-/* Looks up the map key or list index `key` in `of`. Sets *ret_found and, if it exists, *ret_value.
- * Returns TT_EINVALID if `of` cannot be indexed by `key`. */
+/* Looks up the map key or list index `key` in `of`. Sets *ret_found; *ret_value is meaningful only
+ * if that is true. Returns TT_EINVALID if `of` is neither a map nor a list, or a list index is not
+ * an integer, and TT_ETOOLARGE if the budget runs out. */
 int cel_find(struct cel_run *run, const struct tt_cel_value *of, const struct tt_cel_value *key,
              struct tt_cel_value *ret_value, bool *ret_found) TT_MUST_USE;
 int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,

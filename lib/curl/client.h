@@ -13,7 +13,7 @@
  * newer, with the certificate chain and name verified; link-local and metadata addresses are
  * rejected when the socket is created, after every DNS lookup; proxies, cookies, .netrc and
  * credentials in URLs are disabled; redirects are followed only if the request allows them, and
- * never to another host.
+ * never to another scheme, host or port.
  *
  * Ownership: the request is copied, except for its body, which must stay valid until `done`. The
  * result and the call are valid until `done` returns.
@@ -68,7 +68,7 @@ struct tt_web_request {
     struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
     uint32_t timeout_ms;                 /* for the whole request; 0: none */
     size_t response_size_max;            /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
-    uint32_t redirects_max;              /* GET and HEAD only, same host; 0: none */
+    uint32_t redirects_max;              /* GET and HEAD only, same origin; 0: none */
     bool allows_plain;                   /* also allows http:// */
     void (*done)(void *ctx, const struct tt_web_result *end); /* called exactly once */
     void *ctx;                                                /* retained until done */

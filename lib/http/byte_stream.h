@@ -21,7 +21,8 @@ struct tt_byte_stream_events {
     void (*closed)(void *ctx, const struct tt_err *err); /* last callback; err NULL: clean close */
 };
 struct tt_byte_stream_ops {
-    /* Queues a copy of `bytes`. Returns TT_EBUSY, with nothing queued, if they do not fit. */
+    /* Queues a copy of `bytes`, which `flush` sends. Queues nothing and returns TT_EBUSY if they do
+     * not fit, or TT_ECLOSED if the stream is closing. */
     int (*write)(struct tt_byte_stream *stream, struct tt_str bytes);
     size_t (*queued)(const struct tt_byte_stream *stream); /* bytes not yet written to the kernel */
     void (*flush)(struct tt_byte_stream *stream);          /* writes queued bytes to the kernel */

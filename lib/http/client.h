@@ -47,10 +47,10 @@ struct tt_http_call {
     struct tt_str body;                   /* borrowed until done; empty: none */
     uint64_t timeout_ms;                  /* from start to done; 0 = none */
     size_t response_size_max;             /* limit of a collected body; 0 = 64 MiB */
-    /* Called for each response header and trailer. May be NULL. */
+    /* Called for each header and trailer of the final response, except :status. May be NULL. */
     void (*header)(struct tt_http_call *call, struct tt_str name, struct tt_str value,
                    bool trailer);
-    void (*started)(struct tt_http_call *call); /* called once the status is known; may be NULL */
+    void (*started)(struct tt_http_call *call); /* called after the final headers; may be NULL */
     /* Receives each borrowed chunk of the body and may cancel the call. If NULL, the body is
      * collected. */
     void (*data)(struct tt_http_call *call, struct tt_str bytes);
@@ -79,8 +79,9 @@ struct tt_http_call {
 
 int tt_http_client_new(const struct tt_http_client_config *config,
                        struct tt_http_client **ret_client, struct tt_err *err) TT_MUST_USE;
-/* Cancels all calls, whose `done` runs later with TT_ECANCELED, and closes the client. Call it
- * once. `closed` (may be NULL) runs on the loop last, and the client is freed after it returns. */
+/* Starts closing the client and cancels the calls that have no result yet, whose `done` runs later
+ * with TT_ECANCELED. Call it once. `closed` (may be NULL) runs on the loop last, and the client is
+ * freed after it returns. */
 void tt_http_client_close(struct tt_http_client *client, void (*closed)(void *ctx), void *ctx);
 /* Starts the request that `call` describes, or queues it until a stream is free. The private
  * members of `call` must be zero before its first use. `done` runs once when the call ends, unless

@@ -73,7 +73,8 @@ void http_client_pump(struct tt_http_client *client);
  * iteration. */
 void http_client_wake(struct tt_http_client *client);
 void http_client_conn_closed(struct http_client_conn *conn, const struct tt_err *err);
-/* Schedules the client's timer to fire no later than `at_ms`. */
+/* Schedules the client's timer to fire no later than `at_ms` on the loop's monotonic clock. Does
+ * nothing if the client is closing. */
 void http_client_timer(struct tt_http_client *client, uint64_t at_ms);
 
 /* ---- client_conn.c ---- */

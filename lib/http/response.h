@@ -17,7 +17,7 @@ enum tt_http_response_state {
 };
 struct tt_http_response;
 struct tt_http_response_events {
-    void (*head)(void *ctx); /* status and headers are available; may be NULL */
+    void (*head)(void *ctx); /* final headers are available; not for 1xx; may be NULL */
     void (*body)(void *ctx, struct tt_str bytes); /* receives a borrowed chunk */
 };
 /* Creates an incremental parser for an HTTP/1.1 response, which reports to `events`. Set `is_head`
@@ -26,7 +26,8 @@ struct tt_http_response *tt_http_response_new(const struct tt_http_response_even
                                               void *ctx, bool is_head);
 void tt_http_response_free(struct tt_http_response *response); /* accepts NULL */
 /* Parses the next bytes of an HTTP/1.1 response and advances *input past them. Returns whether the
- * response needs more input, is complete, has switched protocols or is malformed. */
+ * response needs more input, is complete, has switched protocols or is malformed. Bytes after the
+ * end of the response stay in *input, and malformed input leaves it unchanged. */
 enum tt_http_response_state tt_http_response_read(struct tt_http_response *response,
                                                   struct tt_str *input);
 /* Signals that the connection has closed, which may delimit the body. Returns TT_HTTP_RESPONSE_DONE

@@ -111,15 +111,16 @@ struct tt_http_server_config {
 int tt_http_server_new(const struct tt_http_server_config *config,
                        struct tt_http_server **ret_server, struct tt_err *err) TT_MUST_USE;
 uint16_t tt_http_server_port(const struct tt_http_server *server);
-/* Closes the listener, drains the connections (GOAWAY) and aborts those left after `drain_ms`. Call
- * it once. After `closed` (may be NULL) has run on the loop, the caller frees the server. */
+/* Starts a graceful stop: closes the listener, drains the connections (GOAWAY) and aborts those
+ * left after `drain_ms`. Call it once. After `closed` (may be NULL) has run on the loop, the caller
+ * frees the server. */
 void tt_http_server_stop(struct tt_http_server *server, uint64_t drain_ms,
                          void (*closed)(void *ctx), void *ctx);
 void tt_http_server_free(struct tt_http_server *server);
 /* Counters since the start, and the current number of connections. */
 struct tt_http_server_stats {
     uint64_t requests;         /* complete requests passed to the handler */
-    uint64_t rejected;         /* by the server itself: 400, 408, 413, 429, 431 */
+    uint64_t rejected;         /* by the server itself: 400, 413, 429, 431 */
     uint64_t cancelled;        /* the peer left before the response ended */
     uint64_t connections_cut;  /* closed for a flood, a stall or a limit */
     uint64_t connections_seen; /* accepted */
@@ -127,9 +128,9 @@ struct tt_http_server_stats {
 };
 void tt_http_server_get_stats(const struct tt_http_server *server,
                               struct tt_http_server_stats *ret_stats);
-/* Drains (GOAWAY) the connections whose certificate has expired at Unix time `wall_ms` and closes
- * them a few seconds later, so that an identity never outlives its certificate. Call it
- * periodically. */
+/* Drains (GOAWAY) the connections whose certificate has expired at Unix time `wall_ms` so that they
+ * accept no new requests. Call it periodically: a later call aborts those that are still open 3 s
+ * after the expiry. */
 void tt_http_server_expire(struct tt_http_server *server, uint64_t wall_ms);
 /* Aborts, without draining, each connection for whose client certificate `is_cut` returns true, for
  * revocation. Skips connections without a certificate. */
@@ -153,7 +154,8 @@ bool tt_http_is_handshake(struct tt_str name);
 /* Returns the borrowed value of the first header in request->handshake with the lower-case `name`,
  * such as "sec-websocket-key", or "" if there is none. */
 struct tt_str tt_http_handshake(const struct tt_http_request *request, const char *name);
-/* Pauses or resumes input on an upgraded connection, for backpressure. */
+/* Pauses or resumes input on an upgraded connection, for backpressure. Call it only after
+ * tt_http_upgrade. */
 void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
@@ -184,7 +186,8 @@ struct tt_http_part {
 };
 void tt_http_respond(struct tt_http_exchange *ex, int status, const struct tt_http_header *headers,
                      size_t header_count, const struct tt_http_part *parts, size_t part_count);
-/* Responds with `status`, `content_type` and a copy of `body`, and ends the exchange. */
+/* Queues a response with `status`, `content_type` and a copy of `body`, and ends the exchange. The
+ * handler must not use `ex` afterwards. */
 void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *content_type,
                           struct tt_str body);
 
@@ -193,14 +196,14 @@ void tt_http_respond_text(struct tt_http_exchange *ex, int status, const char *c
 void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char *reason,
                             struct tt_str message);
 
-/* Sends the status and headers of a streamed response, which tt_http_stream_end completes.
- * `on_drain` (may be NULL) runs when a write that returned TT_EBUSY can be retried. */
+/* Queues the status and at most 24 headers of a streamed response, which tt_http_stream_end
+ * completes. `on_drain` (may be NULL) runs when a write that returned TT_EBUSY can be retried. */
 void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
                           const struct tt_http_header *headers, size_t header_count,
                           void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
-/* Queues `parts` as the next bytes of a streamed response and takes ownership of them; parts
- * without an owner are copied. Discards them for a HEAD request. If too much is unsent, returns
- * TT_EBUSY and takes nothing; wait for on_drain before retrying. */
+/* Queues `parts` as the next bytes of a streamed response after tt_http_stream_begin, and takes
+ * ownership of them; parts without an owner are copied. Discards them for a HEAD request. If too
+ * much is unsent, returns TT_EBUSY and takes nothing; wait for on_drain before retrying. */
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
 /* Returns the number of bytes not yet written to the kernel: the response's queued output plus the

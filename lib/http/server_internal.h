@@ -209,8 +209,8 @@ void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
 struct tt_str http_exchange_front(const struct tt_http_exchange *ex);
 /* Removes `size` sent bytes from the queued output and releases the parts that are fully sent. */
 void http_exchange_consume(struct tt_http_exchange *ex, size_t size);
-/* Calls on_drain if a write was rejected and the backlog has since fallen to half of
- * response_backlog_max or less. */
+/* Calls on_drain if the response is still streaming, a write was rejected and the backlog has since
+ * fallen to half of response_backlog_max or less. */
 void http_exchange_drained(struct tt_http_exchange *ex);
 void http_exchange_drop_output(struct tt_http_exchange *ex);
 
@@ -220,9 +220,10 @@ void http_request_target(struct tt_http_exchange *ex, struct tt_str target);
 void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct tt_str value);
 enum tt_http_method http_request_method(struct tt_str text);
 void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes);
-/* Rejects the request early if its headers already make it unacceptable. First calls the server's
- * `preauth` callback if an unauthenticated request has an Authorization header and its body may
- * exceed the size limit. */
+/* Checks a request whose headers are complete, and responds with 400 if it is malformed, 431 if its
+ * headers are too large or 413 if its declared body is. First calls the server's `preauth` callback
+ * if an unauthenticated request has an Authorization header and its body may exceed the size
+ * limit. */
 void http_request_headers_done(struct tt_http_exchange *ex);
 /* Passes the fully received request to the handler, unless it was already rejected. Responds with
  * 429 instead if the client has too many requests in flight or too much unread response data. */

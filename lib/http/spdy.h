@@ -42,8 +42,9 @@ void tt_spdy_open(struct tt_spdy *spdy, uint32_t id, const struct tt_http_header
 void tt_spdy_data(uint32_t id, struct tt_str bytes, bool is_end, struct tt_buf *out);
 void tt_spdy_pong(uint32_t id, struct tt_buf *out);
 /* Parses SPDY frames from *input, advancing it, and returns true with the next event in *ret_event.
- * Returns false if more input is needed (*ret_code is TT_OK) or the input is malformed (*ret_code
- * is an error). */
+ * A data frame may yield several events. Skips control frames other than replies, resets and the
+ * peer's pings. Returns false if more input is needed (*ret_code is TT_OK) or the input is
+ * malformed (*ret_code is an error). */
 bool tt_spdy_next(struct tt_spdy *spdy, struct tt_str *input, struct tt_spdy_event *ret_event,
                   int *ret_code);
 

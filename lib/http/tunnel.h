@@ -41,11 +41,11 @@ struct tt_http_tunnel_config {
 int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
                         struct tt_http_tunnel **ret_tunnel, struct tt_err *err) TT_MUST_USE;
 /* Returns the HTTP status with which the server rejected the upgrade, or 0 if the tunnel opened or
- * there was no response. *ret_body receives the body, truncated to a few KiB. Call it from
- * `closed`. */
+ * there was no response. *ret_body borrows the first 4 KiB of the body. Call it from `closed`. */
 int tt_http_tunnel_rejection(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body);
-/* Sends a copy of `bytes` through the tunnel. Sends nothing and returns TT_EBUSY if the write queue
- * is full, or TT_ECLOSED if the tunnel is closing. Call it only after the `opened` callback. */
+/* Queues a copy of `bytes` and starts sending it through the tunnel. Queues nothing and returns
+ * TT_EBUSY if the bytes do not fit, or TT_ECLOSED if the tunnel is closing. Call it only after the
+ * `opened` callback. */
 int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_MUST_USE;
 /* Reports whether the write queue is more than half full, in which case the caller should wait for
  * `writable` before writing more. */

@@ -34,8 +34,8 @@ struct tt_uri_path {
 /* Decodes %XX escapes, and '+' if `plus_is_space`, into `out`, which may alias the input. Writes no
  * final NUL. Returns the size, or -1 for a bad escape, a NUL byte or a too small `out_size`. */
 ptrdiff_t tt_uri_decode(struct tt_str text, bool plus_is_space, char *out, size_t out_size);
-/* Appends `text` with all but the unreserved characters escaped, as needed for path segments and
- * query values. */
+/* Appends `text` with every byte except letters, digits and -._~ percent-encoded, as needed for
+ * path segments and query values. */
 void tt_uri_encode(struct tt_buf *buf, struct tt_str text);
 
 int tt_query_parse(struct tt_str query, struct tt_arena *arena, struct tt_query *ret_query,

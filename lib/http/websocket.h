@@ -37,11 +37,12 @@ struct tt_websocket {
 void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE]);
 /* Parses WebSocket frames from *input, advancing it, and returns true with the next piece of
  * payload in *ret_chunk. Returns false if more input is needed (*ret_code is TT_OK) or the input is
- * invalid (*ret_code is an error). Start with a zeroed `socket`. */
+ * invalid (*ret_code is an error). Start with a zeroed `socket`. A control frame that is split
+ * across inputs yields several pieces, each with is_first set. */
 bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
                        struct tt_websocket_chunk *ret_chunk, int *ret_code);
-/* Appends to `out` a complete WebSocket message of `kind`, whose payload is `first` (may be empty)
- * followed by `second`. */
+/* Appends to `out` a complete WebSocket message of `kind` as one unmasked frame, whose payload is
+ * `first` (may be empty) followed by `second`. */
 void tt_websocket_put(struct tt_buf *out, enum tt_websocket_kind kind, struct tt_str first,
                       struct tt_str second);
 

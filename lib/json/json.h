@@ -35,8 +35,9 @@ enum tt_json_duplicates {
     TT_JSON_DUPLICATES_REJECT, /* TT_EBADREQUEST naming the path */
     TT_JSON_DUPLICATES_REPORT, /* one TT_ISSUE_DUPLICATE_FIELD each; the last member wins */
 };
-/* Parses `text` into a mutable document in the arena, copying everything. `issues` is needed only
- * for TT_JSON_DUPLICATES_REPORT. Empty text is TT_EBADREQUEST. */
+/* Parses `text` into a mutable document in the arena, copying everything. With
+ * TT_JSON_DUPLICATES_REPORT, duplicate members are added to `issues`, or rejected if it is NULL.
+ * Empty text is TT_EBADREQUEST. */
 int tt_json_parse(struct tt_arena *arena, struct tt_str text, enum tt_json_duplicates duplicates,
                   struct tt_issues *issues, yyjson_mut_doc **ret_doc,
                   struct tt_err *err) TT_MUST_USE;
@@ -75,7 +76,9 @@ struct tt_str tt_json_str_of(yyjson_val *val);
 /* Reads an integer into *ret; parsed forms such as 3.0 and 3e2 count as integers. Returns false if
  * `val` is not an integer that fits in int64_t. */
 bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret);
+/* Reads any number into *ret. Returns false for other types and for 512 or more characters. */
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
+/* Reads an integer from an immutable value, as tt_json_mut_to_i64 does. */
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
 /* Reports whether `val` is a number, whether parsed or created. */
 bool tt_json_is_number(yyjson_mut_val *val);
@@ -135,8 +138,8 @@ bool tt_json_within(yyjson_mut_val *part, yyjson_val *whole);
  * if either is NULL, and may do so for large objects with very different member order. */
 bool tt_json_same(yyjson_mut_val *val, yyjson_val *read);
 
-/* Appends `val` as compact, deterministic JSON with members in document order. Sets the buffer's
- * `failed` flag if it does not fit. */
+/* Appends `val` as compact, deterministic JSON with members in document order, or "null" if `val`
+ * is NULL. Sets the buffer's `failed` flag if it does not fit. */
 void tt_json_mut_write(struct tt_buf *buf, yyjson_mut_val *val);
 /* Appends the immutable `val` as compact JSON, in the same way as tt_json_mut_write. */
 void tt_json_write(struct tt_buf *buf, yyjson_val *val);

@@ -17,8 +17,9 @@ enum {
     TT_JSON_PATCH_VALUES_MAX = 200000, /* values in the result; bounds copy amplification */
 };
 
-/* Applies a JSON Merge Patch (RFC 7386) to `target` in place. *ret_root receives the result:
- * `target` itself if both `target` and `patch` are objects, and a new value otherwise. */
+/* Applies a JSON Merge Patch (RFC 7386) to `target` in place, copying values from `patch` into
+ * `doc`. *ret_root receives the result: `target` itself if both `target` and `patch` are objects,
+ * and a new value otherwise. */
 int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *patch,
                         yyjson_mut_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Applies the operations of a JSON Patch (RFC 6902) to `target` in place, copying values from

@@ -29,11 +29,12 @@ bool tt_json_path_is_reference(const struct tt_json_path *path);
 yyjson_mut_val *tt_json_path_get(const struct tt_json_path *path, yyjson_mut_val *root);
 
 struct tt_json_found {
-    yyjson_mut_val **items; /* in document order; NULL if count is 0 */
+    yyjson_mut_val **items; /* borrowed; a union such as [1,1] may repeat one; NULL: none */
     size_t count;
 };
 /* Finds all values that `path` selects. Decrements *budget for each value visited, so that several
- * lookups can share one budget. Returns TT_ETOOLARGE if the budget runs out. */
+ * lookups can share one budget. No match is TT_OK with a count of 0. Returns TT_ETOOLARGE if the
+ * budget or the arena runs out. */
 int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, yyjson_mut_val *root,
                       size_t *budget, struct tt_json_found *ret, struct tt_err *err) TT_MUST_USE;
 
@@ -42,8 +43,8 @@ int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, y
 bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret);
 
 /* Returns a shallow copy of `val` for use in a second container, because a value can belong to only
- * one. Both share their children, so neither may be modified afterwards. Returns NULL if the arena
- * is exhausted. */
+ * one. Both share their children, so neither may be modified afterwards. Returns NULL if `val` is
+ * NULL or the arena is exhausted. */
 yyjson_mut_val *tt_json_share(yyjson_mut_doc *doc, yyjson_mut_val *val);
 /* Builds in *ret_root a copy of `root` with `val` at the single location that `path` names,
  * creating missing intermediate objects. The copy shares unchanged values with `root` and attaches

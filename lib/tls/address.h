@@ -18,15 +18,17 @@ socklen_t tt_address_size(const struct sockaddr_storage *address);
 void tt_address_set_port(struct sockaddr_storage *address, uint16_t port);
 uint16_t tt_address_port(const struct sockaddr_storage *address);
 void tt_address_format(const struct sockaddr_storage *address, char out[TT_REMOTE_SIZE]);
-/* Returns a key for the client's network: its IPv4 address (also if IPv4-mapped) or its IPv6 /64.
- * `remote` is in the format of tt_address_format. Returns 0 if it is not an address. */
+/* Returns a key for the client's network, in host byte order: the first 64 bits of an IPv6 address,
+ * or an IPv4 or IPv4-mapped address with bit 32 set. `remote` is "address:port" or
+ * "[address]:port". Returns 0 if it is not an address. */
 uint64_t tt_remote_network(const char *remote);
 /* Reports whether `address` is link-local (169.254.0.0/16, fe80::/10) or in a fixed list of
  * Alibaba, Azure, AWS and Google metadata addresses, including IPv4-mapped and NAT64 forms.
  * Requests on behalf of users must not reach these. Loopback and private ranges yield false. */
 bool tt_address_is_metadata(const struct sockaddr *address);
-/* Makes a socket non-blocking and enables TCP_NODELAY, keepalive probes and a timeout for
- * unacknowledged data (0: none). The options are best effort. */
+/* Makes a socket non-blocking and enables TCP_NODELAY, keepalive probes and a timeout of
+ * `user_timeout_ms` for unacknowledged data (0: the kernel default). The options are best
+ * effort. */
 void tt_socket_tune(int fd, uint32_t user_timeout_ms);
 
 #endif

@@ -55,7 +55,7 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
 bool tt_tls_context_is_revoked(struct tt_tls_context *context,
                                const struct tt_peer_identity *identity);
 /* Returns the expiry of the current certificate and of its issuing CA, in Unix seconds. Both are 0
- * if the context has no certificate. */
+ * if the context has no certificate, and the CA's is 0 if no trusted CA signed it. */
 void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
                            uint64_t *ret_ca_expiry_s);
 /* Creates an OpenSSL connection object with the most recently loaded certificates, or returns NULL

@@ -59,9 +59,10 @@ int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str nam
 /* Returns the name of a role, such as "server" or "agent". */
 const char *tt_role_name(enum tt_role role);
 enum { TT_IDENTITY_ISSUED_SIZE = 128 };
-/* Writes the dnQualifier text "1/<store id>/<revision>/<ms>[/<s>]", which records when a
- * certificate was issued. Writes "-/0" for the store and revision if `store_id` is NULL or empty or
- * `revision` is 0. Omits <s> if `intended_s` is 0, meaning that the lifetime was not shortened. */
+/* Writes the dnQualifier text "1/<store id>/<revision>/<ms>[/<s>]", which records that a
+ * certificate was issued at the Unix time `wall_ms`. Writes "-/0" for the store and revision if
+ * `store_id` is NULL or empty or `revision` is 0. Omits <s> if `intended_s` is 0, meaning that the
+ * lifetime was not shortened. */
 void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t wall_ms,
                                uint64_t intended_s, char out[TT_IDENTITY_ISSUED_SIZE]);
 

@@ -49,9 +49,10 @@ int tt_join_token_parse(struct tt_str text, struct tt_join_token *ret_token,
                         struct tt_err *err) TT_MUST_USE;
 void tt_join_token_wipe(struct tt_join_token *token);
 
-/* Fills *ret_stored with the record that servers keep of a join token: its ID, role, expiry and a
- * hash of its secret. `name` ([A-Za-z0-9._-]) restricts which name may join with it; "" or NULL
- * allows any. Returns TT_EINVALID for an invalid name. Persists nothing. */
+/* Fills *ret_stored with the record that servers keep of a join token: its ID, role, expiry at the
+ * Unix time `expires_ms` and a hash of its secret. `name` ([A-Za-z0-9._-]) restricts which name may
+ * join with it; "" or NULL allows any. Returns TT_EINVALID for an invalid name. Persists
+ * nothing. */
 int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, const char *name,
                         struct tt_join_token_stored *ret_stored, struct tt_err *err) TT_MUST_USE;
 void tt_join_stored_format(const struct tt_join_token_stored *stored,
@@ -59,8 +60,9 @@ void tt_join_stored_format(const struct tt_join_token_stored *stored,
 int tt_join_stored_parse(struct tt_str text, struct tt_join_token_stored *ret_stored,
                          struct tt_err *err) TT_MUST_USE;
 /* Verifies that `token` has the ID, role and secret (compared in constant time) of `stored`, has
- * not expired at `wall_ms` and allows `name`. Returns TT_EUNAUTHORIZED otherwise. Does not consume
- * the token; the caller enforces single use. */
+ * not expired at the Unix time `wall_ms` and allows `name`, which must be a valid identity name.
+ * Returns TT_EUNAUTHORIZED otherwise. Does not consume the token; the caller enforces single
+ * use. */
 int tt_join_token_verify(const struct tt_join_token *token,
                          const struct tt_join_token_stored *stored, struct tt_str name,
                          uint64_t wall_ms, struct tt_err *err) TT_MUST_USE;

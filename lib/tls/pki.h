@@ -3,7 +3,7 @@
  *
  * Only the key of a CSR is used; the subject comes from the caller (join token, role, operator).
  * Extended key usages by role: server and agent (which serves logs) = serverAuth + clientAuth, with
- * DNS and IP SANs; user = clientAuth, with its groups as O.
+ * DNS and IP SANs; site = clientAuth; user = clientAuth, with its groups as O.
  * To rotate the CA, write both CAs into one trust file (tt_pki_bundle), reload, reissue the
  * certificates and remove the old CA.
  *
@@ -76,17 +76,20 @@ int tt_pki_issue_files(const struct tt_pki_ca *ca, const struct tt_pki_subject *
                        struct tt_err *err) TT_MUST_USE;
 
 /* Issues a certificate for `subject` on the EC P-256 public key of `cert_pem`, which is not
- * verified. A server renews its own certificate this way, so that only one file changes. */
+ * verified, at the Unix time `wall_ms`. Initialises `ret_cert_pem`. A server renews its own
+ * certificate this way, so that only one file changes. */
 int tt_pki_reissue(const struct tt_pki_ca *ca, struct tt_str cert_pem,
                    const struct tt_pki_subject *subject, uint64_t wall_ms,
                    struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
 
 /* Generates a private key and a certificate signing request for it, both in PEM, so that the key
- * never has to leave its machine. */
+ * never has to leave its machine. Initialises both buffers; the caller releases the key with
+ * tt_pki_buf_wipe. */
 int tt_pki_csr_new(struct tt_buf *ret_csr_pem, struct tt_buf *ret_key_pem,
                    struct tt_err *err) TT_MUST_USE;
-/* Issues a certificate for `subject` on the key of a CSR. Checks the CSR's signature and key type
- * (EC P-256), and ignores its other fields. */
+/* Issues a certificate for `subject` on the key of a CSR, at the Unix time `wall_ms`. Initialises
+ * `ret_cert_pem`. Checks the CSR's signature and key type (EC P-256), and ignores its other
+ * fields. */
 int tt_pki_csr_sign(const struct tt_pki_ca *ca, struct tt_str csr_pem,
                     const struct tt_pki_subject *subject, uint64_t wall_ms,
                     struct tt_buf *ret_cert_pem, struct tt_err *err) TT_MUST_USE;
@@ -100,15 +103,16 @@ struct tt_pki_info {
 };
 int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
                      struct tt_err *err) TT_MUST_USE;
-/* Returns the Unix time at which to renew the certificate of `identity`: after two thirds of its
- * lifetime, or after one third for a site, which may be disconnected when renewal is due. */
+/* Returns the Unix time in milliseconds at which to renew the certificate of `identity`: after two
+ * thirds of its lifetime, or after one third for a site, which may be disconnected when renewal is
+ * due. */
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity);
 /* Returns the interval between checks for renewal: 1/30 of the certificate's lifetime, clamped to
  * between one second and one minute, or one minute if the lifetime is unknown. */
 uint64_t tt_pki_check_interval_ms(const struct tt_peer_identity *identity);
 /* Returns the validity of the renewed certificate in seconds: the lifetime of the current one,
- * before any shortening by the CA's expiry. The result is capped at the role's default (90 days for
- * users). */
+ * before any shortening by the CA's expiry. The result is never 0, and is capped at 24 hours for
+ * servers and agents, or 90 days for sites and users. */
 uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity);
 
 /* Merges two PEM texts into a trust bundle without duplicates, the CAs of `ca_pem_a` first. Returns

@@ -17,11 +17,12 @@ struct tt_pki_ca {
     char cluster[64]; /* trust domain */
 };
 
-/* Creates a self-signed CA certificate for `cluster` with `key`. A `validity_s` of 0 means 10
- * years. The caller frees *ret_cert. */
+/* Creates a self-signed CA certificate for `cluster` with `key`. It expires `validity_s` (0: 10
+ * years) after the Unix time `wall_ms`. The caller frees *ret_cert. */
 int tt_pki_build_ca(const char *cluster, EVP_PKEY *key, uint64_t wall_ms, uint64_t validity_s,
                     X509 **ret_cert, struct tt_err *err) TT_MUST_USE;
-/* Creates a certificate for `subject` and `key`, signed by `ca`. The caller frees *ret_cert. */
+/* Creates a certificate for `subject` and `key`, signed by `ca` at the Unix time `wall_ms`. It
+ * expires no later than the CA. The caller frees *ret_cert. */
 int tt_pki_build_leaf(const struct tt_pki_ca *ca, EVP_PKEY *key,
                       const struct tt_pki_subject *subject, uint64_t wall_ms, X509 **ret_cert,
                       struct tt_err *err) TT_MUST_USE;

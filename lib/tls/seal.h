@@ -42,7 +42,7 @@ TT_DEFINE_AUTO(tt_secret)
 /* Returns the secret's bytes, borrowed; this is the only accessor. Never log the bytes or copy them
  * into an error. */
 struct tt_str tt_secret_reveal(const struct tt_secret *secret);
-/* Reports whether two secrets are equal, comparing in constant time. */
+/* Reports whether two secrets are equal, comparing in constant time if their lengths are equal. */
 bool tt_secret_equal(const struct tt_secret *a, const struct tt_secret *b);
 
 struct tt_seal_ring;
@@ -50,8 +50,8 @@ struct tt_seal_ring *tt_seal_ring_new(void);
 void tt_seal_ring_free(struct tt_seal_ring *ring);
 TT_DEFINE_AUTO(tt_seal_ring)
 /* Adds a root key from a file and makes it the active key, which is used for encryption. Adding the
- * same key twice is allowed. Returns TT_EFORBIDDEN if the file grants any permission to its group
- * or to others. */
+ * same key twice is allowed; a ninth key is TT_EINVALID. Returns TT_EFORBIDDEN if the file grants
+ * any permission to its group or to others. */
 int tt_seal_ring_add_file(struct tt_seal_ring *ring, const char *path,
                           struct tt_err *err) TT_MUST_USE;
 /* Derives a root key from a passphrase, adds it and makes it active. Blocks for about 0.1 s.
@@ -70,7 +70,7 @@ bool tt_seal_ring_has(const struct tt_seal_ring *ring, uint64_t key_id);
 
 /* Encrypts `plain` under the active root key and binds it to the non-empty `name`, which tt_unseal
  * must be given too. Initialises `ret_sealed`, which the caller releases. Returns TT_EUNAVAILABLE
- * if the ring has no key, and TT_ETOOLARGE if `plain` or `name` is too long. */
+ * if the ring has no key, and TT_ETOOLARGE if `plain` or `name` is too long or `name` is empty. */
 int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str plain,
             struct tt_buf *ret_sealed, struct tt_err *err) TT_MUST_USE;
 int tt_unseal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str sealed,

@@ -71,7 +71,8 @@ int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_ev
 void tt_stream_finish(struct tt_tls_stream *stream);
 /* Releases one pending handle or request. The last release calls `closed` and frees the stream. */
 void tt_stream_release(struct tt_tls_stream *stream);
-/* Configures a client's expected server name and ALPN protocol in OpenSSL. */
+/* Makes a client's handshake offer stream->alpn and verify stream->server_name, where they are set.
+ * A SPIFFE URI is not verified until after the handshake. Requires stream->ssl. */
 int tt_stream_expect(struct tt_tls_stream *stream, struct tt_err *err) TT_MUST_USE;
 /* Handles poll events from the handshake onwards. */
 void tt_stream_on_event(uv_poll_t *poll, int status, int events);

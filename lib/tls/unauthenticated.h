@@ -30,8 +30,8 @@ struct tt_unauth_set *tt_unauth_set_new(uint32_t count_max);
 void tt_unauth_set_free(struct tt_unauth_set *set);
 uint32_t tt_unauth_set_count(const struct tt_unauth_set *set);
 /* Adds a connection to the size-limited set of unauthenticated connections; `remote` is its address
- * and port as text. Returns the connection that was evicted to make space, which the caller must
- * close, or NULL. */
+ * and port as text. If the set is full, removes another connection and returns it for the caller to
+ * close. Returns NULL otherwise. */
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                          const char *remote);
 /* Records that an unauthenticated connection made progress (it opened or received a response),
@@ -41,8 +41,8 @@ void tt_unauth_conn_progress(struct tt_unauth_conn *conn);
  * connections, if it is in one. */
 void tt_unauth_conn_remove(struct tt_unauth_conn *conn);
 /* Rate-limits TLS handshakes: records that handshake data has arrived, and reports whether it may
- * be processed in this millisecond. Always returns true for a connection that is not in a set of
- * unauthenticated connections. */
+ * be processed at `now_ms`, the loop's time. A set allows four such steps per millisecond. Always
+ * returns true for a connection that is not in a set of unauthenticated connections. */
 bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms);
 
 #endif

@@ -13,9 +13,9 @@
 
 #include "lib/tls/identity.h"
 
-/* Extracts the peer's identity after OpenSSL has verified the chain. Returns TT_ETLS unless its
- * trust domain equals both that of its CA and `domain`. A `domain` of "" (for a pinned CA) skips
- * the second comparison. */
+/* Extracts the peer's identity after OpenSSL has verified the chain. Returns TT_ETLS unless the
+ * identity is valid and its trust domain equals both that of its CA and `domain`. A `domain` of ""
+ * (for a pinned CA) skips the second comparison. */
 int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
                         struct tt_peer_identity *ret_identity, struct tt_err *err) TT_MUST_USE;
 /* Explains in `err` why OpenSSL rejected the chain, and returns TT_ETLS. `is_pinned` is true if a

@@ -31,7 +31,7 @@ struct tt_str xml_text(const struct xml_node *node, const char *dotted);
  * list. */
 const struct xml_node *xml_first(const struct xml_node *node, const char *dotted);
 
-/* Appends `text`, escaped for use as element content. */
+/* Appends `text` with &, < and > escaped, for use as element content. Quotes are not escaped. */
 void xml_escape(struct tt_buf *buf, struct tt_str text);
 
 #endif

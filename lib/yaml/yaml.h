@@ -22,7 +22,7 @@ struct tt_yaml_document {
     unsigned line;              /* first line, 1-based */
     yyjson_mut_doc *doc;        /* in the arena */
     yyjson_mut_val *root;       /* NULL at the end of the stream; null for an empty document */
-    struct tt_yaml_mark *marks; /* for all values, in document order */
+    struct tt_yaml_mark *marks; /* all values but the root; a container follows its contents */
     size_t mark_count;
 };
 struct tt_yaml;
@@ -30,6 +30,8 @@ struct tt_yaml;
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text);
 void tt_yaml_free(struct tt_yaml *yaml);
 TT_DEFINE_AUTO(tt_yaml)
+/* Converts the next document into *ret. At the end of the stream, returns TT_OK with a NULL
+ * root. */
 int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret,
                  struct tt_err *err) TT_MUST_USE;
 

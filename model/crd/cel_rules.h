@@ -47,8 +47,10 @@ static inline const struct schema_rules *schema_rules_of(const struct tt_kind *k
 bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                           struct schema_rules *ret_rules);
 /* Evaluates a CRD's CEL rules against val, which must already match the schema, and adds a cause
- * for each failure. old is the previous value, or NULL on create. Deducts the steps used from the
- * cost budget *work. */
+ * for each failure. old is the previous value, or NULL on create. Skips null values. For an
+ * unchanged value, evaluates only rules that use oldSelf; without an old value, skips those unless
+ * they set optionalOldSelf. Deducts the steps used from the cost budget *work, and adds a cause if
+ * it runs out. */
 void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *rules,
                            yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
                            uint64_t *work);

@@ -4,7 +4,7 @@
  *
  * Ownership: the result is a separate unit (load.h) that contains the parsed CRD.
  * Thread: one while loading, then read-only.
- * Errors: TT_EINVALID for a CRD that admission would reject; TT_ETOOLARGE. */
+ * Errors: those of parsing the JSON; TT_ETOOLARGE. */
 #ifndef MODEL_CRD_CRD_H
 #define MODEL_CRD_CRD_H
 
@@ -18,8 +18,9 @@
 #define TT_DEFINITION_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
 
 /* Builds the kinds of a CRD, one per served version, into a new unit (a set of types and kinds in
- * one arena). metadata is the ObjectMeta type and must outlive the unit. Returns TT_EINVALID for an
- * invalid CRD. */
+ * one arena). metadata is the ObjectMeta type and must outlive the unit. The CRD must already be
+ * validated; this fails only for malformed JSON, or with TT_ETOOLARGE for a missing spec or an
+ * exceeded limit. */
 int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
                       struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
 

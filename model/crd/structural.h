@@ -11,7 +11,8 @@
 #include "lib/json/json.h"
 
 /* Checks that the root schema of a CRD is a valid structural schema, and adds a cause for each
- * error. path locates the schema in messages. */
+ * error, up to the issue limit. Checks nothing else if the root's type is not object, and checks
+ * defaults only while `causes` is empty. path locates the schema in messages. */
 void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path);
 

@@ -27,7 +27,8 @@ struct tt_journal {
     uint64_t first_event;     /* id of the first event in `history` */
 };
 /* Initializes a journal with no events for the Execution `object`, which it borrows until
- * tt_journal_close. */
+ * tt_journal_close. `now_ms`, the Unix time in milliseconds, is the timestamp of everything that
+ * the journal records. */
 void tt_journal_open(struct tt_journal *journal, struct tt_object *object, uint64_t now_ms);
 /* Frees the journal's history row. Writes nothing to the store. */
 void tt_journal_close(struct tt_journal *journal);
@@ -43,7 +44,8 @@ bool tt_journal_set_time(const struct tt_object *execution, const char *field,
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
 /* Appends the events of one interpreter step to the journal's history row (tt_journal_row), and
  * sets the Execution's status.state to the last state entered and status.eventCount to the last
- * event's id. Returns false if the arena is full. */
+ * event's id. Events that do not fit in the row are truncated or omitted, which is not an error.
+ * Returns false if the arena is full. */
 bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome) TT_MUST_USE;
 /* Sets the Execution's status.phase from `outcome` and, if it has finished, its result,
  * status.completionTime and Complete condition. Does nothing once status.completionTime is set.
@@ -69,7 +71,8 @@ struct tt_journal_page {
 };
 /* Appends the events in `row`, a stored chunk of the history of `execution`, to `out` as
  * comma-separated JSON, and restores the data that the row omits. `page` limits the events; NULL
- * appends all. The caller resets scratch. Returns TT_ECORRUPT for a malformed row. */
+ * appends all. A comma precedes the first event unless `out` is empty or ends with '['. The caller
+ * resets scratch and checks `out` for overflow. Returns TT_ECORRUPT for a malformed row. */
 int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
                       struct tt_journal_page *page, struct tt_arena *scratch,
                       struct tt_err *err) TT_MUST_USE;
@@ -128,7 +131,7 @@ bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) T
  * The prefix is in the object's arena, or "" if that is full. */
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
 /* Returns the Execution's data for the Step Functions context object ($$). `machine` is its
- * StateMachine. Strings are allocated in the object's arena. */
+ * StateMachine. Strings are in the object's arena or borrowed from `machine`. */
 struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution,
                                                 yyjson_val *machine);
 

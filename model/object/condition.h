@@ -25,9 +25,9 @@ struct tt_condition {
     struct tt_str message; /* human-readable; may be empty */
 };
 /* Sets the status, reason and message of the condition of this type in status.conditions, and
- * appends the condition if it is missing. Sets lastTransitionTime to now_ms (Unix time) only if the
- * status changes. With with_update_time, also sets lastUpdateTime if any of the three changes.
- * Returns false if the arena is full. */
+ * appends the condition if it is missing. Sets lastTransitionTime to now_ms (Unix time in
+ * milliseconds) only if the condition is new or its status changes. With with_update_time, also
+ * sets lastUpdateTime if any of the three changes. Returns false if the arena is full. */
 bool tt_object_set_condition(struct tt_object *object, const struct tt_condition *condition,
                              uint64_t now_ms, bool with_update_time) TT_MUST_USE;
 

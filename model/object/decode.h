@@ -15,9 +15,10 @@ struct decode {
     struct tt_issues *issues; /* receives unknown fields; NULL: drop silently */
     struct tt_err *err;       /* borrowed */
 };
-/* Checks the JSON value against the schema type and, in place, removes unknown and null members
- * (unless the schema preserves them) and normalizes quantities and times. Reports unknown members
- * in ctx->issues. Stops at the first value of the wrong type and returns TT_EBADREQUEST. */
+/* Checks the JSON value against the schema type and, in place, removes unknown and null fields
+ * unless the schema preserves them, and normalizes quantities and times. Reports unknown fields in
+ * ctx->issues, if set. Stops at the first value of the wrong type and returns TT_EBADREQUEST.
+ * Scalar types of custom resources are left to schema_value_check. */
 int kinds_decode(struct decode *ctx, const struct tt_type *type, yyjson_mut_val *val) TT_MUST_USE;
 
 /* Reports whether the name of a top-level member is anything other than kind, apiVersion, metadata
@@ -33,7 +34,8 @@ bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson
 
 /* Validates `root` against its schema type (required fields, enums, limits, formats and validation
  * functions) and adds a cause for each error. old is the stored object or NULL; it lets newer
- * checks exempt existing values. With is_status, spec members are skipped. */
+ * checks exempt existing values. With is_status, spec members are skipped. Does not run the update
+ * checks (kinds_validate_update). */
 void kinds_validate(struct tt_issues *causes, const struct tt_type *type, yyjson_mut_val *root,
                     yyjson_mut_val *old, bool is_status);
 /* Runs only the update checks of the root type, which compare `root` with the stored object `old`,

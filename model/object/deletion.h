@@ -38,7 +38,8 @@ enum tt_deletion {
  * it as being deleted, or leaves an already marked object unchanged, and stores the decision in
  * *ret_deletion. For TT_DELETION_MARK, modifies the object in place: sets its deletion time and the
  * propagation policy's finalizer, or shortens an existing grace period. Returns TT_ECONFLICT if the
- * object is still needed. */
+ * object is still needed. The propagation policy is ignored for an object that is already
+ * marked. */
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
                              enum tt_deletion *ret_deletion, struct tt_err *err) TT_MUST_USE;
 /* Reports whether an object has a deletionTimestamp, no finalizers (for a Namespace, no

@@ -34,7 +34,8 @@ int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref,
 int tt_key_list_prefix(struct tt_buf *buf, const struct tt_object_ref *ref,
                        struct tt_err *err) TT_MUST_USE;
 /* Appends the store key of an internal (non-API) record, t/<table>/<id>, to `buf`. An empty id
- * gives the table's key prefix. */
+ * gives the table's key prefix. `table` must not be empty. Returns TT_EBADREQUEST for a part with
+ * '/' or NUL, or an oversized key. */
 int tt_key_row(struct tt_buf *buf, struct tt_str table, struct tt_str id,
                struct tt_err *err) TT_MUST_USE;
 /* Splits an object's store key into its group, resource, namespace and name, which borrow from the

@@ -35,9 +35,9 @@ bool tt_field_validation_parse(struct tt_str text, enum tt_field_validation *ret
 
 /* Decodes JSON into an object in ret_issues->arena. kind and apiVersion must match `kind` and are
  * filled in if absent. Checks types, normalizes quantities and times, and drops unknown fields.
- * With Strict, unknown or duplicate fields cause TT_EBADREQUEST, with a message that lists them all
- * and ends like `strict decoding error: unknown field "spec.x"`. With Warn, they remain in
- * ret_issues for Warning headers. */
+ * Applies no defaults. With Strict, unknown or duplicate fields cause TT_EBADREQUEST, and
+ * ret_issues->rejection lists them, up to the issue limit. With Warn, they remain in ret_issues for
+ * Warning headers. With Ignore, they are not reported. */
 int tt_object_decode(const struct tt_kind *kind, struct tt_str json,
                      enum tt_field_validation validation, struct tt_issues *ret_issues,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
@@ -96,8 +96,8 @@ enum tt_object_part {
  * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations from
  * `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers. Applies defaults, and increments
  * the generation (if the kind has one) when anything outside metadata and status changed, except
- * for the tags of a kind with has_tags. Returns TT_EBADREQUEST if the name or namespace differs,
- * and TT_ECONFLICT if the uid does. */
+ * for the tags of a kind with has_tags. Returns TT_EBADREQUEST if the name or namespace is set and
+ * differs, and TT_ECONFLICT if the uid is set and differs. */
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Fills in the default values of the object's unset fields. The prepare functions already do this.
@@ -128,11 +128,13 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
  * managedFields, so that a write would be a no-op. */
 bool tt_object_equal(const struct tt_object *a, const struct tt_object *b);
 
-/* Returns metadata.name, borrowed from the object's document. */
+/* Returns metadata.name, borrowed from the object's document, or an empty string if it is
+ * absent. */
 struct tt_str tt_object_name(const struct tt_object *object);
-/* Returns metadata.namespace, borrowed from the object's document. */
+/* Returns metadata.namespace, borrowed from the object's document, or an empty string if it is
+ * absent. */
 struct tt_str tt_object_namespace(const struct tt_object *object);
-/* Returns metadata.uid, borrowed from the object's document. */
+/* Returns metadata.uid, borrowed from the object's document, or an empty string if it is absent. */
 struct tt_str tt_object_uid(const struct tt_object *object);
 /* Reads metadata.resourceVersion, or 0 if it is absent. Returns TT_EBADREQUEST if it is not a
  * number. */
@@ -142,7 +144,8 @@ int tt_object_resource_version(const struct tt_object *object, uint64_t *ret_rev
 /* Appends the object's stored form to buf: compact JSON with kind, apiVersion and metadata first,
  * the other members in document order, and no metadata.resourceVersion. *ret_splice receives the
  * offset at which resourceVersion is inserted on reads, just after `"metadata":{`. Returns
- * TT_ETOOLARGE above TT_OBJECT_GROWN_MAX. */
+ * TT_ETOOLARGE above TT_OBJECT_GROWN_MAX. The object's metadata must not be empty. An object of a
+ * storage alias is first converted to its stored kind and validated again, which can fail. */
 int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
                      struct tt_err *err) TT_MUST_USE;
 /* Appends the stored form of the non-empty object `stored` to buf, with `status` replacing its
@@ -156,8 +159,8 @@ size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
 /* Returns the JSON to serve as `kind` for an object that was stored at `revision`, still without
  * resourceVersion. That is `stored` itself, or a copy in the arena if it needs another API version,
  * current field names, or the defaults of a newer CRD. *splice is the offset at which
- * resourceVersion is inserted: in `stored` on entry, in the result on return. Returns "" if the
- * arena is full. */
+ * resourceVersion is inserted: in `stored` on entry, in the result on return. Returns "" if a
+ * conversion fails, as when the arena is full. */
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice);
 /* Appends the stored JSON of an object to buf, inserting `revision` as its resourceVersion at the

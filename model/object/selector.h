@@ -57,14 +57,16 @@ int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_sele
                               const char *path, struct tt_str value,
                               const struct tt_field_selector **ret_selector) TT_MUST_USE;
 /* Creates a copy of `selector` whose field paths are translated from an alias API version, such as
- * events.k8s.io/v1, to the kind as which those objects are stored. */
+ * events.k8s.io/v1, to the kind as which those objects are stored. The copy is in the arena and
+ * borrows the values of `selector`. */
 int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selector *selector,
                              const struct tt_storage_alias *alias,
                              const struct tt_field_selector **ret_selector,
                              struct tt_err *err) TT_MUST_USE;
 bool tt_field_selector_empty(const struct tt_field_selector *selector);
 /* Reports whether the object `root` matches the field selector. A missing field equals both "" and
- * "false". */
+ * "false". A path that names a JSON object is compared by its `component` member, and a missing
+ * `source` by reportingComponent, as Events require. */
 bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_val *root);
 /* Reports whether the selector has exactly one term for `path` and that term is an equality; other
  * paths may have terms too. If so, sets *ret_value to its value, borrowed from the selector. This

@@ -28,7 +28,7 @@ struct tt_field_warning {
 
 /* Adds to ret_issues a warning for each unsupported field in an object of a built-in kind,
  * including its pod spec or pod template, and for violations of warn_level, the Pod Security level
- * that its namespace warns about. */
+ * that its namespace warns about. Does nothing for a custom resource. */
 void tt_object_warnings(const struct tt_object *object, enum tt_pod_security warn_level,
                         struct tt_issues *ret_issues);
 

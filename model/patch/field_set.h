@@ -36,7 +36,8 @@ yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
                                 yyjson_mut_val *val) TT_MUST_USE;
 /* Compares the old value was_now[0] with the new value was_now[1]. Returns the FieldsV1 set of the
  * fields that changed (KINDS_CHANGED) or were added (KINDS_ADDED), as selected by `differences`, or
- * NULL if there are none. */
+ * NULL if there are none. Removed fields are not reported; swap the values and pass KINDS_ADDED to
+ * find them. */
 yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
                                     yyjson_mut_val *const was_now[2],
                                     unsigned differences) TT_MUST_USE;
@@ -47,7 +48,8 @@ yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *desired);
 /* Removes from the object `live` the fields that are in the FieldsV1 set dropped_kept[0] but not in
- * the set dropped_kept[1], which may be NULL. */
+ * the set dropped_kept[1], which may be NULL. A list item, or a struct below the top level, is
+ * removed whole, including fields that the set does not name. */
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2]);
 

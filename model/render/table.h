@@ -51,9 +51,9 @@ int tt_object_write_metadata(struct tt_buf *buf, struct tt_arena *arena,
                              const struct tt_table_row *row, struct tt_err *err) TT_MUST_USE;
 
 /* Renders the cells of one object as strings in the arena, into ret_cells, which needs one element
- * per column (tt_table_columns). Ages are relative to now_ms. An empty cell of a built-in kind
- * becomes "<none>", or "0" in an integer column. tuttictl uses the same cells for its text
- * tables. */
+ * per column (tt_table_columns). Ages are relative to now_ms, the Unix time in milliseconds. An
+ * empty cell of a built-in kind becomes "<none>", or "0" in an integer column. tuttictl uses the
+ * same cells for its text tables. */
 int tt_table_cells(struct tt_arena *arena, const struct tt_kind *kind, yyjson_val *root,
                    uint64_t now_ms, struct tt_str *ret_cells, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_columns to the columns that `kubectl get` shows for a kind, and returns their number.

@@ -29,8 +29,8 @@ void table_cell_text(struct cell *cell, struct tt_str value, const char *fallbac
 /* Appends the label selector at the dotted `path` of the cell's object to the cell, or "<none>". */
 void table_cell_selector(struct cell *cell, const char *path);
 /* Reports whether the caller should append another item to a list that shows at most three, and
- * increments *shown, which must start at 0. Appends a comma before the second and third item, and "
- * + more..." in place of the fourth. */
+ * increments *shown, which must start at 0. Appends a comma before the second and third item, and
+ * " + more..." in place of the fourth. */
 bool table_cell_next_item(struct cell *cell, size_t *shown);
 /* Appends the age of an RFC 3339 time, such as "5m", or "<unknown>" if the time is missing or
  * invalid. */

@@ -35,10 +35,11 @@ bool tt_quantity_value(const struct tt_quantity *quantity, int64_t *ret_value);
 
 bool tt_duration_parse(struct tt_str text, int64_t *ret_ns);
 enum { TT_DURATION_TEXT_SIZE = 40 };
-/* Writes `ns` nanoseconds to `out` as a Go duration, such as "1h30m0s", and returns the length. */
+/* Writes `ns` nanoseconds to `out` as a Go duration, such as "1h30m0s", and returns the length.
+ * Durations below a second are written in seconds too ("0.5s"). */
 size_t tt_duration_format(int64_t ns, char out[TT_DURATION_TEXT_SIZE]);
 /* Writes an age to `out` as kubectl formats it ("5s", "3m12s", "4h", "2d3h", "400d", "3y"), and
- * returns the length. */
+ * returns the length. A negative age is written as "0s". */
 size_t tt_duration_human(int64_t seconds, char out[TT_DURATION_TEXT_SIZE]);
 
 #endif

@@ -50,8 +50,8 @@ void tt_kinds_unref(struct tt_kinds *kinds); /* accepts NULL */
 /* Releases one reference to the snapshot, like tt_kinds_unref. It exists for TT_AUTO. */
 void tt_kinds_free(struct tt_kinds *kinds);
 TT_DEFINE_AUTO(tt_kinds)
-/* Returns the snapshot's generation, a counter that increases with each change to the registry's
- * kinds. */
+/* Returns the snapshot's generation, a counter that starts at 1 and increases with each snapshot
+ * that the registry publishes. */
 uint64_t tt_kinds_generation(const struct tt_kinds *kinds);
 
 /* Reports whether the snapshot has a CRD of this name ("crontabs.stable.example.com"), served or

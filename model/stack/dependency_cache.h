@@ -20,7 +20,7 @@ struct tt_dependency_cache {
     size_t size;                  /* cached bytes */
 };
 /* Initializes an empty cache for the stored objects that the resources of `graph` refer to during a
- * plan. Those that the Stack's `outputs` (may be NULL) refer to are kept until
+ * plan. Once cached, those that the Stack's `outputs` (may be NULL) refer to are kept until
  * tt_dependency_cache_fini. Returns false if the arena is full; do not call fini then. */
 bool tt_dependency_cache_init(struct tt_dependency_cache *cache, const struct tt_graph *graph,
                               yyjson_val *outputs, struct tt_arena *arena) TT_MUST_USE;

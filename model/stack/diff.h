@@ -28,7 +28,8 @@ struct tt_diff {
 /* Compares diff->before with diff->after, and appends {"path", "before", "after"} to `list`, which
  * belongs to `doc`, for each of the first TT_DIFF_FIELDS_MAX differing fields. "unknown" replaces
  * "after" for a value known after apply, and "isSecret" replaces both for a hidden value. Sets
- * diff->count and diff->more_hash. */
+ * diff->count and diff->more_hash. Skips the system-managed fields listed above. Hides a Secret's
+ * values outside metadata, and the parameters named in diff->secrets. */
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list,
             struct tt_err *err) TT_MUST_USE;
 

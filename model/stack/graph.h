@@ -57,14 +57,16 @@ struct tt_graph_source {
     yyjson_val *resources; /* overrides spec.resources; may be NULL */
 };
 /* Builds the dependency graph of source->spec in source->arena. Adds an issue for each invalid or
- * duplicate name, unsupported kind or bad reference, and for a cycle, and returns TT_EINVALID if
- * there are any. Does not validate the objects' fields; tt_graph_check does. */
+ * duplicate name, unsupported kind or bad reference, and returns TT_EINVALID if there are any.
+ * Reports a cycle only if there is no other issue. More than TT_STACK_RESOURCES_MAX resources is
+ * TT_EINVALID without an issue. Does not validate the objects' fields; tt_graph_check does. */
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
 /* Validates the objects and outputs of a Stack, adds each error to `issues`, and returns
  * TT_EINVALID if there are any. `is_edited`, by resource index, is false for objects that were
  * already validated in their current form; those are skipped unless their inputs may have changed.
- * NULL validates all. */
+ * NULL validates all. An object with values that are known only after apply is only
+ * type-checked. */
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
                    struct tt_issues *issues, struct tt_err *err) TT_MUST_USE;
 /* Returns the resource of this name, or NULL. */
@@ -93,7 +95,8 @@ void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_re
  * are the same object. */
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err) TT_MUST_USE;
 /* Returns the API kind whose name or plural equals `word`, ignoring case ("secret", "secrets",
- * "Secret"). Returns NULL if no kind or more than one matches. */
+ * "Secret"). Returns NULL if no kind or more than one matches. The API versions of one kind count
+ * as one match. */
 const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str word);
 bool tt_kind_is_stack(const struct tt_kind *kind);
 /* Reports whether `kind` is the core Secret kind. */
@@ -111,8 +114,10 @@ struct tt_reference_visit {
     void *ctx;
 };
 /* Calls visit->each with the text between the braces of each ${...} reference in the string values
- * of `object`, which is at `path`. If `kind` is Stack, visits only metadata and spec.parameters.
- * `kind` and `path` may be NULL. Returns the first non-zero result, or 0. */
+ * of `object`, which is at `path`. Skips the escape "$${". Does not validate references: a repeated
+ * or malformed one is visited too, and an unterminated "${" is visited with the rest of its string.
+ * If `kind` is Stack, visits only metadata and spec.parameters. `kind` and `path` may be NULL.
+ * Stops at the first non-zero result and returns it; otherwise returns 0. */
 int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
                        const struct tt_field_path *path, const struct tt_reference_visit *visit);
 

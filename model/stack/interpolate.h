@@ -31,13 +31,14 @@ struct tt_interpolate {
 };
 /* Stores in *ret_val a copy of `val` with its ${...} references replaced by their values. Counts
  * values that are not known yet in interp->unknown_count; they are not errors. `val` is an object
- * of `kind`, or any value if `kind` is NULL. In a Stack, only metadata and spec.parameters are
- * interpolated. `path` locates `val` in error messages. */
+ * of `kind`, or any value if `kind` is NULL. The escape "$${" becomes "${". In a Stack, only
+ * metadata and spec.parameters are interpolated. `path` locates `val` in error messages. */
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
                    const struct tt_field_path *path, yyjson_mut_val **ret_val,
                    struct tt_err *err) TT_MUST_USE;
 /* Stores in *ret_object the desired object of a Stack resource, with its ${...} references replaced
- * by their values and its name and namespace set. */
+ * by their values and its name and namespace set. Counts values that are not known yet in
+ * interp->unknown_count. `path` locates the object in error messages. */
 int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
                             const struct tt_field_path *path, yyjson_mut_val **ret_object,
                             struct tt_err *err) TT_MUST_USE;

@@ -57,7 +57,8 @@ struct tt_listed {
     const bool *is_edited;        /* since settled_at, by resource index; borrowed */
 };
 /* Reads the Stack's inventory entries (its records of managed objects) whose objects are no longer
- * in the spec `listed`, or all entries if `listed` is NULL. */
+ * in the spec `listed`, or all entries if `listed` is NULL. The entries are in the arena and borrow
+ * from `version`. */
 int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
                           const struct tt_stack_id *stack, const struct tt_listed *listed,
                           struct tt_inventory *ret_inventory, struct tt_err *err) TT_MUST_USE;

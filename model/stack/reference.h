@@ -39,7 +39,8 @@ struct tt_reference {
     struct tt_str path; /* may be empty for parameters */
 };
 /* Parses the text between the braces of a Stack's ${...} reference, such as "db.status.address",
- * into *ret_reference. Returns false if it is malformed. */
+ * into *ret_reference. Returns false unless it has one of the three forms above. Does not check
+ * that the target exists or that the rest of the field path is well formed. */
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);
 
 /* Removes the first member name or list index from the field path *path and stores it, without

@@ -41,10 +41,11 @@ struct tt_settled {
  * `change` is UNCHANGED or a trimmed UPDATE and the Stack has a valid row. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
                      const struct tt_stack_change *change, const struct tt_graph *graph);
-/* Reports whether a plan can skip the resource because neither it nor its dependencies have changed
- * since the Stack was last fully reconciled. Nested Stacks and resources with external references
- * are never skipped. If it can, sets *ret_change to TT_STACK_UNCHANGED without `stored`. Call it in
- * dependency order, and pass each resource's change to tt_settled_record. */
+/* Reports whether a plan can skip the resource because its spec, its stored object, its
+ * dependencies and, if it uses any, the parameters are unchanged since the Stack was last fully
+ * reconciled. Nested Stacks and resources with external references are never skipped. If it can,
+ * sets *ret_change to TT_STACK_UNCHANGED without `stored`. Call it in dependency order, and pass
+ * each resource's change to tt_settled_record. */
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
                      const struct tt_stack_resource *resource, struct tt_stack_change *ret_change);
 /* Records whether the resource of a planned `change` is unchanged, so that tt_settled_find can

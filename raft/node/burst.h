@@ -20,13 +20,13 @@ struct burst {
     bool is_active;        /* the last sample found a burst */
 };
 /* Samples the Raft log's growth and sets burst->is_active to whether it is at least 1 KiB per
- * millisecond. Call it frequently; it samples at most once a second. `log_size` is the bytes logged
- * since the last snapshot. */
+ * millisecond. Call it frequently; it samples at most once a second. `now_ms` is monotonic time,
+ * and `log_size` the bytes logged since the last snapshot. */
 void burst_sample(struct burst *burst, uint64_t now_ms, uint64_t log_size);
 /* Reports whether a due snapshot should wait for the current burst of writes to end: only while
  * log_size is below, and disk_free above, BURST_LOG_TIMES times due_size. `log_size` is the log's
- * growth since the last snapshot, `due_size` the snapshot threshold and `disk_free` the space left
- * for further growth, all in bytes. */
+ * growth since the last snapshot, `due_size` the snapshot threshold and `disk_free` the free disk
+ * space, all in bytes. */
 bool burst_defers_snapshot(const struct burst *burst, uint64_t log_size, uint64_t due_size,
                            uint64_t disk_free);
 

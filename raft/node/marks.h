@@ -30,8 +30,8 @@ struct tt_marks {
  * none was recorded. */
 const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t member_id);
 /* Records the term, vote and committed log position that a member reported in `mark`, keeping any
- * higher recorded values. If the table is full, evicts the lowest ID for which `is_member` returns
- * false; there must be one. */
+ * higher recorded values. mark->member_id must not be 0. If the table is full, evicts the lowest ID
+ * for which `is_member` returns false; there must be one. */
 void tt_marks_raise(struct tt_marks *marks, const struct tt_mark *mark,
                     bool (*is_member)(const void *ctx, uint64_t member_id), const void *ctx);
 /* Loads each peer's highest reported term, vote and committed log position from the member

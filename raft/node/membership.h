@@ -59,9 +59,9 @@ bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_
                                   uint64_t id);
 
 /* Adds a copy of the ID, name and peer address of `spare` to the configuration, with the role
- * TT_ROLE_SPARE. Its name must be valid in a certificate and its address usable by peers. Returns
- * TT_EEXISTS if its ID, name or address is in use, and TT_ECONFLICT if there are already
- * TT_MEMBERS_MAX members. */
+ * TT_ROLE_SPARE. Returns TT_EBADREQUEST if its ID is 0, its name is not valid in a certificate or
+ * its address is not usable by peers, TT_EEXISTS if its ID, name or address is in use, and
+ * TT_ECONFLICT if there are already TT_MEMBERS_MAX members. */
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err) TT_MUST_USE;
 /* Promotes member `id` by one step, to `role`: from spare to standby, or from standby to voter.

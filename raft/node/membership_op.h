@@ -80,8 +80,8 @@ void membership_op_applied(struct tt_node *node, uint64_t index, uint64_t term);
 void membership_op_leadership_lost(struct tt_node *node);
 void membership_op_stop(struct tt_node *node);
 bool membership_op_busy(const struct membership_op *change);
-/* Reports whether new log entries must wait, because they would delay the leadership transfer that
- * `change` is performing. */
+/* Reports whether new client commands must wait, because they would delay the leadership transfer
+ * that `change` is performing. */
 bool membership_op_blocks_writes(const struct membership_op *change);
 
 #endif

@@ -155,12 +155,13 @@ struct tt_node *tt_node_new(const struct tt_node_config *config);
  * must have completed or must never complete. */
 void tt_node_free(struct tt_node *node);
 TT_DEFINE_AUTO(tt_node)
-/* Completes every pending op (TT_ECLOSED, or TT_ETIMEOUT if the outcome is unknown) and rejects new
- * ones. The caller then stops the log queue and frees the node. */
+/* Fails pending ops with TT_ECLOSED, or TT_ETIMEOUT for appended or forwarded writes, and rejects
+ * new ones. A membership change appended here gets TT_ECLOSED although it may still commit. The
+ * caller then stops the log queue and frees the node. */
 void tt_node_stop(struct tt_node *node);
 
-/* Starts Raft from the persisted state `disk`; call it before any other input. Returns TT_ECORRUPT
- * if the log and the snapshot are inconsistent. */
+/* Starts Raft from the persisted state `disk`; call it once, before any other input. Returns
+ * TT_ECORRUPT if `disk` is inconsistent, or TT_EPROTO for an invalid snapshot configuration. */
 int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk,
                   struct tt_err *err) TT_MUST_USE;
 /* Restores each peer's highest reported term, vote and commit index, before tt_node_start. */
@@ -195,8 +196,8 @@ void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes);
  * Returns 0 if there is none, or unless this server is the leader and low on space. */
 uint64_t tt_node_successor(const struct tt_node *node);
 
-/* Submits a command for replication and takes op->command. As with tt_node_read and tt_node_change,
- * the op always completes through tt_node_io, even if it is rejected. */
+/* Queues a command for replication and takes op->command. As with tt_node_read and tt_node_change,
+ * the op completes later through tt_node_io, even if it is rejected. */
 void tt_node_propose(struct tt_node *node, struct tt_propose_op *op);
 void tt_node_read(struct tt_node *node, struct tt_read_op *op);
 void tt_node_change(struct tt_node *node, struct tt_change_op *op);
@@ -205,8 +206,8 @@ void tt_node_change(struct tt_node *node, struct tt_change_op *op);
  * when idle. */
 void tt_node_turn(struct tt_node *node);
 
-/* Reports to the node that the snapshot it requested (tt_node_snapshots.take) has been written. In
- * all snapshot completions, `code` is 0 or a TT_E* code. */
+/* Reports to the node that the snapshot it requested (tt_node_snapshots.take) has been written
+ * (`code` is 0) or has failed (a TT_E* code). Ignores a snapshot that is not being taken. */
 void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot *meta, int code);
 /* Gives the node the snapshot chunk that it requested for a peer (tt_node_snapshots.read). Takes
  * the reference on `chunk`, which is NULL if the read failed. */

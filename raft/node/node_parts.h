@@ -22,7 +22,7 @@ struct node_peer *node_peer(struct tt_node *node, uint64_t id);
 struct node_peer *node_peer_find(struct tt_node *node, uint64_t id);
 /* Reports whether `id` is this server or has sent a frame within two election timeouts. */
 bool node_peer_recent(const struct tt_node *node, uint64_t id);
-/* Returns the leader's ID, or 0 if it is unknown. */
+/* Returns the leader's ID, or 0 if it is unknown or node_alive is false. */
 uint64_t node_leader(struct tt_node *node);
 /* Returns the time on libraft's clock, in milliseconds: node->now_ms plus the time that early
  * elections have skipped. */
@@ -30,7 +30,8 @@ uint64_t node_core_time(const struct tt_node *node);
 /* ---- node_election.c ---- */
 
 /* Checks whether an election that was scheduled ahead of the normal timeout is due. If so, advances
- * libraft's clock to its timeout and returns true; the caller must then fire libraft's timer. */
+ * libraft's clock to its timeout and returns true; the caller must then fire libraft's timer.
+ * Cancels the election and returns false if it is no longer needed or has no attempts left. */
 bool node_early_election_tick(struct tt_node *node);
 /* Schedules an election ahead of the normal timeout if this server is a running voter, to shorten
  * startup. node_open_core calls it. */
@@ -54,7 +55,8 @@ bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_byte
  * barrier entry; a former leader notifies its pending proposals, reads and membership change. */
 void node_settle_leadership(struct tt_node *node);
 /* Submits the term and vote to the log, unless both are unchanged. Later outgoing messages and
- * completions are delayed until they are durable. The term must not decrease. */
+ * completions are delayed until they are durable. The term must not decrease, and a vote must not
+ * change within its term. */
 void node_hard_state(struct tt_node *node, uint64_t term, uint64_t vote);
 /* ---- node_log.c ---- */
 
@@ -100,7 +102,8 @@ struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
 
 void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Queues `message` for a peer until node_out_flush, followed in the same frame by `payloads`, whose
- * sizes the message lists. Adds its own references to the payloads. */
+ * sizes the message lists. Adds its own references to the payloads, of which there may be at most
+ * PEER_PAYLOADS_MAX. */
 void node_send_with(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message,
                     struct tt_bytes *const *payloads, size_t count);
 void node_send_raft(struct tt_node *node, const struct raft_message *message);
@@ -139,11 +142,12 @@ bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Me
 
 /* Records the highest commit index that was sent to a peer. */
 void node_announce_sent(struct tt_node *node, uint64_t peer_id, uint64_t commit);
-/* Records that a peer's log matches the leader's up to `last_index`, if `term` is current. */
+/* Records that a peer's log matches the leader's up to `last_index`, if `term` is current. Never
+ * lowers the index within a term. */
 void node_announce_matched(struct tt_node *node, struct node_peer *peer, uint64_t term,
                            uint64_t last_index);
-/* Sends the leader's commit index to the peers that have the committed entry but do not yet know
- * that it is committed. */
+/* Queues the commit index for the peers that have the committed entry but were not yet told that it
+ * is committed. Does nothing unless this server is the leader and has that entry cached. */
 void node_announce_turn(struct tt_node *node);
 /* ---- node_recv.c ---- */
 

@@ -18,7 +18,8 @@ struct tt_node_store {
 };
 struct tt_fsm tt_node_store_fsm(struct tt_node_store *adapter);
 
-/* Builds the payload of a log entry that holds only `command`, which is copied. */
+/* Builds the payload of a log entry that holds only a copy of `command`, which must not be empty.
+ * The caller releases it with tt_bytes_unref. */
 struct tt_bytes *tt_node_store_entry(struct tt_str command);
 
 static inline uint64_t tt_node_store_sequence(uint64_t index, uint32_t position)

@@ -21,7 +21,8 @@ struct packed_command {
 /* Returns the bytes that the command `packed` takes in a Raft entry, including its header. */
 size_t packing_size(const struct packed_command *packed);
 /* Writes a command and its header into a Raft entry's payload at `to`, which must have space for
- * packing_size bytes. Returns a pointer to the command's own bytes, which follow the header. */
+ * packing_size bytes. The command must not be empty. Returns a pointer to the command's own bytes,
+ * which follow the header. */
 uint8_t *packing_put(uint8_t *to, const struct packed_command *packed);
 /* Consumes the next command from *rest, the unread part of a Raft entry's payload, into *ret.
  * Returns 1 on success, 0 at the end, or TT_ECORRUPT. */

@@ -56,7 +56,7 @@ void read_index_probe(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Re
 void read_index_ack(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadProbeReply *ack);
 void read_index_turn(struct tt_node *node);
 /* Completes the pending linearizable reads whose required log index is now applied and visible to
- * readers. */
+ * readers. Does nothing while a snapshot is being installed. */
 void read_index_published(struct tt_node *node);
 void read_index_leadership_lost(struct tt_node *node);
 void read_index_stop(struct tt_node *node);

@@ -33,8 +33,8 @@ struct tt_datadir_identity {
 };
 
 struct tt_datadir;
-/* Opens the server's data directory `dir`, creating it if needed, locks it and removes the
- * leftovers of an interrupted bootstrap. Pass lock = false for a simulated disk. */
+/* Opens the server's data directory `dir`, creating it (but not its parents) if needed, locks it
+ * and removes the leftovers of an interrupted bootstrap. Pass lock = false for a simulated disk. */
 int tt_datadir_open(const struct tt_disk *disk, const char *dir, bool lock, struct tt_datadir **ret,
                     struct tt_err *err) TT_MUST_USE;
 /* Releases the lock and frees the struct. Accepts NULL. */
@@ -68,8 +68,8 @@ const char *tt_datadir_snapshot_dir(const struct tt_datadir *datadir);
  * path, which the caller frees with tt_free. No log or snapshot file may be open. */
 int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char **ret_path,
                           struct tt_err *err) TT_MUST_USE;
-/* Stores the free space of the data directory's file system in *ret_bytes. The node uses it to
- * maintain its disk reserve (rule 8). */
+/* Stores the bytes that an unprivileged process can allocate on the data directory's file system in
+ * *ret_bytes. The node uses it to maintain its disk reserve (rule 8). */
 int tt_datadir_free_space(const struct tt_datadir *datadir, uint64_t *ret_bytes,
                           struct tt_err *err) TT_MUST_USE;
 

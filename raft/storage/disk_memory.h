@@ -42,10 +42,12 @@ uint8_t *tt_disk_memory_bytes(struct tt_disk_memory *memory, const char *path, s
  * durable copy. The file and the offset must exist. */
 void tt_disk_memory_rot(struct tt_disk_memory *memory, const char *path, size_t offset,
                         uint8_t mask);
-/* Creates or replaces a file, which is durable immediately. */
+/* Creates or replaces a file with a copy of `bytes`, which is durable immediately. Does not create
+ * its parent directories and ignores injected failures. */
 void tt_disk_memory_put(struct tt_disk_memory *memory, const char *path, const void *bytes,
                         size_t size);
-/* Returns the borrowed full path of file `i` in creation order, or NULL after the last file. */
+/* Returns the borrowed full path of file `i` in creation order, or NULL after the last file. `i`
+ * starts at 0, and directories are skipped. */
 const char *tt_disk_memory_path(const struct tt_disk_memory *memory, size_t i);
 
 #endif

@@ -91,10 +91,12 @@ struct tt_snapshot_handle tt_snapshot_file_handle(const struct tt_snapshot_file 
 int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chunk,
                           struct tt_err *err) TT_MUST_USE;
 /* Appends raw file bytes at `offset` to `out`, for a peer. Reads `size` bytes, capped at
- * TT_SNAPSHOT_RAW_SIZE_MAX; fewer only at the end of the file. */
+ * TT_SNAPSHOT_RAW_SIZE_MAX; fewer only at the end of the file. Does not verify them. Returns
+ * TT_ETOOLARGE unless `out` can hold the capped size. */
 int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
                               struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
-/* Verifies the checksums by reading the whole file, then rewinds it. */
+/* Verifies the checksums by reading the whole file from its start. On success,
+ * tt_snapshot_file_next starts again at the first chunk. */
 int tt_snapshot_file_verify(struct tt_snapshot_file *file, struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_file_free(struct tt_snapshot_file *file);
 TT_DEFINE_AUTO(tt_snapshot_file)
@@ -112,10 +114,10 @@ struct tt_snapshot_name {
 int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
                           struct tt_snapshot_name ret[TT_SNAPSHOT_LIST_MAX], size_t *ret_count,
                           struct tt_err *err) TT_MUST_USE;
-/* Removes the leftovers of interrupted writes and removals, and complete snapshots that are newer
- * than `recorded` or have its index with another term. Older snapshots stay. `recorded` is the
- * snapshot that the log refers to, with index 0 for none. Call it at startup, before any writer or
- * receiver. */
+/* Removes up to 64 leftovers of interrupted writes and removals, and complete snapshots that are
+ * newer than `recorded` or have its index with another term. Older snapshots stay. `recorded` is
+ * the snapshot that the log refers to, with index 0 for none. Call it at startup, before any writer
+ * or receiver. */
 int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
                            const struct tt_snapshot_name *recorded, struct tt_err *err) TT_MUST_USE;
 struct tt_snapshot_retention {

@@ -44,7 +44,8 @@ int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **re
                 struct peer_attachment *ret_attachment, struct tt_err *err) TT_MUST_USE;
 void peer_message_free(Tt__Peer__Message *message); /* accepts NULL */
 /* Consumes the next `size` bytes attached to a peer's message and returns them without copying. The
- * result keeps the whole frame in memory, so it is for short-lived use. */
+ * result keeps the whole frame in memory, so it is for short-lived use. `size` must not exceed the
+ * unread bytes. */
 struct tt_bytes *peer_payload_take(struct peer_attachment *attachment, size_t size);
 /* Consumes the next `size` bytes attached to a peer's message and returns them for long-term use.
  * Copies them if needed, so that the result retains at most a few times its own size. */

@@ -101,16 +101,16 @@ uint16_t tt_transport_port(const struct tt_transport *transport);
 int tt_transport_start(struct tt_transport *transport, struct tt_err *err) TT_MUST_USE;
 /* Replaces the peer table with a copy of `members` (at most 2 * TT_MEMBERS_MAX), skipping this
  * server and members without an address. Closes the connections of members that left or whose name
- * or address changed. Only peers in the table are admitted. */
+ * or address changed. Only peers in the table are admitted. Takes effect asynchronously. */
 void tt_transport_set_peers(struct tt_transport *transport, const struct tt_member *members,
                             size_t count);
-/* Gives the transport a copy of the newest committed membership, from log index `index`. Former
- * members are notified of their removal when they connect. */
+/* Gives the transport a copy of the newest committed membership, from log index `index`,
+ * asynchronously. Former members are notified of their removal when they connect. */
 void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
                                 const struct tt_membership *membership);
-/* Sends the concatenated parts as one frame, which may be lost without notice. Never blocks. Adds
- * its own reference to each part; the caller keeps its references. `type` must be at least
- * TT_TRANSPORT_TYPE_MIN, and a frame has at most TT_TRANSPORT_PARTS_MAX parts and
+/* Queues the concatenated parts for a peer as one frame, which may be lost without notice. Never
+ * blocks. Adds its own reference to each part; the caller keeps its references. `type` must be at
+ * least TT_TRANSPORT_TYPE_MIN, and a frame has at most TT_TRANSPORT_PARTS_MAX parts and
  * TT_TRANSPORT_FRAME_SIZE_MAX bytes. */
 void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
                        enum tt_transport_channel channel, uint8_t type,

@@ -84,12 +84,14 @@ int tt_wal_open(const struct tt_wal_config *config, struct tt_wal **ret_log,
 void tt_wal_free(struct tt_wal *log);
 TT_DEFINE_AUTO(tt_wal)
 /* Shuts the log down cleanly: writes and syncs the staged batch and persists the end of the log as
- * the position that recovery must reach (the watermark). The caller still calls tt_wal_free. */
+ * the position that recovery must reach (the watermark). If a batch is staged, the previous one
+ * must be synced. The caller still calls tt_wal_free. */
 int tt_wal_stop(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* Adds a log entry to the batch that tt_wal_write writes next. Like all tt_wal_stage_* functions,
  * it keeps the call order, and returns TT_ETOOLARGE if the batch is full (write, sync and retry) or
- * TT_EBADREQUEST if the record can never be added (out of order, or larger than a segment). */
+ * TT_EBADREQUEST if the record can never be added (out of order, or larger than
+ * TT_WAL_ENTRY_SIZE_MAX or a segment). */
 int tt_wal_stage_entry(struct tt_wal *log, const struct tt_wal_entry *entry,
                        struct tt_err *err) TT_MUST_USE;
 int tt_wal_stage_hard_state(struct tt_wal *log, uint64_t term, uint64_t voted_for,
@@ -108,7 +110,8 @@ int tt_wal_stage_install(struct tt_wal *log, const struct tt_wal_snapshot *snaps
 /* Writes the staged batch with one call, or does nothing if it is empty. Rolls over to the next
  * segment if the batch does not fit. Call tt_wal_sync before writing another batch. */
 int tt_wal_write(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
-/* Makes the written batch durable. */
+/* Makes the batch that tt_wal_write wrote durable, blocking on the disk. Does not write staged
+ * records, and does nothing if no batch is unsynced. */
 int tt_wal_sync(struct tt_wal *log, struct tt_err *err) TT_MUST_USE;
 
 /* Reports whether tt_wal_watermark has work to do: persisting a new position that recovery must
@@ -147,7 +150,7 @@ struct tt_wal_prepare {
     struct tt_pace *pace;       /* borrowed; NULL (the initial value): no pacing */
 };
 /* Returns true if a segment file should be preallocated, and fills *ret_job for tt_wal_prepare_run.
- * Yields each segment once. */
+ * Yields no further job until tt_wal_prepare_done, and the same segment again if the job failed. */
 bool tt_wal_prepare_want(struct tt_wal *log, struct tt_wal_prepare *ret_job);
 int tt_wal_prepare_run(const struct tt_wal_prepare *job, struct tt_err *err) TT_MUST_USE;
 void tt_wal_prepare_done(struct tt_wal *log, struct tt_wal_prepare *job, int result);
@@ -178,9 +181,9 @@ struct tt_wal_plan {
 int tt_wal_plan(struct tt_wal *log, uint64_t first_index, uint64_t size_max,
                 struct tt_wal_plan *ret_plan, struct tt_err *err) TT_MUST_USE;
 void tt_wal_plan_fini(struct tt_wal_plan *plan);
-/* Reads the plan->count planned entries into `entries`, each with a new payload reference. Returns
- * TT_ENOTFOUND if the segment has since been removed, and TT_ECORRUPT if the data differs from what
- * was written. */
+/* Reads the plan->count planned entries into `entries`, each with a payload reference that the
+ * caller releases (NULL if empty). On failure there is nothing to release. Returns TT_ENOTFOUND if
+ * the segment has since been removed, and TT_ECORRUPT if the data differs from what was written. */
 int tt_wal_read(const struct tt_wal_plan *plan, struct tt_wal_entry *entries,
                 struct tt_err *err) TT_MUST_USE;
 
@@ -196,7 +199,8 @@ bool tt_wal_entry_info(const struct tt_wal *log, uint64_t index, uint64_t *ret_t
                        uint8_t *ret_type);
 /* Returns the bytes written since the last snapshot, which determine when the next one is due. */
 uint64_t tt_wal_bytes_since_snapshot(const struct tt_wal *log);
-/* Returns the total size of all segment files in bytes, including preallocated ones. */
+/* Returns the total size of the segment files in bytes, including preallocated ones but not those
+ * still being preallocated or already handed out for removal. */
 uint64_t tt_wal_disk_bytes(const struct tt_wal *log);
 
 #endif

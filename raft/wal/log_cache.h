@@ -25,7 +25,7 @@ void tt_wal_cache_truncate(struct tt_wal_cache *cache, uint64_t from_index);
  * yet. Replaces the previous pin, so entries up to `index` may be evicted immediately. */
 void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index);
 /* Records that all members have the entries up to `index`, and evicts those that are not pinned
- * while the cache holds more than 16 KiB. */
+ * while the cache holds more than 16 KiB. The newest entry always stays. */
 void tt_wal_cache_set_replicated(struct tt_wal_cache *cache, uint64_t index);
 void tt_wal_cache_reset(struct tt_wal_cache *cache);
 /* Returns the entry at `index`, or NULL if it is not cached. The entry is borrowed until the cache

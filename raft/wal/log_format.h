@@ -121,7 +121,8 @@ char *log_segment_path(const char *dir, uint64_t number);
 /* Returns the path of the file in `dir` that records how far the log is known to be synced. The
  * caller frees it with tt_free. */
 char *log_watermark_path(const char *dir);
-/* Parses a segment's file name. Returns false for any other name. */
+/* Parses a segment's file name, "segment-" and 16 hex digits, into *ret_number. Returns false for
+ * any other name. */
 bool log_segment_name_parse(const char *name, uint64_t *ret_number);
 
 #endif

@@ -50,7 +50,8 @@ uint64_t log_segment_size(const struct tt_wal *wal);
  * `mark` supplies the log ID and the segment size. */
 struct tt_wal *log_new(const struct tt_wal_config *config, const struct log_watermark *mark);
 /* Rolls over to the next segment: preallocates it if needed, then writes and syncs its header. The
- * previous batch must be synced. A failure marks the log as failed. */
+ * previous batch must be synced, and no job may still be preallocating that segment. A failure
+ * marks the log as failed. */
 int log_roll(struct tt_wal *wal, struct tt_err *err) TT_MUST_USE;
 int log_segment_open(struct tt_wal *wal, uint64_t number, struct tt_err *err) TT_MUST_USE;
 /* Marks the log as failed, so that later operations return TT_EIO. Adds the operation `what` to

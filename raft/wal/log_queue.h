@@ -69,8 +69,8 @@ struct tt_wal_queue {
  * (tt_wal_stop). */
 bool tt_wal_req_stage(struct tt_wal *log, struct tt_wal_req *req);
 /* Reads the log entries that a READ request specifies into req->read_entries, and sets
- * req->read_count and req->result, without calling req->done. Blocks on the disk, and must run on
- * the thread that owns `log`. */
+ * req->read_count and req->result, without calling req->done. Reads at most TT_WAL_READ_COUNT_MAX
+ * entries. Blocks on the disk, and must run on the thread that owns `log`. */
 void tt_wal_req_read(struct tt_wal *log, struct tt_wal_req *req);
 
 #endif

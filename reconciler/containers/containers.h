@@ -41,8 +41,9 @@ struct tt_controller *tt_endpoint_controller_new(void);
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
-/* Creates the controller that assigns each node a /24 of `all`, the cluster's pod CIDR (/8 to
- * /24). */
+/* Creates the controller that assigns a free /24 of `all` to each Node without a spec.podCIDR, or
+ * records a warning Event if none is free. `all` is the cluster's pod CIDR and must be /8 to
+ * /24. */
 struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all);
 
 #endif

@@ -10,8 +10,8 @@
 
 /* Reports whether the pod is not being deleted and its phase is neither Succeeded nor Failed. */
 bool pod_is_active(const struct tt_view *pod);
-/* Reports whether the pod has been Ready for min_ready_seconds. *ret_wait_ms is the remaining time
- * for a Ready pod that is not available yet, and otherwise 0. */
+/* Reports whether the pod has been Ready for min_ready_seconds at the Unix time now_ms.
+ * *ret_wait_ms is the remaining time for a Ready pod that is not available yet, and otherwise 0. */
 bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint64_t now_ms,
                       uint64_t *ret_wait_ms);
 #define POD_TOLERATES_FOREVER UINT64_MAX
@@ -38,8 +38,8 @@ yyjson_mut_val *owner_reference(yyjson_mut_doc *doc, const struct tt_view *owner
  * pod_create. Returns NULL if the arena is full. */
 yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owner,
                                 yyjson_val *template);
-/* Sets one label or annotation in the object `doc`. `list` is "labels" or "annotations". Returns
- * false if the arena is full. */
+/* Sets one label or annotation in the object `doc`, which must already have `metadata`. `list` is
+ * "labels" or "annotations". Returns false if the arena is full. */
 bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name,
                         struct tt_str value);
 /* Adds the creation of a pod to the pass and records an Event about its owner: SuccessfulCreate, or
@@ -51,14 +51,15 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
  * SuccessfulDelete Event about `owner`. Invalidates the view of the last tt_pass_peek. */
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,
                struct tt_err *err) TT_MUST_USE;
-/* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. */
+/* Reports whether `labels` has every entry of a nodeSelector, which may be NULL. A missing label
+ * matches an entry whose value is empty. */
 bool has_labels(yyjson_val *labels, yyjson_val *selector);
 /* Returns the containerPort of the first port in the pod's spec.containers with this name and
  * protocol, or 0 if it has none. */
 int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str protocol);
-/* Resolves an integer or a percentage ("25%") of `whole`, rounding up if `up` is true and down
- * otherwise. Returns `fallback` if the value is absent, invalid or a percentage outside 0 to
- * 100. */
+/* Returns an integer value as it is, or resolves a percentage ("25%") of `whole`, rounding up if
+ * `up` is true and down otherwise. Returns `fallback` if the value is absent, invalid or a
+ * percentage outside 0 to 100. */
 int64_t int_or_percent(yyjson_val *value, int64_t whole, bool up, int64_t fallback);
 
 #endif

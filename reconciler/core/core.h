@@ -35,10 +35,11 @@ struct tt_ca_bundle {
     size_t size;                      /* of `text`; 0: unknown */
     char text[TT_CA_BUNDLE_SIZE_MAX]; /* concatenated PEM certificates */
 };
-/* Creates the controller that ensures that every namespace has the ServiceAccount `default` and the
- * ConfigMap `kube-root-ca.crt`, which holds the servers' CA bundle. Borrows `ca_bundle`, a cell
- * that holds a struct tt_ca_bundle, until the controller is freed. Other threads may write the
- * cell; the controller polls it and updates the ConfigMaps. */
+/* Creates the controller that ensures that every namespace that is not terminating has the
+ * ServiceAccount `default` and, once the servers' CA bundle is known, the ConfigMap
+ * `kube-root-ca.crt` with that bundle. Borrows `ca_bundle`, a cell that holds a struct
+ * tt_ca_bundle, until the controller is freed. Other threads may write the cell; the controller
+ * polls it and updates the ConfigMaps. */
 struct tt_controller *tt_account_controller_new(struct tt_cell *ca_bundle);
 
 #endif

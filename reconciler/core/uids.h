@@ -17,8 +17,8 @@ struct uids *uids_new(size_t count_max);
 void uids_free(struct uids *uids);
 void uids_add(struct uids *uids, struct tt_str uid);
 void uids_remove(struct uids *uids, struct tt_str uid);
-/* Reports whether the set contains the hash of this uid, which means that the object exists.
- * Returns true for every uid once the set has exceeded count_max. */
+/* Reports whether the object with this uid may exist; false means that it does not. Returns true
+ * for a hash collision, and for every uid once the set has exceeded count_max. */
 bool uids_has(const struct uids *uids, struct tt_str uid);
 
 #endif

@@ -136,8 +136,10 @@ void tt_controller_reset(struct tt_controller *controller);
  * its declaration selects. */
 void tt_controller_observe(struct tt_controller *controller, const struct tt_change *change,
                            const struct tt_object_ref *ref, struct tt_observer *observer);
-/* Runs the controller's reconcile function for `key`. For reconcile_object, first loads the object;
- * depending on the controller's options, it may then skip the object or only add the finalizer. */
+/* Runs the controller's reconcile function for `key`. For reconcile_object, first loads the object
+ * and returns TT_OK without the call if the key is malformed or, by default, if the object is
+ * missing or being deleted. If the controller's finalizer is missing, only adds that, once no
+ * effect in finalizer_awaits is open. */
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err) TT_MUST_USE;
 
@@ -171,8 +173,8 @@ bool tt_predicate_exists(const struct tt_change *change, const struct tt_object_
  * the engine lists all objects. */
 bool tt_predicate_created(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
-/* Filters watched changes: returns true for a creation or a change of metadata.generation, so
- * status-only changes are ignored. Returns false for a deletion. */
+/* Filters watched changes: returns true for a creation, a change of metadata.generation or an
+ * update that cannot be read. Returns false for other updates, such as of status, and deletions. */
 bool tt_predicate_generation_changed(const struct tt_change *change,
                                      const struct tt_object_ref *ref, struct tt_observer *observer);
 /* Filters out every watched change by returning false. It is for a controller whose `observe`

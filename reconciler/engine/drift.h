@@ -62,7 +62,8 @@ struct tt_drift {
     yyjson_mut_val *differences; /* in doc; NULL: none */
 };
 /* Formats a value for display: a string as it is, NULL as "", and anything else as JSON, or as
- * "(long)" if the JSON exceeds 64 KiB. */
+ * "(long)" if the JSON exceeds 64 KiB. The result borrows from `value` or the pass's arena, and is
+ * "" if the arena is full. */
 struct tt_str tt_drift_text(struct tt_pass *pass, yyjson_val *value);
 /* Adds a field whose desired and actual (`found`) values differ to the drift report; "" means that
  * a value is absent. Truncates values to 300 bytes and ignores fields beyond
@@ -81,9 +82,10 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
 bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms);
 #define TT_DRIFT_QUEUED_MESSAGE "waiting for other repairs to finish"
 /* Tries to acquire one of the limited slots for concurrent drift repairs, and sets *ret_acquired to
- * whether the object now holds one. For a new slot, also sets status.repairTime in `object` and
- * records an Event that begins with `what`. The caller must commit `object` in the same pass as the
- * repair. If all slots are taken, requeues the key instead. */
+ * whether the object now holds one. For a new slot, also adds a write of the list of holders (so
+ * acquire at most one per pass), sets status.repairTime in `object` and records an Event that
+ * begins with `what`. The caller must commit `object` in the same pass as the repair. If all slots
+ * are taken, requeues the key instead. */
 int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, struct tt_str what, bool *ret_acquired,
                           struct tt_err *err) TT_MUST_USE;

@@ -26,7 +26,8 @@ struct tt_effects;
 struct tt_webhook_caller;
 struct tt_engine;
 
-/* Adds `key` to the observing controller's work queue, to be reconciled after delay_ms. */
+/* Adds `key`, which must not be empty, to the observing controller's work queue, to be reconciled
+ * after delay_ms. A key that is already due earlier or is backing off keeps its time. */
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms);
 /* Adds `key` to the observing controller's work queue, to be reconciled at the Unix time wall_ms,
  * or immediately if that time has passed. */
@@ -95,7 +96,8 @@ struct tt_engine_config {
     uint32_t sync_interval_ms;
 };
 /* Creates an engine and starts its thread. It runs the controllers whenever this server is the
- * leader. */
+ * leader. It listens to the store and the cluster, so stop the core thread before
+ * tt_engine_free. */
 int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_engine,
                   struct tt_err *err) TT_MUST_USE;
 /* Returns the counts of written and dropped Events. Any thread may call it. */

@@ -25,15 +25,16 @@ enum tt_key_outcome {
 
 struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits);
 void tt_key_queue_free(struct tt_key_queue *queue);
-/* Makes the key ready now or, if it is active, after tt_key_queue_done. A delayed key is moved
- * forward unless it is backing off, so a flapping object cannot defeat its backoff. Returns false
- * if the queue is full. */
+/* Makes the key, which must not be empty, due now or, if it is active, after tt_key_queue_done. A
+ * delayed key is moved forward unless it is backing off, so a flapping object cannot defeat its
+ * backoff. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t now_ms);
-/* Makes the key ready at due_ms, unless it is already due earlier or is backing off. An active key
- * is queued again only after tt_key_queue_done. Returns false if the queue is full. */
+/* Makes the non-empty key ready at due_ms, an absolute time on the clock of now_ms, unless it is
+ * already due earlier or is backing off. An active key is queued again only after
+ * tt_key_queue_done. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
-/* Takes the oldest ready key and makes it active. Returns false if no key is ready. The key is
- * borrowed until tt_key_queue_done. */
+/* Makes the keys that are due at now_ms ready, then takes the oldest ready key and makes it active.
+ * Returns false if no key is ready. The key is borrowed until tt_key_queue_done. */
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key);
 /* Ends the processing of a key from tt_key_queue_take. TT_KEY_RETRY queues it again with
  * exponential backoff. TT_KEY_DONE queues it again only if it was added while active. */
@@ -41,8 +42,8 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
                        uint64_t now_ms);
 /* Returns when the next key is due: now_ms if one is ready, or UINT64_MAX if none is waiting. */
 uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms);
-/* Drops all keys except the active ones, which still need tt_key_queue_done. The engine calls this
- * when leadership changes. */
+/* Drops all queued and delayed keys, as the engine does when leadership changes. Keys that are
+ * being reconciled lose any pending requeue, but still need tt_key_queue_done. */
 void tt_key_queue_clear(struct tt_key_queue *queue);
 /* Returns the number of ready keys. A key that is due counts only after the next
  * tt_key_queue_take. */

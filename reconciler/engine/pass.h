@@ -115,16 +115,16 @@ void tt_pass_keep_events(struct tt_pass *pass);
 void tt_pass_free(struct tt_pass *pass);
 TT_DEFINE_AUTO(tt_pass)
 
-/* Reads the object `ref` from the pass's store snapshot into *ret_view. A missing object yields
- * TT_OK with ret_view->item NULL. */
+/* Reads the object `ref` from the pass's store snapshot, which lacks the pass's own writes, into
+ * *ret_view. A missing object yields TT_OK with ret_view->item NULL. */
 int tt_pass_get(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt_view *ret_view,
                 struct tt_err *err) TT_MUST_USE;
 /* Parses a stored object (`item` must not be NULL) into a read-only view that is valid until the
  * pass ends. ret_view->root is NULL if the object cannot be decrypted. */
 int tt_pass_view(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
-/* Parses `item` into a view that is valid only until the next peek, so a pass can scan any number
- * of objects in constant memory. */
+/* Parses `item` into a view that is valid only until the next peek, tt_pass_each or tt_pass_search.
+ * A pass can thus read any number of objects in constant memory. */
 int tt_pass_peek(struct tt_pass *pass, const struct tt_item *item, struct tt_view *ret_view,
                  struct tt_err *err) TT_MUST_USE;
 /* Calls each(ctx, view) in key order for the objects under a list prefix (prefix->ns may be empty).
@@ -175,25 +175,25 @@ int tt_pass_update_status(struct tt_pass *pass, const struct tt_view *view,
  * avoids copying a large object. It must be readable and of a built-in kind. */
 int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
                         struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
-/* Writes the status in `object`, which comes from tt_pass_edit_status, if it has changed. If it has
+/* Adds a write of the status in `object` (from tt_pass_edit_status) if it has changed. If it has
  * not and the pass has other writes, makes the commit conditional on the object being unchanged. */
 int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                        const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Writes the whole edited copy, including its status, even if it is unchanged. Skips admission and
- * keeps the generation. Use it to change spec and status in one step, as in binding a pod. */
+/* Adds a write of the whole edited copy, including its status, even if it is unchanged. Skips
+ * admission and keeps the generation. Use it to change spec and status in one step. */
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
-/* Checks whether an object may be deleted on behalf of a user. Returns TT_ECONFLICT with the reason
- * while other objects need it. Cascading deletion by owner or namespace skips this check. */
+/* Checks whether a user may delete an object. Returns TT_ECONFLICT while other objects need it;
+ * otherwise makes the commit conditional on what the check read. Cascading deletion skips this. */
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err) TT_MUST_USE;
-/* Deletes an object as a DELETE request with background propagation does: removes it or marks it
- * for deletion (model/object/deletion.h). A negative grace_seconds selects the object's default. An
- * object that cannot be decrypted is removed regardless of its finalizers. */
+/* Adds the deletion of an existing object, like a DELETE request with background propagation:
+ * removes it or marks it for deletion (model/object/deletion.h). A negative grace_seconds selects
+ * its default. An object that cannot be decrypted is removed regardless of its finalizers. */
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err) TT_MUST_USE;
-/* Removes the object from the store, regardless of finalizers and grace period. The caller must
- * have decided that this is safe. */
+/* Adds the removal of an existing object to the pass, regardless of finalizers and grace period.
+ * The caller must have decided that this is safe. */
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view,
                    struct tt_err *err) TT_MUST_USE;
 /* Reads the internal (non-API) store record t/<table>/<id>; *ret_item is NULL if it is absent. */
@@ -210,15 +210,16 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
  * delay wins; 0 has no effect. */
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms);
 enum tt_pass_event_type { TT_EVENT_NORMAL, TT_EVENT_WARNING };
-/* Records a Kubernetes Event about an object, with a printf-style message, once the pass has
- * committed. The Events of a pass whose reconcile function fails are recorded as well. Events
- * beyond TT_PASS_EVENTS_MAX per pass are dropped. */
+/* Records a Kubernetes Event about an object once the pass commits or its reconcile function fails.
+ * `reason` must be static; the message is printf-style. Drops the Event if the object's kind is
+ * unknown or the pass already has TT_PASS_EVENTS_MAX Events or 1 MiB of their text. */
 void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pass_event_type type,
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Discards the pass's buffered writes after the first write_count, to undo an incomplete group of
  * writes. Does not undo Events, tt_pass_rely or the writes that admission added. */
 void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
-/* Reports whether the pass already writes `key`. A second write must wait for the next pass. */
+/* Reports whether the pass already writes the store key `key`, not counting admission's writes. A
+ * second write of a key fails an assertion, except that tt_pass_create returns TT_EBUSY. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 /* Reports whether the pass's transaction is so close to its count or size limit that the next write
  * could fail with TT_EBUSY. Use it where a pass must not end between two writes. */

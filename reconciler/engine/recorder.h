@@ -37,7 +37,8 @@ void tt_recorder_start(struct tt_recorder *recorder);
 /* Closes the recorder's timer without writing the Events that are still pending. Call it on the
  * event loop. */
 void tt_recorder_stop(struct tt_recorder *recorder);
-/* Copies the Events of a pass and schedules them for writing. */
+/* Copies the Events of a pass and returns without waiting. They are written later in a batch, and
+ * only between tt_recorder_start and tt_recorder_stop. */
 void tt_recorder_record(struct tt_recorder *recorder, const struct tt_pass *pass);
 struct tt_event_stats tt_recorder_stats(const struct tt_recorder *recorder);
 /* Adds the creation of an Event to the pass or, if it exists, the update of its count and

@@ -32,8 +32,8 @@ enum balancer_action {
     BALANCER_FORCE_REMOVE, /* close its connections and remove it */
 };
 /* Returns the next action for one load balancer server. A server that is being removed is drained,
- * and removed by force once its drain deadline has passed. Any other is added, updated or enabled
- * only if its spec has changed or its drift policy is Repair. */
+ * left alone while it has connections, and removed by force once its drain deadline has passed. Any
+ * other is added, updated or enabled only if its spec has changed or its drift policy is Repair. */
 enum balancer_action balancer_decide(const struct balancer_state *state);
 /* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
  * "cut"), or NULL for BALANCER_NOTHING. */

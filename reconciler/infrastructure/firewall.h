@@ -22,7 +22,8 @@ int firewall_selector(struct tt_pass *pass, const struct tt_view *rule,
 bool firewall_selects(const struct tt_label_selector *selector, const struct tt_view *server);
 /* Lists the FirewallRules of the Server's namespace that select it and are not being deleted,
  * sorted by name, each as {rule, protocol, ports, from, driftPolicy}. *ret_list is NULL if no rule
- * selects it, which allows all traffic. */
+ * selects it, which allows all traffic. Fails if any rule of the namespace has an invalid
+ * selector. */
 int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                            yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
 

@@ -43,7 +43,7 @@ int dns_query(const struct dns_record_set *set, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err) TT_MUST_USE;
 /* Builds an update that replaces the set, or removes it if `set` has no values. The server applies
  * it only if it has exactly `expected`, whose values are a response's `rdata`; no values means that
- * no records of this name and type exist. */
+ * no records of this name and type exist. Borrowing and freeing are as for dns_query. */
 int dns_update(const struct dns_record_set *set, const struct dns_record_set *expected,
                const struct dns_key *key, struct dns_message *ret_message,
                struct tt_err *err) TT_MUST_USE;
@@ -64,8 +64,9 @@ struct dns_response {
     struct tt_str *rdata;
     size_t rdata_count; /* exceeds value_count if records differ only that way */
 };
-/* Parses `bytes`, the name server's response to `request`, and verifies its ID and TSIG signature.
- * A rejected request yields TT_OK too; check ret_response->outcome. */
+/* Parses `bytes`, the name server's response to `request`, into the arena. Verifies its ID and, if
+ * the request was signed, its TSIG signature; an error response may be unsigned. A rejected request
+ * yields TT_OK too; check ret_response->outcome. */
 int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
                  struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
 /* Fills *ret, in the arena, with the set's values as a name server would return them: canonical,

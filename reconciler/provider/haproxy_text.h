@@ -25,8 +25,8 @@ bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
  * Traffic counters are omitted, so equal output means that nothing has changed. */
 int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 
-/* Appends HAProxy runtime API commands for a backend's servers as one line. Each entry of
- * `commands` is an object with `do`, `name` and these fields:
+/* Appends HAProxy runtime API commands for a backend's servers as one line. `buf` must be empty.
+ * Each entry of `commands` is an object with `do`, `name` and these fields:
  *
  *   add    ip, port, weight, check {periodSeconds, failureThreshold, successThreshold}:
  *          adds a server, which receives traffic once its checks succeed

@@ -20,11 +20,12 @@ struct tt_probe_request {
     void (*done)(void *ctx, const char *why);
     void *ctx; /* must stay valid until done */
 };
-/* Starts a health probe, which frees itself after calling request->done. If this function fails,
- * `done` is not called and *ret_probe is NULL. */
+/* Starts a health probe and returns without waiting. The probe frees itself after calling
+ * request->done. If this function fails, `done` is not called and *ret_probe is NULL. */
 int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret_probe,
                    struct tt_err *err) TT_MUST_USE;
-/* Cancels a health probe whose `done` callback has not been called yet. `done` is still called. */
+/* Cancels a health probe whose `done` callback has not been called yet. `done` is still called,
+ * later, and reports a failure unless the probe had already succeeded. */
 void tt_probe_cancel(struct tt_probe *probe);
 
 #endif

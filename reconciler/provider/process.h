@@ -57,7 +57,8 @@ struct tt_process_request {
     uint32_t cpu_s_max;                  /* per process; 0: no limit */
     uint64_t memory_size_max;            /* address space per process; 0: no limit */
     size_t output_size_max;              /* for each of `out` and `log` */
-    /* Called with the accumulated stdout whenever the process writes more. May be NULL. */
+    /* Called with the buffered stdout as more arrives; the start of long output is dropped. Output
+     * that is read after the process has exited goes only to `done`. May be NULL. */
     void (*on_output)(void *ctx, struct tt_str out);
     void (*done)(void *ctx, const struct tt_process_end *end);
     void *ctx; /* must stay valid until done */
@@ -76,11 +77,12 @@ void tt_process_runner_close(struct tt_process_runner *runner);
 struct tt_process_call;
 /* Starts the executable under a guard; request->done is called once, later. Fails without calling
  * `done` if the request exceeds a limit (TT_EINVALID), calls_max processes are running (TT_EBUSY)
- * or the work directory cannot be prepared. */
+ * or the work directory cannot be prepared. A failure to start the guard or the executable is
+ * reported through `done`. */
 int tt_process_start(struct tt_process_runner *runner, const struct tt_process_request *request,
                      struct tt_process_call **ret_call, struct tt_err *err) TT_MUST_USE;
-/* Terminates the process group with SIGTERM, then SIGKILL after 5 s. The request's `done` callback
- * is still called. */
+/* Starts terminating the process group: SIGTERM, then SIGKILL after 5 s. Returns without waiting;
+ * the request's `done` callback is still called. Do not call this after `done` has returned. */
 void tt_process_cancel(struct tt_process_call *call);
 
 #endif

@@ -10,7 +10,8 @@
 #include "reconciler/provider/dns_message.h"
 
 /* Reads a DNS record set from the effect's request into *ret: its zone, name, type and ttl, and its
- * values from the field named by `values`. Returns TT_EINVALID for too many values. */
+ * values from the field named by `values`. The ttl defaults to 300 seconds. Returns TT_EINVALID for
+ * more than DNS_VALUES_MAX values. */
 int record_set_read(struct tt_effect_call *call, const char *values, struct dns_record_set *ret,
                     struct tt_err *err) TT_MUST_USE;
 /* Reports whether the observed DNS records have the same values and TTL as the desired `set`.

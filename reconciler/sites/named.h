@@ -20,14 +20,15 @@ struct named_visit {
     void *ctx;
 };
 /* Calls visit->each for each ConfigMap or Secret that a Stack's manifest references but does not
- * create. A name may be visited more than once. A non-zero result stops the visit and is
+ * create. Skips invalid object names and, except for its parameters, a nested Stack in another
+ * namespace. A name may be visited more than once. A non-zero result stops the visit and is
  * returned. */
 int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit,
                    struct tt_err *err) TT_MUST_USE;
 /* Calls visit->each for each Secret and Function that a StateMachine's definition names, possibly
- * more than once. A non-zero result stops the visit and is returned. Sets *ret_is_dynamic to
- * whether it uses "ConnectionArn.$" or "FunctionName.$", whose values are known only at run
- * time. */
+ * more than once. Skips invalid names. A non-zero result stops the visit and is returned. Sets
+ * *ret_is_dynamic to whether it uses "ConnectionArn.$" or "FunctionName.$", whose values are known
+ * only at run time. */
 int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit,
                            bool *ret_is_dynamic) TT_MUST_USE;
 

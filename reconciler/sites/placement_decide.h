@@ -22,7 +22,7 @@ struct placement_list {
 /* The state of a workload at a selected site. */
 struct placement_site_state {
     bool is_assigned;  /* delivered to the site and not withdrawn */
-    uint64_t since_ms; /* when it was delivered */
+    uint64_t since_ms; /* Unix time at which its Delivery was created */
     int64_t replicas;  /* assigned replicas */
     int64_t ready;     /* ready replicas, as last reported */
     bool is_settled;   /* the site reports that it is up to date */
@@ -72,7 +72,8 @@ struct placement_bindings {
 };
 /* Computes which workloads and dependencies (such as ConfigMaps) each site gets, with each
  * workload's manifest and replicas. Writes nothing to the store. If several Placements select a
- * workload, the first by name takes precedence. */
+ * workload, the first by name takes precedence; one with spec.siteNames does so only at the sites
+ * where it places the workload. */
 int placement_decide(const struct placement_input *input, struct placement_bindings *ret_bindings,
                      struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_selects to whether the Site's labels match the Placement's spec.sites and, if

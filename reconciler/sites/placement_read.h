@@ -25,8 +25,9 @@ struct placement_rows {
     struct placement_objects functions;  /* by name; empty unless StateMachines are placed */
 };
 /* Reads all Sites, and the Placements, workloads and Functions of the namespace `ns`, into arrays
- * in the arena `lists`. Reads only the kinds that the Placements need. Returns TT_ETOOLARGE if a
- * list exceeds PLACEMENT_ROWS_MAX. */
+ * in the arena `lists`. Skips objects that are being deleted and Sites without their namespace, and
+ * reads only the kinds that the Placements need. Returns TT_ETOOLARGE if a list exceeds
+ * PLACEMENT_ROWS_MAX. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
 

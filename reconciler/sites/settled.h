@@ -26,7 +26,8 @@ void settled_record(struct settled *settled, struct tt_str delivery, enum settle
 /* Removes the cached state of a deleted Delivery, given its store key. */
 void settled_remove(struct settled *settled, struct tt_str delivery);
 /* Returns the cached state of the Delivery with this store key, or SETTLED_NOT if there is none or
- * the Delivery or its source object has changed since it was cached. */
+ * the Delivery or its source object has changed since it was cached. `source` is the hub object
+ * that the Delivery copies, and `version` the current store snapshot. */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
                                  const struct tt_object_ref *source,
                                  const struct tt_version *version);

@@ -54,15 +54,16 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
 void tally_add_known(struct tally *tally, struct tt_arena *arena,
                      const struct placement_binding *binding, enum settled_state state);
 /* Records a message for a Placement's status that the report's site has failed over, and whether
- * other sites run its workloads. */
+ * other sites run its workloads. It replaces an earlier message of the same kind and changes no
+ * totals. */
 void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report);
-/* Records in `tally` the number of sites that the Placement selects, the unreachable ones, and the
- * site names that match no Site. */
+/* Records in `tally` the number of sites that the Placement selects, the unreachable ones among
+ * them (listing up to 32), and the first name in spec.siteNames that matches no Site. */
 int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val *placement,
                 struct tt_err *err) TT_MUST_USE;
-/* Writes the totals and messages in `tally` to the Placement's status. If tally->failure is set,
- * the previous counts are kept. `held` is the message of a change that awaits confirmation, or
- * NULL. */
+/* Adds the update of the Placement's status, from the totals and messages in `tally`, to the pass.
+ * Call tally_count first. If tally->failure is set, the previous object and replica counts are
+ * kept. `held` is the message of a change that awaits confirmation, or NULL. */
 int tally_update_status(const struct tally *tally, struct tt_pass *pass,
                         const struct tt_view *placement, const char *held,
                         struct tt_err *err) TT_MUST_USE;

@@ -21,13 +21,14 @@ struct unreachable_clock {
 };
 /* Reports whether the site has been unreachable for longer than the failover delay, counted from
  * its last heartbeat or clock->since_ms, whichever is later. Returns false if the site is Ready or
- * spec.failover.afterSeconds is absent or 0. *ret_again_ms is the time until the result may change,
- * or 0 if only an event can change it. */
+ * spec.failover.afterSeconds is absent or 0. *ret_again_ms is the milliseconds until the result may
+ * change, or 0 if only an event can change it. */
 bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site,
                             const struct unreachable_clock *clock, uint64_t *ret_again_ms);
 /* Computes a workload's state at a site, including whether the site has failed over, into
- * *ret_state. `delivery` is the workload's Delivery and may be NULL. Returns the milliseconds until
- * the state may change, or 0 if only an event can change it. */
+ * *ret_state. `delivery` is the workload's Delivery and may be NULL. A site that does not have the
+ * workload counts as lost as soon as it is not Ready. Returns the milliseconds until the state may
+ * change, or 0 if only an event can change it. */
 uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
                               const struct unreachable_clock *clock,
                               struct placement_site_state *ret_state);

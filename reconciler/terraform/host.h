@@ -57,7 +57,8 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
 void tf_session_leave(struct tf_member *member);
 /* Stops the member's provider process, which other members may share, after a call ended without a
  * response. member->ready is called again with the reason once the process has exited, which may be
- * before this function returns. The member must still call tf_session_leave. */
+ * before this function returns. Call it only after member->ready has been called once. The member
+ * must still call tf_session_leave. */
 void tf_session_abort(struct tf_member *member);
 /* Stops the reuse of a provider process after a call timed out. Later calls of tf_session_join get
  * a new process, and this one stops when its last member leaves. */
@@ -65,8 +66,9 @@ void tf_session_retire(struct tf_session *session);
 
 /* Returns the provider's schemas, which the session owns, or NULL if they are not known yet. */
 const struct tf_description *tf_session_description(const struct tf_session *session);
-/* Starts a unary gRPC call to the session's Terraform provider, like tt_unary_start. The caller
- * sets call->done and call->ctx beforehand. Returns TT_EUNAVAILABLE if the provider has exited. */
+/* Starts a unary gRPC call to the session's Terraform provider, like tt_unary_start. The session
+ * must be ready. The caller sets call->done and call->ctx beforehand. Returns TT_EUNAVAILABLE if
+ * the provider has exited. */
 int tf_session_call(struct tf_session *session, enum tf_rpc rpc, const ProtobufCMessage *request,
                     struct tt_unary *call, struct tt_err *err) TT_MUST_USE;
 

@@ -52,12 +52,15 @@ struct tf_operation {
     struct tt_str planned_private; /* the planned private state */
 };
 /* Starts op->goal (refresh, apply, delete or data source read) through the Terraform provider.
- * op->done is called once with the outcome, unless this function fails. */
+ * op->done is called once, later, with the outcome, unless this function fails. TF_APPLY does not
+ * execute a replacement or recreate a resource that has disappeared; it reports these in
+ * op->action. */
 int tf_operation_start(struct tf_operation *op, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the operation's error `err` means that a resource's arguments were rejected: it
  * is TT_EINVALID and occurred in the validate or plan step. Returns false for a data source. */
 bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err);
-/* Cancels the operation's current provider call. op->done is still called. */
+/* Cancels the operation's current provider call. Call it only between a successful
+ * tf_operation_start and op->done, which is still called. */
 void tf_operation_cancel(struct tf_operation *op);
 
 #endif

@@ -35,7 +35,8 @@ void tf_plugin_stop(struct tf_plugin *plugin);
 /* Returns the gRPC client connected to the provider process. Valid only after the `opened`
  * callback. */
 struct tt_http_client *tf_plugin_client(struct tf_plugin *plugin);
-/* Returns the version of Terraform's plugin protocol that the provider uses: 5 or 6. */
+/* Returns the version of Terraform's plugin protocol that the provider uses: 5 or 6. Valid only
+ * after the `opened` callback. */
 unsigned tf_plugin_protocol(const struct tf_plugin *plugin);
 
 /* Parses a Terraform plugin's handshake line, such as "1|6|unix|/path/of/socket|grpc|...", without

@@ -15,9 +15,9 @@
  * typed argument, but not for a missing required one. */
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
-/* Completes the user's arguments `given` from a resource's Terraform state: adds each non-computed,
- * non-null attribute that `given` lacks. Returns TT_EINVALID, naming the attribute, if a missing
- * one is sensitive, because a spec cannot store it. */
+/* Completes the user's arguments `given` in place, from a resource's Terraform state: adds each
+ * non-computed, non-null attribute that `given` lacks. Returns TT_EINVALID, naming the attribute,
+ * if a missing one is sensitive, because a spec cannot store it. */
 int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
                        yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
 /* Returns Terraform's proposed new state, the input of a plan: `settings` (from tf_settings), with
@@ -25,8 +25,9 @@ int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_m
  * NULL if the arena is full. */
 yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *prior,
                            yyjson_mut_val *settings);
-/* Returns a copy of `value` for display: it omits sensitive and null attributes at every level of
- * the schema, and unwraps dynamic values from {type, value}. Returns NULL if the arena is full. */
+/* Returns a copy of `value` for display, without the sensitive and null attributes of its blocks
+ * and nested attributes. Unwraps a dynamic value from {type, value}. Collections and objects of
+ * plain types are copied unchanged. Returns NULL if the arena is full. */
 yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value);
 
 #endif

@@ -26,7 +26,8 @@ struct function_task function_task_of(const struct tt_view *task);
 yyjson_mut_val *function_request(yyjson_mut_doc *doc, const struct function_task *function,
                                  const struct tt_view *task, const struct tt_view *endpoint);
 /* Converts `result`, the HTTP response to a function invocation, into the Task's status: its output
- * or error, or Running if it awaits a task token. Returns NULL if the arena is full. */
+ * or error, or Running if the call succeeded and the result arrives later through a task token.
+ * Returns NULL if the arena is full. */
 yyjson_mut_val *function_status(yyjson_mut_doc *doc, const struct function_task *function,
                                 yyjson_val *result);
 

@@ -39,8 +39,8 @@ int step_advance(struct execution_step *step, const struct tt_asl_signal *signal
                  struct tt_err *err) TT_MUST_USE;
 
 /* Reports whether an Execution needs no reconciliation before status.wakeTime: it is not being
- * deleted and its status is for the current generation. *ret_wake_ms is that Unix time, or 0 if
- * there is none or the result is false. */
+ * deleted and its status is for the current generation. *ret_wake_ms is that Unix time in
+ * milliseconds, or 0 if there is none or the result is false. */
 bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution: always for a root execution,
  * otherwise only while its root has fewer than 10,000 executions at depth 2 or more, including
@@ -60,7 +60,8 @@ struct tt_str step_text(const struct tt_view *view, const char *field);
  * step scheduled and marks those that it cancelled, or all if the execution has ended. */
 int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Reads the API objects that represent the execution's open tasks, and advances the execution once
- * for each new event, such as a task's completion. Stops after 32 tasks with events and sets
+ * for each new event, such as a task's completion. Skips tasks that are not created yet or are
+ * marked for removal. Stops when the execution ends, or after 32 tasks with events, which sets
  * step->is_unfinished. */
 int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Creates the API objects that represent the execution's new tasks, and executes new object tasks.
@@ -87,11 +88,13 @@ struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_m
 int object_task_execute(struct execution_step *step, yyjson_mut_val *task,
                         struct tt_err *err) TT_MUST_USE;
 /* Fills `signal` with the outcome of an executed object task; `view` is the object that it changed.
- * Returns false and requeues the execution while a .sync task waits for readiness or deletion. */
+ * Returns false and requeues the execution while a .sync task waits for readiness or deletion.
+ * Otherwise returns true, for a failed task too. */
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal);
-/* Returns false if `resource` is the ARN of an activity that does not exist, and true otherwise.
- * Implements tt_asl_run.has_resource; `step` is a struct execution_step. */
+/* Returns false if `resource` is the ARN of an activity that does not exist, and true otherwise,
+ * even if the lookup fails. Implements tt_asl_run.has_resource; `step` is a struct
+ * execution_step. */
 bool executor_has_activity(void *step, struct tt_str resource);
 /* Returns the kind of the API object that represents a workflow task: "Task", "Approval" or
  * "Execution". Returns "Object" for an object task. */
@@ -101,12 +104,13 @@ const char *executor_kind(yyjson_mut_val *task);
 struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task);
 /* Fills `signal` with the task's next unprocessed event, or returns false if there is none. Marks
  * start, submit and heartbeat events as processed in `task`. `view` is the API object that
- * represents the task; view->item is NULL if it does not exist. */
+ * represents the task; view->item is NULL if it does not exist, which fails the task unless it is
+ * an object:delete task. */
 bool executor_poll(const struct execution_step *step, yyjson_mut_val *task,
                    const struct tt_view *view, struct tt_asl_signal *signal);
 /* Cancels a workflow task: deletes `view`, the API object that represents it, or stops a running
  * synchronous child execution. Does nothing for an object task, any other child execution, or an
- * object that does not belong to the task. */
+ * object that does not belong to the task. `view` must exist. */
 int executor_cancel(const struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_view *view, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of stored records of the execution's event history. Each record holds the

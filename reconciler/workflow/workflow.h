@@ -19,7 +19,8 @@ struct tt_executions_kept {
     uint64_t size; /* bytes of finished Execution objects */
 };
 /* Creates the controller that deletes finished Executions after spec.ttlSecondsAfterFinished, or
- * earlier if `max` is exceeded. It never deletes an Execution that has no TTL. */
+ * earlier if `max` is exceeded, though not in the first minute after they finish. It never deletes
+ * an Execution that has no TTL. */
 struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max);
 /* Returns the default limits on retained workflow executions: as many small executions as fit in a
  * quarter of the host's physical memory, at most a million, and 1,280 bytes of objects for each. */

@@ -30,16 +30,16 @@ int admission_rely_on_machine(struct tt_admission *admission, const struct tt_ob
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_item **ret_item, yyjson_val **ret_machine,
                            struct tt_err *err) TT_MUST_USE;
-/* Calls `each` for every version or alias (prefix->resource) of the StateMachine prefix->name.
- * Stops at the first result other than TT_OK and returns it. */
+/* Calls `each` for every version or alias (prefix->resource) of the StateMachine prefix->name,
+ * including those left over from an earlier StateMachine with that name. Stops at the first result
+ * other than TT_OK and returns it. */
 int admission_each_of_machine(const struct tt_admission *admission,
                               const struct tt_object_ref *prefix,
                               int (*each)(void *ctx, const struct tt_item *item,
                                           struct tt_err *err),
                               void *ctx, struct tt_err *err) TT_MUST_USE;
 /* Checks that the StateMachine prefix->name may have another version or alias (prefix->resource).
- * Returns TT_ETOOLARGE if it already has `max` of them, or if they have reached the total size
- * limit. */
+ * Returns TT_ETOOLARGE if it already has `max` of them, or if they have reached 64 MiB in total. */
 int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                           size_t max, struct tt_err *err) TT_MUST_USE;
 /* Makes the StateMachine the only owner of `object`, replacing any existing owner references, so
@@ -55,8 +55,9 @@ int admission_keep_owner(struct tt_admission *admission, struct tt_object *objec
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
                             struct tt_err *err) TT_MUST_USE;
 /* Chooses the StateMachine version for an Execution that is started through an alias, by the
- * alias's route weights, and writes it to the Execution's spec.version. Does nothing if
- * spec.version is already set or the alias does not exist. Returns false if the arena is full. */
+ * alias's route weights, and writes it to the Execution's spec.version. The choice is determined by
+ * the Execution's uid, which must be set. Does nothing if spec.version is already set or the alias
+ * does not exist. Returns false if the arena is full. */
 bool admission_alias_choose(const struct tt_admission *admission,
                             const struct tt_object *execution);
 

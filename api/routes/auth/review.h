@@ -8,8 +8,9 @@
 
 #include "api/serve/request.h"
 
-/* Handles the TokenReview `object`: waits for an up-to-date store version, authenticates spec.token
- * and responds with the result. Returns TT_EBADREQUEST if the token is empty. */
+/* Starts handling the TokenReview `object`. Later, once the store version is up to date,
+ * authenticates spec.token and responds with the result. Returns TT_EBADREQUEST, without
+ * responding, if the token is empty. */
 int api_review_token(struct api_request *rq, const struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -1,8 +1,8 @@
 /* Encodes and decodes a list's continue token: the list's revision, the next key, and the remaining
  * count, which only the first page can compute cheaply.
  *
- * The token is opaque to clients but untrusted: one that points outside its list's range is
- * rejected.
+ * The token is opaque to clients but untrusted: its key is relative to the list's prefix, so it
+ * cannot point outside the list's range.
  *
  * Ownership: results live in the arena.
  * Thread: any.
@@ -24,7 +24,8 @@ int api_list_token_encode(struct tt_arena *arena, const struct api_list_token *t
                           struct tt_str prefix, struct tt_str *ret_text,
                           struct tt_err *err) TT_MUST_USE;
 /* Decodes a client's continue token into *ret_token. `prefix` is the key prefix of the list's
- * range. Returns TT_EBADREQUEST if the token is invalid. */
+ * range. The decoded key always starts with it. Returns TT_EBADREQUEST if the token is malformed; a
+ * token from another list is not detected. */
 int api_list_token_decode(struct tt_arena *arena, struct tt_str text, struct tt_str prefix,
                           struct api_list_token *ret_token, struct tt_err *err) TT_MUST_USE;
 

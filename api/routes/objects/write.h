@@ -69,8 +69,9 @@ int api_write_new_json(struct api_request *rq,
                        int (*admit)(struct api_request *rq, struct api_write *op,
                                     struct tt_err *err),
                        struct api_write **ret_op, struct tt_err *err) TT_MUST_USE;
-/* Runs the write: calls op->admit, possibly several times, proposes the result and responds to the
- * client. A dry run proposes nothing. The handler returns the result of this function. */
+/* Starts the write, which usually completes after this function returns: calls op->admit, possibly
+ * several times, proposes the result and responds to the client. A dry run or API_WRITE_NOTHING
+ * proposes nothing. The handler must return the result of this function. */
 int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err) TT_MUST_USE;
 
 /* ---- helpers for admit functions ---- */
@@ -86,7 +87,7 @@ int api_write_stored(struct api_request *rq, const struct tt_item *item,
 struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
 /* Loads the stored object that the request names into *ret_old, without its resourceVersion. Sets
  * op->key and op->old_revision, and makes the write conditional on the object staying unchanged.
- * Returns TT_ENOTFOUND if it does not exist. */
+ * Returns TT_ENOTFOUND if it does not exist. Call it only from op->admit. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
                    struct tt_err *err) TT_MUST_USE;
 /* Encodes `object` as the JSON to be stored, into op->text and op->splice. Unless
@@ -99,7 +100,8 @@ int api_write_encode(struct api_request *rq, struct api_write *op, const struct 
 int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
                    struct tt_err *err) TT_MUST_USE;
 /* Authorizes the request for an additional verb, and makes the write conditional on the granting
- * roles and bindings staying unchanged. */
+ * roles and bindings staying unchanged. Replaces op->admission.grant with the constraints for that
+ * verb. */
 int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_verb verb,
                         struct tt_err *err) TT_MUST_USE;
 /* Determines the field manager for metadata.managedFields: the fieldManager parameter, or else the
@@ -118,7 +120,8 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
  * TT_EBADREQUEST unless the request is a POST or PUT of a whole object. */
 int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
                          struct tt_err *err) TT_MUST_USE;
-/* Generates a uid for an additional object of the same write. */
+/* Writes a new random uid (a version 4 UUID) to `ret_uid`, for an additional object of the same
+ * write. Unlike the main object's uid, it differs in each attempt. */
 void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
 /* Runs the admission webhooks and policies on the JSON `body` of a subresource that has its own
  * kind, such as Scale. They can reject it but not mutate it. `old` is the state before an update,

@@ -28,7 +28,7 @@ struct proxy_links {
 void proxy_links_init(struct proxy_links *links, struct tt_str path);
 /* Appends the next bytes of a proxied HTML page to `out`, adding the proxy prefix to root-relative
  * links. Chunks may be split anywhere; a link's leading slash is held back until the next byte
- * arrives. */
+ * arrives, and is lost if the page ends there. */
 void proxy_links_write(struct proxy_links *links, struct tt_str bytes, struct tt_buf *out);
 /* Reports whether a URL, such as a redirect target, needs the proxy prefix: it starts with "/" but
  * not "//", and rewriting is enabled. */

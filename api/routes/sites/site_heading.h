@@ -16,8 +16,8 @@ struct site_heading {
     struct tt_str rest;  /* the encoded warnings */
 };
 bool site_heading_parse(struct tt_str query, struct site_heading *ret);
-/* Decodes the "warning=text" query parameters in `rest` and appends their texts to `warnings`, one
- * per line. */
+/* Decodes the "warning=text" query parameters in `rest` and appends their texts to `warnings`, each
+ * followed by a newline. Skips other parameters, and texts that are empty or cannot be decoded. */
 void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings);
 
 #endif

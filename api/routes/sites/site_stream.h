@@ -48,13 +48,14 @@ struct site_stream_chunk {
     bool is_last;   /* no chunk follows */
     bool is_broken; /* the stream is incomplete */
 };
-/* Forwards the body of the site's request `rq` to the client as the next chunk, and responds to
- * `rq` once the client has accepted it. Returns TT_ECONFLICT if the previous chunk is still in
- * flight, or TT_ETOOLARGE. */
+/* Starts forwarding the body of the site's request `rq` to the client as the next chunk. Responds
+ * to `rq` later, once the client has accepted the chunk, or with a 404 if it has disconnected.
+ * Returns TT_ECONFLICT if the previous chunk is still in flight, or TT_ETOOLARGE above 256 KiB. */
 int site_stream_push(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_chunk *chunk, struct tt_err *err) TT_MUST_USE;
-/* Holds the site's request `rq` and responds to it with the client's next data. Returns
- * TT_ECONFLICT if another such request is pending. */
+/* Responds to the site's request `rq` with the client's next data: at once if some is ready,
+ * otherwise when it arrives, or with a 404 if the client disconnects. Returns TT_ECONFLICT if
+ * another such request is pending. */
 int site_stream_pull(struct site_stream *stream, struct api_request *rq,
                      struct tt_err *err) TT_MUST_USE;
 /* Aborts the response to the client, asynchronously, because the connection to the site was lost.

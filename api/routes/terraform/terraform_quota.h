@@ -26,7 +26,7 @@ struct terraform_usage {
  * snapshot admission->version. */
 int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
                          struct tt_err *err) TT_MUST_USE;
-/* Returns TT_ENOSPACE if the stored and reserved bytes plus `growth` exceed
+/* Returns TT_ENOSPACE if the stored and reserved bytes plus `growth` bytes exceed
  * TERRAFORM_TOTAL_SIZE_MAX, or TERRAFORM_SOFT_SIZE_MAX for a state that was never written
  * (`is_new`). A `growth` of 0 always passes. */
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,

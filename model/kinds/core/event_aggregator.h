@@ -68,9 +68,10 @@ struct tt_event_aggregator;
 struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed);
 void tt_event_aggregator_free(struct tt_event_aggregator *aggregator);
 TT_DEFINE_AUTO(tt_event_aggregator)
-/* Counts one occurrence at the Unix time now_ms in the matching Event, or in a new one, and queues
- * that Event unless it is already queued, the object's rate limit is reached or the queue is full.
- * Copies the strings. */
+/* Counts one occurrence at now_ms (Unix time in milliseconds) in the matching Event, or in a new
+ * one, and queues that Event unless it is already queued, the object's rate limit is reached or the
+ * queue is full. A taken Event is queued only when it is completed. Drops the occurrence if it is
+ * oversized or the cache has no room. Copies the strings. */
 void tt_event_aggregator_record(struct tt_event_aggregator *aggregator,
                                 const struct tt_event_occurrence *occurrence, uint64_t now_ms);
 /* Reports whether any Event is queued for writing. */

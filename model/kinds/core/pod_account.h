@@ -29,8 +29,8 @@ struct tt_pod_account {
 };
 /* Sets the pod's ServiceAccount name, and copies the account's image pull secrets if the pod has
  * none. Mounts the token volume in its containers and init containers if account->has_tokens is set
- * and automounting is not disabled. Returns TT_EFORBIDDEN if the account does not exist, unless it
- * is "default". */
+ * and automounting is not disabled. Skips containers that already have a mount at the token's path.
+ * Returns TT_EFORBIDDEN if the account does not exist, unless it is "default". */
 int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                          const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;
 

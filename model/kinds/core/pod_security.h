@@ -17,8 +17,9 @@ enum tt_pod_security { TT_POD_PRIVILEGED, TT_POD_BASELINE, TT_POD_RESTRICTED };
  * restricted. */
 enum tt_pod_security tt_pod_security_level(struct tt_str name);
 const char *tt_pod_security_name(enum tt_pod_security level);
-/* Appends the pod's violations of the level to out, separated by ", ". Appends nothing if the pod
- * is allowed. metadata is checked for legacy AppArmor annotations and may be NULL. */
+/* Appends the pod's violations of the level to out, separated by ", " from each other and from any
+ * text already there. Appends nothing if the pod is allowed. metadata is checked for legacy
+ * AppArmor annotations and may be NULL. */
 void tt_pod_security_check(enum tt_pod_security level, yyjson_mut_val *metadata,
                            yyjson_mut_val *spec, struct tt_buf *out);
 /* Reports whether `name` is in the fixed list of sysctls that the baseline Pod Security level

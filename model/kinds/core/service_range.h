@@ -12,7 +12,7 @@
 #define TT_SERVICE_DNS_TEXT   "10.96.0.10"
 
 enum {
-    TT_SERVICE_RANGE_FIRST = 0x0a600000, /* 10.96.0.0 */
+    TT_SERVICE_RANGE_FIRST = 0x0a600000, /* 10.96.0.0, in host byte order */
     TT_SERVICE_RANGE_BITS = 16,
     TT_SERVICE_API = TT_SERVICE_RANGE_FIRST + 1,  /* the "kubernetes" Service */
     TT_SERVICE_DNS = TT_SERVICE_RANGE_FIRST + 10, /* cluster DNS */

@@ -24,8 +24,9 @@
 /* Returns the name of the node that a PersistentVolume's spec.nodeAffinity selects, or "" if there
  * is no affinity or it has an unsupported form. */
 struct tt_str tt_volume_node(yyjson_val *spec);
-/* Reports whether tutti creates and removes the volume's directory: spec.local.path is volumes/NAME
- * with the volume's own name. */
+/* Reports whether tutti creates and removes the volume's directory: spec.local.path is "volumes/"
+ * followed by `name`, the volume's own name. Returns false if `name` is empty, starts with '.' or
+ * contains '/'. */
 bool tt_volume_is_provisioned(yyjson_val *spec, struct tt_str name);
 /* Reports whether the node may remove the directory: the volume is Released, is being deleted, and
  * has the reclaim policy Delete. */

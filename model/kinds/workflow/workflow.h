@@ -38,7 +38,8 @@ bool tt_workflow_function(struct tt_str name, char ret_object[TT_FUNCTION_NAME_S
  * "stateMachine" or "activity". */
 struct tt_str tt_workflow_arn(struct tt_arena *arena, const char *kind, struct tt_str title);
 /* Returns the ARN of the execution named `title` of the state machine named `machine`, in the
- * arena. A title with a ":<uuid>" suffix gives an "express" ARN instead of an "execution" ARN. */
+ * arena. A title that contains ':', as in "daily:<uuid>", gives an "express" ARN instead of an
+ * "execution" ARN. */
 struct tt_str tt_execution_arn(struct tt_arena *arena, struct tt_str machine, struct tt_str title);
 /* Returns the Step Functions execution name in an Execution's title: the part before the first ':',
  * or all of it. Express executions may share a name; all but the first have a suffix, as in
@@ -53,7 +54,8 @@ struct tt_workflow_target {
     struct tt_str alias; /* "": no alias */
 };
 /* Splits NAME[:QUALIFIER] into parts that borrow from `text`. A qualifier that is a positive
- * integer is a version; any other is an alias, which is not validated. */
+ * integer is a version; any other is an alias, which is not validated. A trailing ':' without a
+ * qualifier stays in the title. */
 struct tt_workflow_target tt_workflow_target(struct tt_str text);
 /* Reports whether text is a valid name for a Step Functions state machine alias: 1 to 80 letters,
  * digits, '-', '_' and '.', and not only digits. */

@@ -24,8 +24,8 @@ struct address_pool {
     size_t left;            /* remaining budget of ranges for all sets */
     bool is_truncated;      /* a range was dropped */
 };
-/* Appends a range to the set without merging it. If the pool's budget or arena is exhausted, drops
- * the range and sets pool->is_truncated. */
+/* Appends a range of IPv4 addresses in host byte order, with first <= last, without merging it. If
+ * the pool's budget or arena is exhausted, drops the range and sets pool->is_truncated. */
 void address_set_add(struct address_set *set, struct address_pool *pool,
                      struct address_range range);
 /* Adds the addresses of a NetworkPolicy ipBlock (its cidr minus its exceptions) to the set. A NULL

@@ -9,10 +9,10 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Writes the EndpointSlices that mirror the first eight subsets of the Service's Endpoints, and
- * deletes obsolete mirror slices. Deletes all mirror slices if the Service has a selector or is
- * default/kubernetes, or if the Endpoints object is missing, being deleted, labelled skip-mirror or
- * controlled by a Service. */
+/* Adds writes for the EndpointSlices that mirror the first eight subsets of the Service's Endpoints
+ * (one slice of up to 1000 addresses per subset and IP family), and deletes obsolete mirror slices.
+ * Deletes all mirror slices if the Service has a selector or is default/kubernetes, or if the
+ * Endpoints object is missing, being deleted, labelled skip-mirror or controlled by a Service. */
 int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service,
                      struct tt_err *err) TT_MUST_USE;
 

@@ -27,7 +27,7 @@ struct network_policy {
 struct policy_pod {
     const struct tt_view *view; /* borrowed */
     yyjson_val *labels;         /* NULL: none */
-    uint32_t address;           /* the pod's own IP, not its node's */
+    uint32_t address;           /* its own IPv4 address, not its node's; host byte order */
     bool is_own;                /* in the policy's namespace */
 };
 /* Initializes `policy` from the NetworkPolicy in `view`, which must outlive it. Resolves ipBlock
@@ -37,8 +37,9 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 /* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
  * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace. */
 void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
-/* Adds the pod's address to the policy's rules that allow it as a peer, and resolves named ports
- * against the pod in the rules for which it is a destination. Returns whether the pod is in the
+/* Adds the pod's address to the policy's rules whose selectors match it as a peer, and resolves
+ * named ports against the pod in the rules for which it is a destination. Call
+ * network_policy_set_namespace for the pod's namespace first. Returns whether the pod is in the
  * policy's namespace and matches its podSelector. */
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
                             struct address_pool *pool);

@@ -35,35 +35,37 @@ enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name,
                                      const struct node_lease *lease, uint64_t now_ms,
                                      uint64_t *ret_left_ms);
 
-/* Records that the node has been unreachable or not ready since the wall time since_ms. */
+/* Records that the node has been unreachable or not ready since the Unix time since_ms. */
 void nodes_set_unhealthy(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
-/* Records that the node is healthy. If it was unhealthy, first calls nodes_are_partitioned with the
- * monotonic time now_ms, to record how long a partition lasted. Until this or nodes_set_unhealthy
- * is called, the node counts as neither healthy nor unhealthy. */
+/* Records that the node is healthy. If it was unhealthy and nodes_are_partitioned still suspects a
+ * network partition, restarts nodes_since_partition_ms at the monotonic time now_ms. Until this or
+ * nodes_set_unhealthy is called, the node counts as neither healthy nor unhealthy. */
 void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 struct nodes_count {
     size_t unhealthy; /* within ten minutes of this node, including it */
     size_t healthy;   /* among all nodes */
 };
 /* Reports whether a network partition is likely: more nodes failed within ten minutes of the node
- * `name` than are healthy. Stores both counts in *ret_count, and records now_ms as the time of a
- * detected partition. */
+ * `name` than are healthy. Call nodes_set_unhealthy for the node first. Stores both counts in
+ * *ret_count. If the result is true, records the monotonic time now_ms as that of the partition. */
 bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
                            struct nodes_count *ret_count);
 /* Returns true on the first call after the node failed, so that the partition is reported once. */
 bool nodes_should_report_partition(struct nodes *nodes, struct tt_str name);
 
-/* Returns the time since a partition was last detected, or UINT64_MAX if none was. */
+/* Returns the time from the last detection of a partition to the monotonic time now_ms, or
+ * UINT64_MAX if none was detected. */
 uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms);
 
 /* Discards the recorded ages of all the node's taints except those whose hashes are in `ids`. */
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count);
-/* Returns how long this leader has observed the taint with the hash `id` on the node. The first
- * call starts the measurement and returns 0. Tracks at most 16 taints per node and returns 0 for
- * any others. */
+/* Returns how long this leader has observed the taint with the hash `id` on the node, at the
+ * monotonic time now_ms. The first call starts the measurement and returns 0. Tracks at most 16
+ * taints per node and returns 0 for any others. */
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms);
 /* Records that the Node is missing from the store, which discards its lease, health and taint
- * history. Returns the time since the first such call; nodes_check_lease resets that time. */
+ * history. Returns the time from the first such call to the monotonic time now_ms;
+ * nodes_check_lease resets that time. */
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 
 #endif

@@ -15,7 +15,8 @@ struct affinity {
     yyjson_val *required;  /* required node affinity */
     yyjson_val *preferred; /* preferred node affinity */
 };
-/* Returns the nodeSelector and node affinity of a pod or pod template. */
+/* Returns the nodeSelector and node affinity of a pod or pod template, borrowed from its
+ * document. */
 struct affinity affinity_of(const struct tt_view *pod);
 /* Reports whether a Node satisfies the nodeSelector and the required affinity. */
 bool affinity_allows(const struct affinity *affinity, yyjson_val *node);

@@ -78,8 +78,9 @@ void sched_cache_free(struct sched_cache *cache); /* accepts NULL */
 bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name);
 /* Applies a change of a Pod to the scheduler cache: queues a pending pod, charges a bound one to
- * its node, or drops a finished or deleted one. Returns whether any pod is queued for
- * scheduling. */
+ * its node, or drops a finished or deleted one. Ignores a pending pod that is being deleted or
+ * names another scheduler. Retries the unschedulable pods that the change may unblock. Returns
+ * whether any pod is queued for scheduling. */
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
                             const struct tt_change *change);
 /* Applies a change of the labels of the Namespace `name`, which inter-pod affinity terms may
@@ -100,17 +101,18 @@ void sched_cache_begin(struct sched_cache *cache, size_t run);
  * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Starts counting, per node, the pods that match this pod's inter-pod affinity and spread
- * selectors. Returns false if the limit on counted selectors is reached, which makes the pod
+ * selectors; `view` is the pod's object. Call it before the pod is charged to a node. Returns false
+ * if the limit on counted selectors is reached or a required term is too large, which makes the pod
  * unschedulable. After a successful call, further calls for the pod only return true. */
 bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
                              const struct tt_view *view);
-/* Records that the scheduling batch `run` has an uncommitted write for the pod: a binding to
- * `node`, which charges the node for the pod's requests and clears the pod's nomination, or, if
- * node is NULL, an unschedulable status. */
+/* Records that the scheduling batch `run` has an uncommitted write for a pod from sched_cache_pop:
+ * a binding to `node` or, if node is NULL, an unschedulable status. A binding clears the pod's
+ * nomination and charges the node for pod->requests, which the caller must have set. */
 void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
                         struct node_info *node);
-/* Nominates a preempting pod for a node, which reserves the resources that its victims free. A NULL
- * node clears the nomination. */
+/* Nominates a preempting pod for a node, which reserves pod->requests there against other pods of
+ * equal or lower priority. A NULL node clears the nomination. */
 void sched_cache_nominate(struct pod_info *pod, struct node_info *node);
 /* Marks a pod as a preemption victim whose deletion is not committed yet, so that no concurrent
  * scheduling batch selects it again. */

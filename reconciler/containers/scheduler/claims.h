@@ -19,8 +19,8 @@ struct claims {
  * A claim that makes the pod unschedulable yields TT_OK with ret_claims->problem set. */
 int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims *ret_claims,
                   struct tt_err *err) TT_MUST_USE;
-/* Records `node` as the selected node of a pod's unprovisioned PersistentVolumeClaims, and makes
- * the commit conditional on its other claims being unchanged. */
+/* Adds writes that set `node` as the selected node of those of a pod's PersistentVolumeClaims that
+ * are unbound and have none yet. Makes the commit conditional on the others being unchanged. */
 int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
                        struct tt_err *err) TT_MUST_USE;
 

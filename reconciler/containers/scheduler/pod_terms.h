@@ -40,9 +40,10 @@ void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms);
 void pod_terms_fini(struct pod_terms *terms);
 
 /* Acquires the per-node counters of matching pods for the pod's inter-pod affinity and spread
- * terms, at most POD_TERMS_MAX + 1. Returns false and acquires none if too few counters are left
- * for its required terms. Preferred terms are skipped when few counters are left. Call it before
- * the pod is placed on a node (counted_pod_move). */
+ * terms, and stops once the pod holds more than POD_TERMS_MAX. Returns false and acquires none if
+ * too few counters are left for its required terms or one of those terms is too large. Preferred
+ * terms are skipped when few counters are left. Call it after counted_pod_add and before the pod is
+ * placed on a node (counted_pod_move). */
 bool pod_terms_hold(struct counted_pod *counted, const struct selector_counts *counts,
                     const struct tt_view *pod);
 

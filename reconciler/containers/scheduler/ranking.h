@@ -68,8 +68,8 @@ struct ranking {
     tt_i128 memory_free;               /* the most free bytes on a node that lacks memory */
 };
 
-/* Reports whether the node passes every scheduling filter for the pod in `demand`, except the check
- * for free resources. */
+/* Reports whether the node passes the scheduling filters for the pod in `demand`, except the checks
+ * for free resources and host ports. Checks inter-pod terms only if demand->topology is set. */
 bool ranking_allows(const struct node_info *node, const struct demand *demand);
 
 struct rankings;
@@ -78,9 +78,10 @@ void rankings_free(struct rankings *rankings); /* accepts NULL */
 /* Invalidates the cached node rankings at the start of a scheduling pass, because resources may
  * have been freed and nodes deleted. */
 void rankings_begin(struct rankings *rankings);
-/* Returns the best node for the pod; the caller must charge the pod's requests to it before the
- * next call. Returns NULL if none fits, with the reasons in *ret_ranking, which is valid until the
- * next call. Adds the number of nodes examined to *work. */
+/* Returns the best node for the pod, or NULL if none fits, with the reasons in *ret_ranking, which
+ * is valid until the next call. Call rankings_begin once per pass and sched_cache_count_terms for
+ * the pod first, and charge the pod's requests to the node before the next call. Adds the number of
+ * nodes examined to *work. */
 struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
                                   const struct demand *demand, const struct ranking **ret_ranking,
                                   size_t *work);

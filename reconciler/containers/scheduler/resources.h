@@ -21,13 +21,13 @@ struct resources {
     struct tt_map *extras; /* extended resources (devices, huge pages); may be NULL */
     struct tt_map *ports;  /* use count per host port; may be NULL */
 };
-/* Computes a pod's requests: the sum over its containers and sidecars or, if larger, the peak of an
- * init container plus the sidecars started before it, plus the pod's overhead. Includes its host
- * ports and a pod count of 1. Negative amounts count as 0. The caller frees *ret_res with
- * resources_fini. */
+/* Computes a pod's requests. Each resource is the sum over its containers and sidecars or, if
+ * larger, the peak of an init container plus the sidecars started before it; the pod's overhead is
+ * then added. Includes its host ports and a pod count of 1, but not ephemeral-storage. Invalid and
+ * negative amounts count as 0. The caller frees *ret_res with resources_fini. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
-/* Reads a Node's status.allocatable into *ret_res, which the caller frees with resources_fini. A
- * missing or zero pod limit becomes 110. */
+/* Reads a Node's status.allocatable, except ephemeral-storage, into *ret_res, which the caller
+ * frees with resources_fini. A missing or zero pod limit becomes 110. */
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 /* Frees the maps of `res`, leaving it empty and reusable. */
 void resources_fini(struct resources *res);

@@ -40,8 +40,10 @@ void topology_count(struct topology *topology);
  * cache->nodes. Returns TOPOLOGY_FITS or the kind of term that is violated. */
 enum topology_result topology_filter(const struct topology *topology, size_t node);
 /* Scores the node with this index in cache->nodes by the pod's preferred inter-pod terms; higher is
- * better. Each term contributes its weight times the matching pods in the node's domain relative to
- * an even share: positive for affinity, negative for anti-affinity and spreading. */
+ * better. Each term contributes its weight, scaled so that the largest is 2000, times the matching
+ * pods in the node's domain relative to an even share: positive for affinity, negative for
+ * anti-affinity and spreading. A node outside a spread term's domains counts as holding all
+ * pods. */
 double topology_score(const struct topology *topology, size_t node);
 /* Reports whether `other` matches the pod's required affinity, so that it must not be preempted. */
 bool topology_needs(const struct topology *topology, const struct counted_pod *other);

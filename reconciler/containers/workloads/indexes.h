@@ -19,8 +19,8 @@ bool indexes_init(struct indexes *set, struct tt_arena *arena, size_t size);
 bool indexes_has(const struct indexes *set, size_t index);
 /* Adds a Job completion index to the set. Ignores an index that is out of range. */
 void indexes_add(struct indexes *set, size_t index);
-/* Parses a list of Job completion indexes such as "0,2-5" and adds them to the set. Stops at the
- * first invalid entry. */
+/* Parses a list of Job completion indexes such as "0,2-5" and adds them to the set. Ignores indexes
+ * that are out of range and reversed ranges, and stops at the first entry that cannot be parsed. */
 void indexes_read(struct indexes *set, struct tt_str text);
 void indexes_write(const struct indexes *set, struct tt_buf *buf);
 

@@ -18,9 +18,10 @@ struct retention {
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
 };
 void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);
-/* Updates the owner references of all of a StatefulSet's PersistentVolumeClaims to match its
- * persistentVolumeClaimRetentionPolicy. Returns TT_EBUSY if the pass is full; delete no pod until
- * it succeeds. */
+/* Adds writes that make the owner references of a StatefulSet's PersistentVolumeClaims match its
+ * persistentVolumeClaimRetentionPolicy. Skips claims that are being deleted. A claim outside the
+ * desired ordinals gets a new owner only while the set has its pod. Returns TT_EBUSY if the pass is
+ * full; delete no pod until it succeeds. */
 int retention_reconcile(struct retention *retention, struct tt_err *err) TT_MUST_USE;
 /* Sets the StatefulSet as the only owner of a new PersistentVolumeClaim if its retention policy has
  * whenDeleted: Delete; otherwise does nothing. Returns false if the arena is full. */

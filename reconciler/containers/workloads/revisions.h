@@ -26,10 +26,11 @@ struct revisions {
     size_t count;
     struct revision newest; /* matches the owner's current template */
 };
-/* Reads the ControllerRevisions of a DaemonSet or StatefulSet into *ret, and creates or renumbers
- * the one for its current template. Deletes the oldest beyond spec.revisionHistoryLimit, at most
- * ten per pass. The current revision and those for which is_used returns true are kept and do not
- * count toward the limit. */
+/* Reads the ControllerRevisions of a DaemonSet or StatefulSet into *ret, and adds the write that
+ * creates, adopts or renumbers the one for its current template, if needed. Also adds up to ten
+ * deletions of old revisions beyond spec.revisionHistoryLimit; these stay in *ret. The current
+ * revision and those for which is_used returns true are kept and do not count toward the limit.
+ * Returns TT_ETOOLARGE if the owner has more than REVISIONS_MAX. */
 int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
                         bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                         struct revisions *ret, struct tt_err *err) TT_MUST_USE;

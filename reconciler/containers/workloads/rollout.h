@@ -28,7 +28,7 @@ struct rollout_limits {
     int64_t max_before;
 };
 /* Computes the next replica count of each ReplicaSet in a Deployment's rollout and stores it in
- * sets[i].next. sets[0] is the new ReplicaSet; the old ones follow, oldest first. */
+ * sets[i].next. sets[0] is the new ReplicaSet and must exist; the old ones follow, oldest first. */
 void rollout_next(const struct rollout_limits *limits, struct rollout_set *sets, size_t count);
 /* Resolves maxSurge (rounded up) and maxUnavailable (rounded down, at most limits->desired) against
  * limits->desired, into limits->surge_max and limits->unavailable_max. If both are 0,

@@ -65,12 +65,13 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
 /* Returns the delay before a failed effect is retried: first_ms, doubled row->failures times, up to
  * 32 times first_ms. */
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms);
-/* Deletes the stored record of the object's effect (external operation) `name`, if it exists. An
- * unfinished effect is cancelled, but work that it has started may still complete. */
+/* Adds the deletion of the stored record of the object's effect (external operation) `name`, if it
+ * exists. After the commit an unfinished effect is cancelled, but work that it has started may
+ * still complete. */
 int tt_effect_remove(struct tt_pass *pass, const struct tt_view *about, const char *name,
                      struct tt_err *err) TT_MUST_USE;
-/* Deletes the stored records of all effects (external operations) of the deleted object with this
- * uid. */
+/* Adds the deletion of the stored records of all effects (external operations) of the deleted
+ * object with this uid. Returns TT_EBUSY if the pass fills up first. */
 int tt_effect_remove_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err) TT_MUST_USE;
 /* Extracts the uid of the requesting object from the store key of an effect's record. Returns false
  * for any other key. */

@@ -36,12 +36,13 @@ struct tt_effects_config {
 int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **ret_effects,
                    struct tt_err *err) TT_MUST_USE;
 void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
-/* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0.
- * Running calls are cancelled; a leader then scans the store for unfinished effects. */
+/* Notifies the dispatcher that this server leads in the Raft term `term`, or no longer leads if
+ * term is 0, and returns without waiting. The dispatcher's thread then cancels running calls other
+ * than previews and, on a leader, scans the store for unfinished effects. */
 void tt_effects_set_term(struct tt_effects *effects, uint64_t term);
-/* Notifies the dispatcher that the stored record of an effect (an external operation) at `key` has
- * changed. An unfinished effect is queued for execution; if the record was deleted, its call is
- * cancelled. Copies `key`. Has no effect unless this server leads. */
+/* Notifies the dispatcher that the record of an effect (an external operation) at the store key
+ * `key` has changed. Copies `key` and returns without waiting. If this server leads, the
+ * dispatcher's thread then queues an unfinished effect, or cancels the call of a deleted record. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
 /* Returns the interface through which the API previews changes to external resources for `tuttictl
  * plan`. The dispatcher owns it. It works on followers too and writes nothing to the store. */

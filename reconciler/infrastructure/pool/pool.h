@@ -35,7 +35,7 @@ struct member {
     bool is_healthy;           /* passes its health checks, if any */
     bool is_health_known;      /* is_healthy is certain */
     bool is_new_step;          /* the step changed in this pass */
-    uint64_t unpublished_ms;   /* when it was removed from DNS; 0: not yet */
+    uint64_t unpublished_ms;   /* Unix time of its removal from DNS; 0: not yet */
     int64_t location;          /* index of its template, or POOL_NO_LOCATION */
     struct member_check check; /* the pool's; an outdated member keeps its old one */
     struct pool_member state;  /* input of pool_decide */
@@ -98,11 +98,13 @@ int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known
 int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 
 /* Adds the creation of a Server to the pass, with a generated name and the template that
- * pool_best_location returns. Does not add it to pool->members. */
+ * pool_best_location returns. Call it only if that template is not NULL. Does not add the Server to
+ * pool->members. */
 int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
-/* Copies pool_mutable_fields from the templates to a member's Server and Software. Also creates its
- * Software in step POOL_INSTALLING, and creates or updates its LoadBalancerBackend from
- * POOL_JOINING to POOL_FAILED if the pool has a load balancer and the member an IP address. */
+/* Adds the writes that a member needs in its current step to the pass. Creates its Software in
+ * POOL_INSTALLING. From POOL_JOINING to POOL_FAILED, creates or updates its LoadBalancerBackend if
+ * the pool has a load balancer and the member an IP address. Also copies pool_mutable_fields to its
+ * Server, if that still matches a template, and to its Software, unless the member is outdated. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 /* Publishes the IPv4 addresses of the pool's Serving and Failing members in its DNSRecordSet,
  * except that of the member at index `excluded` (POOL_NO_MEMBER excludes none). Keeps the old
@@ -112,9 +114,10 @@ int pool_advance(struct pool *pool, const struct member *member, struct tt_err *
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the pool has spec.records and at least one replica, and is not being deleted. */
 bool pool_needs_records(const struct pool *pool);
-/* Reports whether the pool's DNSRecordSet is Ready and lists all other serving members, but no
- * longer the one at index `leaving`. Also returns true if the pool owns no DNSRecordSet or that
- * member has never served. */
+/* Reports whether the member at index `leaving` has been removed from DNS: the pool's DNSRecordSet
+ * is Ready and no longer lists it. Unless that set is being deleted, it must also be up to date and
+ * list the other Serving members' IPv4 addresses. Returns true as well if the pool owns no
+ * DNSRecordSet or the member has never served. */
 bool pool_is_unpublished(const struct pool *pool, int64_t leaving);
 /* Reports whether clients may still have the member's address cached and, if so, requeues the pool
  * for the end of the TTL. Returns false for a member that has failed, never served or has no IPv4

@@ -45,7 +45,7 @@ struct pool_member {
     bool has_served;    /* at least once */
     bool is_unknown;    /* unknown whether it serves */
     bool is_stuck;      /* creation keeps failing; other locations exist */
-    uint64_t failed_ms; /* start of its latest failure; 0: never */
+    uint64_t failed_ms; /* Unix time at which its latest failure began; 0: never */
 };
 struct pool_desired {
     size_t replicas;         /* members that should serve */
@@ -58,7 +58,8 @@ struct pool_decision {
     int64_t leaving; /* index of the member to remove, or POOL_NO_MEMBER */
 };
 /* Decides whether to create one more member and which member, if any, to remove now. Both may apply
- * at once. Failed members are removed first, then outdated or stuck ones, then surplus ones. */
+ * at once. A member that has served is removed only if enough others cover for it. Among removable
+ * members, failed ones come first, then outdated or stuck ones, then surplus ones. */
 struct pool_decision pool_decide(const struct pool_desired *desired,
                                  const struct pool_member *members, size_t count);
 

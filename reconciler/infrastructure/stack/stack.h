@@ -64,9 +64,9 @@ struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 /* Checks that the pass's transaction can hold another object and its internal records. Otherwise
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Deletes an object, with foreground propagation if its kind has a generation and background
- * propagation otherwise. Sets *ret_deleted if this pass removes it. If other objects still need it,
- * leaves it and sets *ret_needed to the reason, otherwise to "". */
+/* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
+ * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it. If
+ * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
@@ -92,10 +92,12 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */
 int stack_delete_history(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Returns the entry of the resource `name` in the Stack's stored status, or NULL. */
+/* Returns the entry of the resource `name` in the Stack's stored status, or NULL. A Stack with more
+ * than 256 resources lists only those that are not ready, up to 256. */
 yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name);
-/* Returns the wall-clock time at which the resource entered its step or began to wait for its
- * current dependency, or 0 if that was in this pass. */
+/* Returns the Unix time in milliseconds at which the resource entered its step or began to wait for
+ * its current dependency. Returns 0 if that was in this pass or the stored status does not list the
+ * resource. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
 /* Returns the Unix time in milliseconds at which the Stack's current generation was first
  * reconciled: status.observedSince, or the pass's time for a new generation. */

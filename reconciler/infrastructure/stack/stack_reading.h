@@ -26,8 +26,9 @@ struct stack_parsed {
  * caller builds the graph. */
 int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
                      const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
-/* Caches the parsed Stack in `parsed` if a full transaction cut the pass short, except during
- * deletion or rollback. Otherwise evicts that Stack from the cache. */
+/* Updates the cache `parsed` at the end of a pass. If a full transaction cut the pass short, caches
+ * this Stack in place of any other, except during deletion or rollback. Otherwise evicts this Stack
+ * if it is cached. */
 void stack_parsed_end(struct stack_parsed *parsed, const struct stack_pass *stack,
                       bool is_cut_short);
 /* Empties the cache of a parsed Stack and wipes its memory. Accepts an empty cache. */

@@ -39,18 +39,19 @@ void **aws_state(struct aws_work *work);
  * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
-#define AWS_ANY_ERROR "*" /* for `expected`: `then` handles every error */
+#define AWS_ANY_ERROR "*" /* for `expected`: all but credential and permission errors */
 
 /* Begins an AWS Query API request for `action` of `service`. Add parameters with aws_put and send
- * it with aws_send. */
+ * it with aws_send. Both strings are borrowed until the response is handled. */
 void aws_query(struct aws_work *work, const char *service, const char *action);
 /* Adds a parameter to the request begun by aws_query. `value` is copied and URL-escaped; `name` is
  * a printf format for the parameter's name. */
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...) TT_PRINTF(3, 4);
-/* Sends the request begun by aws_query and passes the response to `then`. Retries up to four times
- * with backoff if AWS throttles it or responds with 503. `expected` lists the errors that `then`
- * handles, such as "InvalidGroup.NotFound InvalidGroup.Duplicate", or is AWS_ANY_ERROR. Other
- * errors, and authentication or permission errors, fail the effect without calling `then`. */
+/* Sends the request begun by aws_query and returns; `then` gets the response later. `expected`
+ * (borrowed) lists the errors that `then` handles, such as "InvalidGroup.NotFound
+ * InvalidGroup.Duplicate", or is AWS_ANY_ERROR. Other errors, and authentication or permission
+ * errors, fail the effect without calling `then`. Throttling and status 503 are retried up to four
+ * times. If the response to a mutation is lost, the chain restarts instead, at most twice. */
 void aws_send(struct aws_work *work, const char *expected, aws_then then);
 /* A REST request. `path` includes the query, with sorted names and escaped values. `body` may be
  * "". */
@@ -65,12 +66,14 @@ struct aws_rest {
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
                    aws_then then);
 
-/* Calls `next` after an exponential backoff, to poll AWS again. If `work` has already waited 16
- * times, fails the effect instead, with TT_ETIMEOUT and the printf-style message `what`. */
+/* Schedules `next` to run after an exponential backoff, to poll AWS again. If `work` has already
+ * waited 16 times, fails the effect instead, with TT_ETIMEOUT and the printf-style message
+ * `what`. */
 void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
     TT_PRINTF(3, 4);
 
-/* Calls `next` after `ms` milliseconds. The number of calls is not limited. */
+/* Schedules `next` to run after `ms` milliseconds, unless the effect is cancelled first. Unlike
+ * aws_wait, it may be called any number of times. */
 void aws_sleep(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work));
 
 /* Completes the effect successfully with a copy of the JSON text `result`, and ends `work`. */

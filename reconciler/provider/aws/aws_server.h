@@ -31,7 +31,8 @@ struct aws_instances {
     size_t terminating;       /* terminating instances */
 };
 /* Summarizes an EC2 DescribeInstances response in *ret: the oldest live instance, the newest
- * terminated one, any surplus instance, and their counts. */
+ * terminated or terminating one, the ID of one surplus live instance, and the numbers of live and
+ * terminating instances. */
 void aws_instances_read(const struct xml_node *root, struct aws_instances *ret);
 
 /* One ingress permission of a security group: a port range and one source. */
@@ -50,23 +51,24 @@ struct aws_rules {
 /* Parses the ingress permissions of one security group of a DescribeSecurityGroups response into
  * *ret. Drops those beyond AWS_RULES_MAX and sets ret->is_full. */
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
-/* Expands the `firewall` rules of a Server's input into security group ingress permissions in *ret.
- * Drops those beyond AWS_RULES_MAX and sets ret->is_full. New strings are allocated in the
- * arena. */
+/* Expands the `firewall` rules of a Server's input into security group ingress permissions in *ret,
+ * one per port and source. A rule without sources allows all IPv4 and IPv6 addresses. Drops those
+ * beyond AWS_RULES_MAX and sets ret->is_full. New strings are allocated in the arena. */
 void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
 /* Removes the permissions in `removed` from `rules`. */
 void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
 
-/* Creates the Server's EC2 security group if it is missing, reconciles its ingress permissions with
- * the input's `firewall` rules and passes its ID to `then`. A failure ends the effect without
- * calling `then`. */
+/* Starts the AWS requests that create the Server's EC2 security group if it is missing and
+ * reconcile its ingress permissions with the input's `firewall` rules. `then` gets the group's ID
+ * later. A failure ends the effect without calling `then`. */
 void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
-/* Deletes the Server's EC2 security group, waiting while it is in use, and completes the effect.
- * Succeeds if there is no such group. */
+/* Starts the AWS requests that delete the Server's EC2 security group and complete the effect. The
+ * effect succeeds if there is no such group, and fails if the group is still in use when aws_wait
+ * reaches its limit. */
 void aws_group_remove(struct aws_work *work);
-/* Reads the Server's EC2 security group and passes JSON text to `then`: an array of what remains of
- * the input's `firewall` rules, followed by all other permissions. Passes "null" if the input has
- * no `firewall` and the group has no permissions. */
+/* Starts reading the Server's EC2 security group and later passes JSON text to `then`: an array of
+ * what remains of the input's `firewall` rules, followed by all other permissions. Passes "null" if
+ * the input has no `firewall` and the group has no permissions. */
 void aws_group_refresh(struct aws_work *work,
                        void (*then)(struct aws_work *work, struct tt_str actual));
 
