@@ -177,8 +177,7 @@ class NetworkTest(unittest.TestCase):
         found = self.get(f"{PODS}/{name}")
         node = self.nodes[found["spec"]["nodeName"]]
         container = found["status"]["containerStatuses"][0]["containerID"].split("//")[1]
-        return node.ctr("tasks", "exec", "--exec-id", f"t{time.monotonic_ns()}", container,
-                        *command)  # fmt: skip
+        return node.execute(container, *command)
 
     def fetch(self, name, address):
         return self.inside(name, "wget", "-q", "-O", "-", f"http://{address}/").strip()

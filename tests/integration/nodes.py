@@ -198,6 +198,19 @@ class Node:
         )  # fmt: skip
         return done.stdout
 
+    def execute(self, container, *command):
+        """Runs a command in a container that has a shell, and returns its standard output.
+
+        The output passes through a file in the container, because `ctr tasks exec` can lose the
+        output of a short command on a busy machine.
+        """
+        name = f"exec-{time.monotonic_ns()}"
+        path = f"/proc/{self.tasks()[container]}/root/tmp/{name}"
+        self.ctr("tasks", "exec", "--exec-id", name, container,
+                 "sh", "-c", f'exec "$@" >/tmp/{name}', "sh", *command)  # fmt: skip
+        with open(path, encoding="utf-8") as handle:
+            return handle.read()
+
     def tasks(self):
         """Returns the PID of each running task, by ID."""
         rows = [line.split() for line in self.ctr("tasks", "ls").splitlines()[1:]]
