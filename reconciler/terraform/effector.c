@@ -469,7 +469,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_err_init(&err);
     call->work = work;
     work->call = call;
-    work->is_preview = tt_str_eq_c(tt_json_get_str(call->request, "do"), "foresee");
+    work->is_preview = tt_str_eq_c(tt_json_get_str(call->request, "do"), "preview");
     work->member.ready = ready;
     work->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(work->arena);

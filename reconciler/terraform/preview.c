@@ -105,7 +105,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     yyjson_mut_val *request = resource_request(&res, resource_provider(&res));
     bool may_replace = tt_str_eq_c(tt_view_str(&res.view, "spec.replace"), "WhenNeeded");
     bool ok = tt_json_set_str(doc, request, "type", type) &&
-              tt_json_set_str(doc, request, "do", TT_STR("foresee")) &&
+              tt_json_set_str(doc, request, "do", TT_STR("preview")) &&
               (state.len == 0 || tt_json_set_str(doc, request, "state", state)) &&
               tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
     query->request = request;

@@ -11,7 +11,7 @@
  *   "apply"     refreshes and applies; `again` allows repeating an unconfirmed create
  *   "delete"    deletes; takes no arguments
  *   "read"      reads a data source → attributes
- *   "foresee"   refreshes for a plan (preview.c) → {action, why}; nothing is stored
+ *   "preview"   refreshes for a plan (preview.c) → {action, why}; nothing is stored
  *
  * An error with a result means that the change was partly applied. TT_ETIMEOUT means that the
  * outcome is unknown.
