@@ -4,6 +4,7 @@
 # tally file. Only individual tests have time limits, which detect hangs and not slow machines.
 #
 # TT_FULL=1 (./dev test --full) selects the long variant of each stage and of each test.
+# TT_STALL=1 (./dev test --stall) injects stalls into the integration tests.
 
 TEST_STAGES=(lint unit simulator fuzz integration delivery)
 
@@ -117,6 +118,10 @@ run_integration() {
     local preset=$1
     shift
     install_peers "$preset" "$@"
+    if [ -n "${TT_STALL:-}" ]; then
+        local -x LD_PRELOAD
+        LD_PRELOAD=$(realpath "$(build_dir "$preset")/tests/libstall.so")
+    fi
     PATH=$PATH:$TT_ROOT/.cache/terraform/cli/bin run_ctest "$preset" "$(integration_jobs)" "$@"
 }
 
@@ -298,6 +303,7 @@ dev_test() {
     for word in "$@"; do
         case $word in
         --full) export TT_FULL=1 ;;
+        --stall) export TT_STALL=1 ;;
         -*) usage_error "test has no option '$word'" ;;
         *) words+=("$word") ;;
         esac

@@ -1,5 +1,5 @@
 # Tests against running processes. They wait most of the time, so they run in parallel.
-add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd)
+add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd stall)
 
 # tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
 # the longest tests start first. The timeout only detects hangs.
