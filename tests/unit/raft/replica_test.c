@@ -259,6 +259,20 @@ static void read_barrier(struct world *world, size_t member)
     assert_int_equal(op.code, TT_OK);
 }
 
+/* Promotes a member to voter. If the new voter stalls, the leader steps down and reports an unknown
+ * outcome. The next leader must then commit the change. */
+static void promote(struct world *world, size_t member)
+{
+    int code = change(world, TT_CHANGE_PROMOTE, member);
+    if (code == TT_ETIMEOUT) {
+        read_barrier(world, 0);
+        /* The member is already a voter. */
+        assert_int_equal(change(world, TT_CHANGE_PROMOTE, member), TT_ECONFLICT);
+        return;
+    }
+    assert_int_equal(code, TT_OK);
+}
+
 static void late_member_receives_a_multi_chunk_snapshot(void **state)
 {
     enum { COUNT = 40, SIZE = 60 << 10 };
@@ -270,7 +284,7 @@ static void late_member_receives_a_multi_chunk_snapshot(void **state)
     assert_int_equal(change(world, TT_CHANGE_SNAPSHOT, 0), TT_OK);
     open_member(world, 1);
     assert_int_equal(change(world, TT_CHANGE_ADD, 1), TT_OK);
-    assert_int_equal(change(world, TT_CHANGE_PROMOTE, 1), TT_OK);
+    promote(world, 1);
     put(world, 1, COUNT, 16);
     read_barrier(world, 0);
     read_barrier(world, 1);

@@ -5,6 +5,7 @@
 #include <stddef.h>
 
 #include <cmocka.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -140,9 +141,11 @@ static void poll_fired(struct tt_timer *timer)
     if (test->phase == 0) {
         sync_refs_changed(test->sync);
         test->phase = 1;
-    } else if (test->phase == 1 && file_equals(test, "v/word", "one")) {
-        assert_int_equal(rename(volume, aside), 0);
-        assert_int_equal(tt_file_write_atomic(volume, TT_STR(""), 0600, NULL), TT_OK);
+    } else if (test->phase == 1 && file_equals(test, "v/word", "one") &&
+               file_equals(test, "own/labels", "colour=\"red\"")) {
+        /* The exchange is atomic, because a pending refresh would recreate a missing directory. */
+        assert_int_equal(tt_file_write_atomic(aside, TT_STR(""), 0600, NULL), TT_OK);
+        assert_int_equal(renameat2(AT_FDCWD, aside, AT_FDCWD, volume, RENAME_EXCHANGE), 0);
         test->word = "two";
         test->lookups = 0;
         test->began_ms = tt_clock_ms(&fast_clock);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/probes/grpc_check.h"
+#include "tests/support/kept_port.h"
 
 #define SERVICE "shop"
 
@@ -138,9 +139,9 @@ static void unknown_service_timeout_and_closed_port_fail(void **state)
     assert_false(unknown.ok);
     run_with_server(&unresponsive);
     assert_false(unresponsive.ok);
-    listen_here(&closed);
-    (void)close(closed.listener);
+    int keeper = kept_port(&closed.port);
     run(&closed);
+    (void)close(keeper);
     assert_false(closed.ok);
 }
 

@@ -51,12 +51,20 @@ static void on_done(struct tt_async_review *batch)
     TT_CONTAINER_OF(batch, struct bench, batch)->done_count++;
 }
 
+static uint64_t frozen_ns(void *ctx)
+{
+    (void)ctx;
+    return UINT64_C(1000000000);
+}
+
+static const struct tt_clock frozen_clock = {.monotonic_ns = frozen_ns};
+
 static int setup(void **state)
 {
     struct bench *b = TT_NEW(struct bench);
     b->caller.base.call = hold_call;
     b->batch.caller = &b->caller.base;
-    b->batch.clock = tt_clock_real();
+    b->batch.clock = &frozen_clock;
     b->batch.deadline_ms = UINT64_MAX;
     b->batch.done = on_done;
     for (int i = 0; i < CALLS; i++) {

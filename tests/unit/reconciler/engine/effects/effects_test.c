@@ -456,7 +456,8 @@ static void namespace_at_its_limit_does_not_block_others(void **state)
     request_effect(f, "b", 1, "fake");
     request_effect(f, "c", 1, "fake"); /* waits for a or b */
     request_effect_in(f, "d", 1, "fake", "other");
-    WAIT_UNTIL(tt_effects_running(f->effects) == RUNNING_MAX);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == RUNNING_MAX);
+    assert_int_equal(tt_effects_running(f->effects), RUNNING_MAX);
     assert_last_token(f->fake, "token-of-d");
     complete_call(f->fake->open[0], TT_OK);
     WAIT_UNTIL(count(f->fake, &f->fake->started) == 4);
