@@ -55,7 +55,8 @@ bind_start() {
     bind_config "$dir" "$port" "$zone" >"$dir/named.conf"
     bind_pid "$dir" >/dev/null ||
         setsid --fork named -g -n 1 -c "$dir/named.conf" >>"$dir/log" 2>&1 </dev/null
-    until dig @127.0.0.1 -p "$port" +short +tries=1 +time=1 "$zone" SOA 2>/dev/null | grep -q .; do
+    until dig @127.0.0.1 -p "$port" +short +tries=1 +time=1 "$zone" SOA 2>/dev/null |
+        grep -q "^[^;]"; do # dig prints its errors as comments
         tries=$((tries + 1))
         [ "$tries" -lt 100 ] || die "named is not responding: see $dir/log"
         sleep 0.1
