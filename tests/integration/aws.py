@@ -87,6 +87,7 @@ class Aws:
         self.dir = tempfile.mkdtemp(prefix="tutti-aws-")
         self.port, self.moto_port = free_ports(2)
         self.lock = threading.Lock()
+        self.moto_lock = threading.Lock()  # moto is not thread-safe and ignores client tokens
         self.faults = collections.defaultdict(collections.deque)
         self.request_counts = collections.Counter()
 
@@ -135,9 +136,10 @@ class Aws:
         connection = http.client.HTTPConnection("127.0.0.1", self.moto_port, timeout=120)
         dropped = ("connection", "content-length")
         headers = {k: v for k, v in headers.items() if k.lower() not in dropped}
-        connection.request(method, path, body, headers)
-        response = connection.getresponse()
-        response.body = response.read()
+        with self.moto_lock:
+            connection.request(method, path, body, headers)
+            response = connection.getresponse()
+            response.body = response.read()
         connection.close()
         return response
 
@@ -220,6 +222,11 @@ class AwsTest(unittest.TestCase):
 
     def get(self, path, name):
         return self.call("GET", f"{path}/{name}")
+
+    def change(self, path, name, **spec):
+        """Patches the spec and returns the object. A PUT could conflict with a status update."""
+        return self.cluster.call("PATCH", f"{path}/{name}", {"spec": spec},
+                                 {"Content-Type": "application/merge-patch+json"})  # fmt: skip
 
     def ready(self, path, name):
         """Returns the status, reason and message of the object's first condition."""

@@ -115,9 +115,7 @@ class Services(AwsTest):
         self.elb("DeregisterTargets", TargetGroupArn=arn, Targets_member_1_Id="172.31.0.1",
                  Targets_member_1_Port="80")  # fmt: skip
         wait_for("the drift is repaired", lambda: targets() == ["172.31.0.1", "172.31.0.2"])
-        moved = self.get(BACKENDS, "b2")
-        moved["spec"]["address"] = "172.31.0.3"
-        self.call("PUT", f"{BACKENDS}/b2", moved)
+        moved = self.change(BACKENDS, "b2", address="172.31.0.3")
         wait_for("it has moved", lambda: targets() == ["172.31.0.1", "172.31.0.3"])
         twin = {"apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancerBackend",
                 "metadata": {"name": "b3"}, "spec": moved["spec"]}  # fmt: skip

@@ -107,9 +107,9 @@ class Servers(AwsTest):
 
     def check_rule_drift_is_only_reported(self, uid, group):
         """Checks that a rule's drift is only reported, even though its Server repairs drift."""
-        rule = self.get(RULES, "web")
-        rule["spec"].update(ports=[80, 443], driftPolicy="Report")
-        self.call("PUT", f"{RULES}/web", rule)
+        rule = self.change(RULES, "web", ports=[80, 443], driftPolicy="Report")
+        wait_for("the status describes the new spec", lambda: rule["metadata"]["generation"]
+                 == self.get(RULES, "web")["status"]["observedGeneration"])  # fmt: skip
         wait_for("both are open", lambda: self.ready(RULES, "web")[1] == "Enforced", 60)
         self.aws.ec2("RevokeSecurityGroupIngress", GroupId=group, IpPermissions_1_FromPort="443",
                      IpPermissions_1_ToPort="443", IpPermissions_1_IpProtocol="tcp",

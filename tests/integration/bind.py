@@ -29,6 +29,7 @@ class Bind:
         self.dir = tempfile.mkdtemp(prefix="tutti-bind-")
         self.port = free_ports(1)[0]
         self.tool("bind_start", self.dir, str(self.port), ZONE)
+        wait_for("BIND serves the zone", lambda: self.query(f"ns.{ZONE}") == ["127.0.0.1"])
         return self
 
     def __exit__(self, *_):
@@ -68,8 +69,9 @@ class Bind:
 class Breakpoint:
     """A step at which one message is held until the test releases it."""
 
-    def __init__(self, step, kind):
+    def __init__(self, step, kind, repeats):
         self.place = (step, kind)
+        self.repeats = repeats
         self.reached = threading.Event()
         self.released = threading.Event()
         self.instead = None
@@ -114,10 +116,16 @@ class DnsProxy:
         self.listener.shutdown(socket.SHUT_RDWR)  # unblocks accept()
         self.listener.close()
 
-    def stop(self, step, kind):
-        """Returns a Breakpoint that holds the next message of this kind at this step."""
-        self.next = Breakpoint(step, kind)
+    def stop(self, step, kind, repeats=False):
+        """Returns a Breakpoint that holds the next message of this kind at this step. With
+        `repeats`, it treats later ones alike, such as the retry of a new leader.
+        """
+        self.next = Breakpoint(step, kind, repeats)
         return self.next
+
+    def clear(self):
+        """Lets later messages pass. Held messages stay held."""
+        self.next = None
 
     def listen(self):
         while True:
@@ -149,7 +157,8 @@ class DnsProxy:
             stop = self.next
             if stop is None or stop.place != (step, kind):
                 return message
-            self.next = None
+            if not stop.repeats:
+                self.next = None
         return stop.hold(message)
 
 

@@ -265,9 +265,12 @@ class Server:
 
     def is_suspended(self):
         for path in glob.glob(f"/proc/{self.pid}/task/*/stat"):
-            with open(path, encoding="ascii") as handle:
-                if handle.read().rpartition(")")[2].split()[0] != "T":
-                    return False
+            try:
+                with open(path, encoding="ascii") as handle:
+                    if handle.read().rpartition(")")[2].split()[0] != "T":
+                        return False
+            except OSError:  # the thread has exited
+                continue
         return True
 
     def resume(self):

@@ -216,6 +216,12 @@ class ContainersTest(unittest.TestCase):
 
         return wait_for("all replicas are ready", complete, timeout_s, 0.05)
 
+    def wait_serving(self):
+        """Waits until exactly the current replicas respond; Ready does not imply listening."""
+        pods = self.wait_web()
+        wait_for("each replica responds", lambda: set(self.pages().values()) == set(pods))
+        return pods
+
     def node_of(self, pod_object):
         return self.nodes[pod_object["spec"]["nodeName"]]
 
@@ -223,7 +229,7 @@ class ContainersTest(unittest.TestCase):
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=20) as response:
                 return response.read().decode().strip()
-        except OSError:
+        except (OSError, http.client.HTTPException):
             return None
 
     def pages(self, path="/"):
@@ -251,11 +257,10 @@ class ContainersTest(unittest.TestCase):
     # ---- basics ----
 
     def test_01_a_deployment_serves_its_config_map(self):
-        names = set(self.wait_web())
-        wait_for("each replica answers", lambda: set(self.pages().values()) == names)
+        self.wait_serving()
         self.assertEqual(set(self.pages("/config/greeting").values()), {"first"})
-        status = self.get("/apis/apps/v1/namespaces/default/deployments/hello")["status"]
-        self.assertEqual(status["availableReplicas"], REPLICAS)
+        path = "/apis/apps/v1/namespaces/default/deployments/hello"
+        wait_for("available", lambda: self.get(path)["status"].get("availableReplicas") == REPLICAS)
         used = {self.node_of(p).name for p in self.web().values()}
         self.assertEqual(used, set(self.nodes), "the replicas share one node")
 
@@ -375,8 +380,8 @@ class ContainersTest(unittest.TestCase):
         wait_for("some lines", lambda: self.ctl.ok("logs", "counter").count("\n") > 5)
         lines = self.ctl.ok("logs", "counter").splitlines()
         self.assertEqual(lines, [f"line {i + 1}" for i in range(len(lines))])
-        tail = self.ctl.ok("logs", "counter", "--tail=2").splitlines()
-        self.assertEqual(len(tail), 2)
+        tail = wait_for("two lines, with none appended during the request", lambda: len(
+            found := self.ctl.ok("logs", "counter", "--tail=2").splitlines()) == 2 and found)
         self.assertGreaterEqual(int(tail[0].split()[1]), len(lines) - 1)
         self.assertIn("previous terminated container", self.ctl.fails(2, "logs", "counter", "-p"))
         for name, command in zip(COUNTERS, self.clients()):
@@ -418,7 +423,7 @@ class ContainersTest(unittest.TestCase):
         seen_dir = self.volume(writer, "shared")
         command = [*self.clients()[0], "writer", "-f"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as follower:
-            timer = threading.Timer(90, follower.kill)
+            timer = threading.Timer(HANG_S, follower.kill)
             timer.start()
             due = 1
             for line in follower.stdout:
@@ -486,7 +491,7 @@ class ContainersTest(unittest.TestCase):
     # ---- process failures ----
 
     def test_10_restarted_agent_adopts_running_containers(self):
-        self.wait_web()
+        self.wait_serving()
         before = {p["metadata"]["name"]: p for p in self.get(PODS)["items"]
                   if p["metadata"]["name"] in {*self.web(), "reader", "shy"}}  # fmt: skip
         for node in self.nodes.values():
@@ -511,7 +516,8 @@ class ContainersTest(unittest.TestCase):
         began = time.monotonic()
         self.assertEqual(len(self.pages()), REPLICAS)
         self.cluster.leader()
-        name = sorted(before)[1]
+        used = [self.node_of(p) for p in before.values()]  # each node must keep a replica
+        name = max(sorted(before), key=lambda n: used.count(self.node_of(before[n])))
         self.delete(f"{PODS}/{name}")
         after = self.wait_web()
         self.assertNotIn(name, after)
@@ -535,8 +541,7 @@ class ContainersTest(unittest.TestCase):
                  lambda: self.get(at)["status"]["daemonEndpoints"] == endpoints)  # fmt: skip
 
     def test_12_a_killed_containerd_keeps_containers(self):
-        before = self.wait_web()
-        wait_for("pods that were deleted have ended", lambda: len(self.pages()) == REPLICAS)
+        before = self.wait_serving()
         node = self.nodes["n1"]
         node.kill_containerd()
 
@@ -564,7 +569,7 @@ class ContainersTest(unittest.TestCase):
             context.check_hostname = False
             context.load_verify_locations(f"{self.cluster.pki}/ca.crt")
             context.load_cert_chain(f"{self.cluster.pki}/s1.crt", f"{self.cluster.pki}/s1.key")
-            with socket.create_connection(("127.0.0.1", node.port), 5) as plain:
+            with socket.create_connection(("127.0.0.1", node.port), HANG_S) as plain:
                 with context.wrap_socket(plain) as tls:
                     return tls.getpeercert()["serialNumber"]
 
@@ -598,13 +603,15 @@ class ContainersTest(unittest.TestCase):
         for (kind, name), reasons in expected.items():
             wait_for(f"{reasons} of {kind} {name}, not only {self.reasons(kind, name)}",
                      lambda k=kind, n=name, r=reasons: r <= set(self.reasons(k, n)))
-        self.assertGreaterEqual(self.reasons("Pod", "crash")["Started"], 3)
+        wait_for("three starts", lambda: self.reasons("Pod", "crash")["Started"] >= 3)
         owner = next(iter(self.web().values()))["metadata"]["ownerReferences"][0]["name"]
         self.assertIn("SuccessfulCreate", self.reasons("ReplicaSet", owner))
         self.assertIn("Started container main", self.ctl.ok("describe", "pod/crash"))
         self.assertIn("BackOff", self.ctl.ok("events", "pod/crash"))
-        with self.cluster.leader().client() as client:
-            metrics = client.call("GET", "/metrics").text
+        metrics = ""
+        for server in self.cluster.running():  # a newly elected leader has written none
+            with server.client() as client:
+                metrics += client.call("GET", "/metrics").text
         self.assertRegex(metrics, r"(?m)^tutti_events_written_total [1-9]")
         self.assertRegex(metrics, r"(?m)^tutti_events_dropped_total \d")
 

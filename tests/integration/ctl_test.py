@@ -93,6 +93,19 @@ class Ctl:
         assert done.returncode == 0, f"{args}: {done.returncode}: {done.stderr}"
         return done.stdout
 
+    def change(self, *args):
+        """Adds or promotes a member, retrying if an election leaves the outcome unknown."""
+        codes = []
+
+        def changed():
+            done = self.run("cluster", *args)
+            is_repeated = done.returncode == 6 and 7 in codes  # an earlier attempt took effect
+            assert done.returncode in (0, 7) or is_repeated, f"{args}: {done.stderr}"
+            codes.append(done.returncode)
+            return done.returncode != 7
+
+        wait_for(f"cluster {' '.join(args)}", changed)
+
     def fails(self, code, *args, **kwargs):
         done = self.run(*args, **kwargs)
         assert done.returncode == code, f"{args}: {done.returncode}, not {code}: {done.stderr}"
@@ -100,6 +113,15 @@ class Ctl:
 
     def json(self, *args):
         return json.loads(self.ok(*args, "-o", "json"))
+
+    def status_with_leader(self):
+        """Returns the cluster status, waiting for any election to end."""
+
+        def probe():
+            status = self.json("cluster", "status")
+            return status if status["leader"] else None
+
+        return wait_for("a leader in the status", probe)
 
 
 def check_apply(ctl):
@@ -177,7 +199,14 @@ def check_rollout(ctl, kubectl):
     assert [line.split()[0] for line in ours[2:]] == ["3", "4"], ours
     ctl.ok("-n", "shop", "rollout", "undo", "deploy/web", "--to-revision=3")
     wait_for("the rollback creates revision 5", lambda: revisions() == ["4", "5"])
-    ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=3", "--current-replicas=2")
+
+    def scale_from_two():
+        done = ctl.run("-n", "shop", "scale", "deploy/web", "--replicas=3", "--current-replicas=2")
+        # The precondition is a resourceVersion, which the controller's status updates also change.
+        assert done.returncode == 0 or "has been modified" in done.stderr, done.stderr
+        return done.returncode == 0
+
+    wait_for("the conditional scaling", scale_from_two)
     ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=2")
 
 
@@ -246,7 +275,7 @@ def check_waiting(ctl):
 
 def check_cluster(ctl, cluster):
     """Checks the status fields that scripts rely on, and leadership transfer."""
-    status = ctl.json("cluster", "status")
+    status = ctl.status_with_leader()
     assert status["leader"] in cluster.servers and status["revision"] > 0, status
     assert {"name", "id", "role", "state", "lastIndex"} <= set(status["members"][0]), status
     other = next(name for name in cluster.servers if name != status["leader"])
@@ -279,19 +308,22 @@ def check_help(ctl):
 
 def check_gate(ctl, cluster):
     """Checks that `cluster check` lets one server stop at a time, if the others are healthy."""
-    assert "all 3 voters are healthy" in ctl.ok("cluster", "check", "--wait", "10")
+    check = ("cluster", "check", "--wait", str(HANG_S))  # outlasts an election or a stalled server
+    assert "all 3 voters are healthy" in ctl.ok(*check)
     names = [server.name for server in cluster.first]
     for name in names:
-        assert f"{name} can be stopped" in ctl.ok("cluster", "check", "--without", name)
-    ctl.fails(5, "cluster", "check", "--without", "s9")
-    leader = ctl.json("cluster", "status")["leader"]
+        assert f"{name} can be stopped" in ctl.ok(*check, "--without", name)
+    ctl.fails(5, *check, "--without", "s9")
+    leader = ctl.status_with_leader()["leader"]
     down, other = [name for name in names if name != leader]
     cluster.servers[down].stop()
     wait_for("the check fails", lambda: ctl.run("cluster", "check").returncode == 7)
-    assert f"{down} is not reachable" in ctl.fails(7, "cluster", "check", "--without", other)
-    assert f"{down} can be stopped" in ctl.ok("cluster", "check", "--without", down)
+    refused = ("cluster", "check", "--without", other)
+    wait_for("the check names the cause",
+             lambda: f"{down} is not reachable" in ctl.fails(7, *refused))  # fmt: skip
+    assert f"{down} can be stopped" in ctl.ok(*check, "--without", down)
     cluster.servers[down].start()
-    ctl.ok("cluster", "check", "--wait", "30")
+    ctl.ok(*check)
 
 
 def reissue(cluster, name):
@@ -302,7 +334,7 @@ def reissue(cluster, name):
 
 def check_removal(ctl, cluster):
     """Checks that one command promptly removes the leader, which cannot see the result itself."""
-    leader = ctl.json("cluster", "status")["leader"]
+    leader = ctl.status_with_leader()["leader"]
     began = time.monotonic()
     assert f"{leader} removed from the cluster" in ctl.ok("cluster", "remove", leader)
     assert time.monotonic() - began < PROMPT_S
@@ -320,11 +352,14 @@ def check_removal(ctl, cluster):
     err = ctl.fails(2, "cluster", "add", leader, "--peer-address", "s4/x:1")
     assert "invalid host name" in err, err
     reissue(cluster, leader)
-    ctl.ok("cluster", "add", leader, "--peer-address", server.peer_address)
+    ctl.change("add", leader, "--peer-address", server.peer_address)
     others = [s for name, s in cluster.servers.items() if name != leader]
+    # A follower's status lags, and a joining server exits if it is not listed there.
+    wait_for(f"{others[0].name} lists the new member", lambda: (leader, "spare") in [
+        (m["name"], m["role"]) for m in others[0].status().get("members", [])])  # fmt: skip
     server.membership = ["--join", f"https://127.0.0.1:{others[0].api_port}"]
     server.start()
-    ctl.ok("cluster", "promote", leader)
+    ctl.change("promote", leader)
     server.wait_ready()
 
 
@@ -461,9 +496,9 @@ def check_recover(cluster):
     back = lost[0]
     shutil.rmtree(back.data_dir)
     back.membership = ["--join", f"https://127.0.0.1:{survivor.api_port}"]
-    alone.ok("cluster", "add", back.name, "--peer-address", back.peer_address)
+    alone.change("add", back.name, "--peer-address", back.peer_address)
     back.start()
-    alone.ok("cluster", "promote", back.name, "--timeout", str(HANG_S))
+    alone.change("promote", back.name, "--timeout", str(HANG_S))
     voters = [m["name"] for m in alone.json("cluster", "status")["members"] if m["role"] == "voter"]
     assert sorted(voters) == sorted([survivor.name, back.name]), voters
 

@@ -85,6 +85,8 @@ class CustomKinds(unittest.TestCase):
             self.assertEqual(response.json["spec"], {"cron": "* * * * *", "replicas": 2})
         self.run_kubectl(first, "wait", "--for=condition=Established", f"crd/{NAME}",
                          f"--timeout={HANG_S}s")  # fmt: skip
+        with self.cluster.client(third) as client:  # discovery may lag, but this read catches up
+            self.assertEqual(client.call("GET", f"{PATH}/early").code, 200)
         self.rejected("spec.replicas: Invalid value: 11", third, "apply", "-f", "-",
                      body=crontab("a", replicas=11))  # fmt: skip
         self.rejected('unknown field "spec.odd"', third, "apply", "-f", "-",

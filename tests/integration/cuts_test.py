@@ -291,6 +291,7 @@ class Partitions(unittest.TestCase):
     def test_pods_keep_running_and_changes_converge_after_partitions(self):
         self.place_all()
         wait("all is placed", self.is_placed)
+        wait("the sites run their pods", lambda: self.all_sites(Site.runs))
         brief, outdated = self.sites["brief"], self.sites["outdated"]
 
         with self.subTest("each site is partitioned"):

@@ -14,7 +14,7 @@ import threading
 import time
 
 from bind import PATH, ZONE, DnsProxy, RecordTest
-from cluster import SKIP, Settings, run_tests
+from cluster import SKIP, Settings, run_tests, wait_for
 
 KILLS = 3
 PAUSE_S = 10
@@ -39,6 +39,13 @@ class Leaders(RecordTest):
         self.wait_applied(name, value)
         self.assertEqual(self.bind.serial(), serial)
 
+    def change_through(self, server, name, **spec):
+        """Patches the spec through `server`, retrying while there is no leader."""
+        merge = {"Content-Type": "application/merge-patch+json"}
+        with server.client() as client:
+            wait_for(f"{name} is changed", lambda: client.call(
+                "PATCH", f"{PATH}/{name}", {"spec": spec}, merge).code == 200)  # fmt: skip
+
     def test_killed_between_intent_and_call(self):
         serial, leader = self.begin("intent")
         arrived = self.proxy.stop("arrived", "update")
@@ -60,11 +67,12 @@ class Leaders(RecordTest):
         leader.start(wait=True)
 
     def test_killed_between_result_and_commit(self):
-        serial, leader = self.begin("result")
-        others = [server for server in self.cluster.running() if server is not leader]
+        serial, _ = self.begin("result")
         done = self.proxy.stop("done", "update")
         self.change("result", values=["10.0.1.1"])
         done.wait()
+        leader = self.cluster.leader()  # the sender of the update must not be paused
+        others = [server for server in self.cluster.running() if server is not leader]
         for server in others:
             server.pause()  # nothing can be committed
         ended = self.proxy.stop("ended", "update")
@@ -115,8 +123,10 @@ class Leaders(RecordTest):
             leader = self.cluster.leader()
             delay_s = self.rng.random() * 0.03
             timer = threading.Timer(delay_s, leader.kill if i % 3 else leader.pause)
+            # A request to the leader itself would hang if the leader is paused first.
+            follower = next(server for server in self.cluster.running() if server is not leader)
             timer.start()
-            self.change("fate", values=[f"10.0.1.{i}"])
+            self.change_through(follower, "fate", values=[f"10.0.1.{i}"])
             timer.join()
             self.wait_values("fate", f"10.0.1.{i}")
             if leader.paused:
@@ -135,7 +145,8 @@ class Targets(RecordTest):
         serial = self.bind.serial()
         steps = {"lost": "done", "spoilt": "done", "unheard": "arrived", "unanswered": "done"}
         proxies = {name: self.enterContext(DnsProxy(self.bind.port)) for name in steps}
-        stops = {name: proxies[name].stop(step, "update") for name, step in steps.items()}
+        stops = {name: proxies[name].stop(step, "update", repeats=name == "unheard")
+                 for name, step in steps.items()}  # fmt: skip
         for name, proxy in proxies.items():
             self.create(name, proxy.server, "10.0.2.1")
         for stop in stops.values():
@@ -143,6 +154,7 @@ class Targets(RecordTest):
         stops["lost"].lose()
         stops["spoilt"].release(b"\x00\x05hello")
         self.wait_reason("unheard", "Unreachable")  # `unheard` and `unanswered` hang
+        proxies["unheard"].clear()
         for name in steps:
             self.wait_reason(name, "Synced")
             self.assertEqual(self.bind.query(f"{name}.{ZONE}"), ["10.0.2.1"])
@@ -167,7 +179,7 @@ class Targets(RecordTest):
     def test_server_failures_are_reported_and_block_nothing(self):
         unresponsive = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         with DnsProxy(self.bind.port) as proxy:
-            refresh = proxy.stop("done", "query")
+            refresh = proxy.stop("done", "query", repeats=True)
             self.create("hangs", "127.0.0.1:%d" % unresponsive.getsockname()[1], "10.0.0.1")
             self.create("mad", proxy.server, "10.0.0.1")
             refresh.wait()

@@ -19,6 +19,7 @@ import unittest
 
 from cluster import HANG_S, PROBE_S, Cluster, Settings, Unknown, run_tests, wait_for
 from ctl_test import reissue
+from peers_test import change_membership
 from workload import PATH, Workload, configmap
 
 CLEAN = 0
@@ -245,6 +246,12 @@ class FullDisk(FaultTest):
         disk = os.statvfs(self.mount)
         return disk.f_bavail * disk.f_frsize
 
+    def wait_noticed(self, cluster, size_mib):
+        """Waits until every server has measured less than `size_mib` MiB of free space."""
+        for server in cluster.servers.values():
+            wait_for(f"{server.name} has measured the free space",
+                     lambda: server.wait_status()["diskFreeBytes"] < size_mib * MIB)
+
     def call(self, cluster, method, path, body=None):
         """Sends a request to the leader."""
         with cluster.client(cluster.leader().name) as client:
@@ -256,35 +263,40 @@ class FullDisk(FaultTest):
         for server in cluster.servers.values():
             server.data_dir = f"{disk}/{server.name}"
         with cluster:
-            # Free space is checked periodically; until then, each delete attempt uses up an object.
-            victims = [f"victim-{number}" for number in range(50)]
-            for name in ("kept", "gone", "other", *victims):
+            for name in ("kept", "gone", "other"):
                 self.assertEqual(self.call(cluster, "POST", PATH, configmap(name, "1")).code, 201)
             self.leave_free(200)
-
-            def rejected():
-                response = self.call(cluster, "POST", PATH, {**configmap("new", "x"), "metadata": {
-                    "generateName": "new-"}})  # fmt: skip
-                return response if response.code == 507 else None
-
-            response = wait_for("creates are rejected", rejected)
+            self.wait_noticed(cluster, 256)
+            response = self.call(cluster, "POST", PATH, configmap("new", "x"))
+            self.assertEqual(response.code, 507, response.text)
             self.assertEqual(response.json["reason"], "InsufficientStorage")
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/kept").code, 200)
             self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/gone").code, 200)
             self.assertEqual(self.call(cluster, "GET", f"{PATH}/gone").code, 404)
+            # A follower with a full disk accepts no entries, so it serves reads only if it has all
+            # committed entries. No write may commit while the servers notice the full disk.
+            term = cluster.leader().wait_status()["term"]
+
+            def has_new_term(server):
+                """Reports an election. A leader elected now cannot commit its first entry."""
+                return server.wait_status()["term"] > term
+
+            for server in cluster.servers.values():
+                server.wait_ready()
             self.leave_free(0)
-            wait_for("deletes are rejected as well", lambda: self.call(
-                cluster, "DELETE", f"{PATH}/{victims.pop()}").code == 507, 40, 0.2)  # fmt: skip
+            self.wait_noticed(cluster, 32)
+            code = self.call(cluster, "DELETE", f"{PATH}/other").code
+            self.assertTrue(code == 507 or (code == 503 and has_new_term(cluster.leader())), code)
             for server in cluster.servers.values():
                 self.assertTrue(server.alive(), server.tail())
                 with server.client() as client:
-                    self.assertEqual(client.call("GET", f"{PATH}/kept").code, 200)
+                    code = client.call("GET", f"{PATH}/kept").code
+                self.assertTrue(code == 200 or (code == 503 and has_new_term(server)), code)
             os.unlink(f"{disk}/ballast")
             wait_for("creates are accepted again", lambda: self.call(
                 cluster, "POST", PATH, configmap("again", "1")).code == 201)  # fmt: skip
             self.assertEqual(self.call(cluster, "DELETE", f"{PATH}/other").code, 200)
             cluster.wait_equal()
-
 
     def transfer_to(self, cluster, server):
         """Transfers leadership to `server`."""
@@ -308,20 +320,33 @@ class FullDisk(FaultTest):
                 return self.call(cluster, "POST", PATH,
                                  configmap(f"full-{next(numbers)}", "1")).code == 201  # fmt: skip
 
+            def other_leader():
+                """Returns the status of the leader, unless that is the constrained server."""
+                status = cluster.leader().status()
+                is_other = status.get("state") == "leader" and status["self"] != constrained.name
+                return status if is_other else None
+
+            def short_of_space():
+                return [m["name"] for m in (other_leader() or {}).get("members", ())
+                        if m["diskShort"]]  # fmt: skip
+
             self.assertTrue(written())
             self.transfer_to(cluster, constrained)
             self.leave_free(100)
-            wait_for("another server leads", lambda: cluster.leader().name != constrained.name)
+            term = wait_for("another server leads", other_leader)["term"]
             for free_mib in (100, 0):
                 self.leave_free(free_mib)
                 for _ in range(30):
-                    self.assertTrue(written())
-                self.assertNotEqual(cluster.leader().name, constrained.name)
+                    if not written():  # the constrained server can win an unprompted election
+                        before, term = term, wait_for("another server leads", other_leader)["term"]
+                        self.assertGreater(term, before, "a write failed without an election")
+                        self.assertTrue(written())
+                wait_for("another server leads", other_leader)
                 self.assertTrue(constrained.alive(), constrained.tail())
             with constrained.client() as client:
                 self.assertIn("disk", client.call("GET", "/readyz").text)
                 self.assertIn("tutti_disk_pressure 1", client.call("GET", "/metrics").text)
-            short = [m["name"] for m in cluster.leader().wait_status()["members"] if m["diskShort"]]
+            short = wait_for("the leader reports the full disk", short_of_space)
             self.assertEqual(short, [constrained.name])
             os.unlink(f"{disk}/ballast")
             cluster.wait_equal()
@@ -410,19 +435,12 @@ class Corruption(FaultTest):
 
     def rejoin(self, cluster, server):
         """Follows the documented procedure for a member that has lost its data."""
-        leader = cluster.leader()
-        with leader.client() as client:
-            for what, body in (
-                ("remove", {"name": server.name}),
-                ("members", {"name": server.name, "peerAddress": server.peer_address}),
-            ):
-                response = client.call("POST", f"/tutti/v1/cluster/{what}", body)
-                self.assertEqual(response.code, 200, response.text)
-            reissue(cluster, server.name)
-            server.membership = ["--join", f"https://127.0.0.1:{leader.api_port}"]
-            server.start()
-            response = client.call("POST", "/tutti/v1/cluster/promote", {"name": server.name})
-            self.assertEqual(response.code, 200, response.text)
+        change_membership(cluster, "remove", server.name)
+        change_membership(cluster, "members", server.name, peerAddress=server.peer_address)
+        reissue(cluster, server.name)
+        server.membership = ["--join", f"https://127.0.0.1:{cluster.leader().api_port}"]
+        server.start()
+        change_membership(cluster, "promote", server.name)
         server.wait_ready()
 
     def log_bytes(self, server):

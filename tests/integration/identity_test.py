@@ -140,8 +140,9 @@ class Clocks(SecurityTest):
             self.issue_with_a_fast_clock(name)
         output = admin.ok("pki", "revoke", "user/early")
         wait_for("the certificates are valid", lambda: self.is_accepted("control"), 30)
-        for server in self.cluster.servers:
-            self.assertFalse(self.is_accepted("early", server), server)
+        for server in self.cluster.servers:  # each loads the revocation after the commit
+            wait_for(f"{server} rejects the user",
+                     lambda: not self.is_accepted("early", server), REVOKE_S)
         issue = ("pki", "issue", "--dir", self.cluster.pki, "user", "early",
                  "--groups", "tutti:readers")  # fmt: skip
         offline = ("--kubeconfig", f"{self.cluster.dir}/none")

@@ -241,7 +241,8 @@ class Objects(KubectlTest):
         body = {"apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"name": "held", "finalizers": ["example.com/x"]}}  # fmt: skip
         run("create", "-f", "-", stdin=json.dumps(body))
-        self.fails("timed out", "delete", "cm", "held", "--timeout=1s")
+        # The message depends on whether the timeout expires before kubectl starts to watch.
+        self.fails("timed out|context deadline", "delete", "cm", "held", "--timeout=1s")
         run("patch", "cm", "held", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
         self.fails("NotFound", "get", "cm", "held")
 
@@ -261,6 +262,7 @@ class Objects(KubectlTest):
 
     def test_watch_prints_changes(self):
         run("create", "configmap", "watched", "--from-literal=a=1")
+        before = settled_watches()
         watching = subprocess.Popen(
             ["kubectl", "--kubeconfig", kubeconfig, "--cache-dir", os.path.join(scratch, "cache"),
              "-n", NAMESPACE, "get", "cm", "watched",
@@ -269,6 +271,7 @@ class Objects(KubectlTest):
         )  # fmt: skip
         try:
             self.assertEqual(watching.stdout.readline(), "1\n")
+            wait_for_one_more_watch(before)  # kubectl omits changes made before its watch starts
             for i in ("2", "3"):
                 run("patch", "cm", "watched", "--type=merge", "-p", json.dumps({"data": {"a": i}}))
                 self.assertEqual(watching.stdout.readline(), i + "\n")

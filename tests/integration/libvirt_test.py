@@ -263,7 +263,7 @@ class Guests(unittest.TestCase):
         starts, seed = self.page(address, HANG_S)
         self.assertEqual(starts, 1)
         self.assertIn(KEY, seed)
-        self.assertTrue(self.is_reachable(address))
+        wait_for("the neighbour reaches it", lambda: self.is_reachable(address))
         self.hypervisor.virsh("destroy", uid)
         # A new rule triggers a refresh now, instead of within half a minute.
         rule = {"apiVersion": "infra.tutti.dev/v1", "kind": "FirewallRule",

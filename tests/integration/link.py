@@ -1,10 +1,15 @@
 """Runs a site agent (`tuttid site`) between two test clusters."""
 import json
+import re
 import signal
 import ssl
 import subprocess
 
 from cluster import HANG_S, ROOT, Client, wait_for
+
+# The errors of a read through the hub that missed a deadline of 1 to 1.5 s, as on a busy machine.
+READ_TIMEOUT = re.compile("did not respond in time|within one second|to the hub in time|"
+                          "timed out waiting for the response|in the time allotted")  # fmt: skip
 
 
 def url(cluster):
@@ -64,6 +69,32 @@ class Link:
         with self.client() as client:
             return client.call(method, path)
 
+    def proxy(self, method, path, body=None, headers=None, user="admin"):
+        """Sends a request to the hub's proxy. Retries if the site was not reached (503), or if a
+        read missed its deadline (504).
+        """
+
+        def attempt():
+            with self.hub.client(user=user) as client:
+                response = client.call(method, path, body, headers)
+            is_late = response.code == 504 and method == "GET"
+            return None if response.code == 503 or is_late else response
+
+        return wait_for(f"the site responds to {method} {path}", attempt)
+
+    def hub_ctl(self, *words):
+        """Runs tuttictl against the hub. Retries if a read of the site missed its deadline."""
+
+        def attempt():
+            try:
+                return [self.hub.ctl(*words)]
+            except RuntimeError as error:
+                if not READ_TIMEOUT.search(str(error)):
+                    raise
+                return None
+
+        return wait_for(f"the site responds to tuttictl {' '.join(words)}", attempt)[0]
+
     def stop(self):
         if self.process:
             self.process.send_signal(signal.SIGTERM)
@@ -118,13 +149,30 @@ class FakeLink:
 
     def next_request(self):
         while True:
-            line = self.lines.readline().strip()
-            if line:
+            line = self.lines.readline()
+            assert line, "the hub closed the stream"
+            if line.strip():
                 return json.loads(line)
 
-    def fetch_body(self, message):
-        """Fetches the body of a write request. Only the hub thread that owns the stream has it, so
-        this reconnects until it reaches that thread and then keeps the connection.
+    def fetch_write(self, submit):
+        """Starts a write with submit() and fetches its body. Returns the write's future and the
+        body. Repeats a write that the hub rejected because it was not fetched within 1.5 s.
+        """
+
+        def attempt():
+            write = submit()
+            fetched = self.fetch_body(self.next_request(), write)
+            if fetched is write:
+                assert "did not fetch the write" in write.result().text, write.result().text
+                return None
+            return write, fetched.text
+
+        return wait_for("a write is fetched in time", attempt)
+
+    def fetch_body(self, message, write):
+        """Returns the response with the body of `write`, or `write` if it completes first. Only
+        the hub thread that owns the stream has the body, so this reconnects until it reaches that
+        thread and then keeps the connection.
         """
 
         def try_fetch():
@@ -134,6 +182,6 @@ class FakeLink:
                 self.body_client = client
                 return response
             client.close()
-            return None
+            return write if write.done() else None
 
-        return wait_for("the hub returns the request body", try_fetch, step_s=0).text
+        return wait_for("the hub returns the request body", try_fetch, step_s=0)

@@ -4,6 +4,7 @@ The tests run in numeric order, and each leaves the cluster in the state that th
 """
 import json
 import os
+import re
 import socket
 import socketserver
 import subprocess
@@ -251,15 +252,18 @@ class NetworkTest(unittest.TestCase):
     # ---- services ----
 
     def pages(self, name, address, count=12):
-        """Requests `address` from a pod `count` times and returns the set of responses."""
-        script = f"for i in $(seq {count}); do wget -q -O - http://{address}/; done"
+        """Requests `address` from a pod `count` times and returns the set of responses. The first
+        failed request adds "failed" and ends the series.
+        """
+        fetch = f"timeout {READY_S} wget -q -O - http://{address}/ || {{ echo failed; break; }}"
+        script = f"for i in $(seq {count}); do {fetch}; done"
         return set(self.inside(name, "sh", "-c", script).split())
 
     def test_10_service_routes_to_ready_pods_on_all_nodes(self):
         self.delete(*(p["metadata"]["name"] for p in self.get(
             f"{PODS}?fieldSelector=spec.nodeName%3Dn2")["items"]))  # fmt: skip
         healthy = {"exec": {"command": ["test", "!", "-e", "/tmp/sick"]}, "periodSeconds": 1,
-                   "failureThreshold": 1}  # fmt: skip
+                   "failureThreshold": 1, "timeoutSeconds": READY_S}  # fmt: skip
         both = [pod("front-1", "n1", readinessProbe=healthy),
                 pod("front-2", "n2", readinessProbe=healthy)]  # fmt: skip
         for one in both:
@@ -274,7 +278,8 @@ class NetworkTest(unittest.TestCase):
         self.wait_ready("front-2")
         address = f"{spec['clusterIP']}:8000"
         wait_for("both answer", lambda: self.pages("client", address) == {"front-1", "front-2"})
-        self.assertEqual(self.pages("front-1", address), {"front-1", "front-2"})  # including itself
+        # A pod also reaches itself. Endpoints are chosen at random, so a short series can miss one.
+        self.assertEqual(self.pages("front-1", address, 32), {"front-1", "front-2"})
         port = spec["ports"][0]["nodePort"]
         for node in self.nodes.values():  # each node applies the Service when it sees it
             wait_for(f"{node.name} leads there", lambda n=node: self.asked(n.enter, address))
@@ -338,7 +343,7 @@ class NetworkTest(unittest.TestCase):
         self.assertIn(f"PING alias ({service})", self.inside(
             "client", "sh", "-c", "ping -c 1 -W 1 alias || true"))  # through the search path
         self.assertIn("NXDOMAIN", self.lookup("absent.default.svc.cluster.local"))
-        self.assertEqual(self.fetch("client", service), "web")
+        wait_for("the Service is routed", lambda: self.pages("client", service, 1) == {"web"})
         resolv_conf = self.inside("client", "cat", "/etc/resolv.conf")
         self.assertIn("nameserver 10.96.0.10\n", resolv_conf)
         self.assertRegex(resolv_conf,
@@ -386,8 +391,8 @@ class NetworkTest(unittest.TestCase):
         self.assertTrue(self.reaches("client", web, READY_S))
         request = "until [ -e /tmp/go ]; do sleep 0.1; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n'"
         self.inside("client", "sh", "-c", f"({request}) | nc {web} 80 >/tmp/answer 2>&1 &")
-        wait_for("a connection is open", lambda: f"{web}:80" in self.inside(
-            "client", "netstat", "-tn"), 10, 0.1)  # fmt: skip
+        wait_for("a connection is open", lambda: re.search(f"{web}:80 +ESTABLISHED", self.inside(
+            "client", "netstat", "-tn")), 10, 0.1)  # fmt: skip
         friends = {"from": [{"podSelector": {"matchLabels": {"app": "friend"}}}],
                    "ports": [{"port": 80}]}  # fmt: skip
         self.apply(self.policy("friends", {"podSelector": {"matchLabels": {"app": "web"}},
@@ -432,7 +437,13 @@ class NetworkTest(unittest.TestCase):
         chain = f" leaving-{self.wait_ready('jail')['status']['podIP']} "
         wait_for("allowed egress works", lambda: self.reaches("jail", friend), 10, 0.1)
         self.assertFalse(self.reaches("jail", lan.OUTSIDE))
-        rules = [line for line in changes().splitlines() if "add rule" in line and chain in line]
+
+        def added():
+            lines = changes().split("\n")[:-1]  # complete lines only
+            found = [line for line in lines if "add rule" in line and chain in line]
+            return len(found) >= 2 and found
+
+        rules = wait_for("the monitor reports the pod's rules", added)
         # before the policies that select it are known
         self.assertTrue(rules[0].endswith(" drop"), rules)
         self.assertIn(" jump ", rules[1])
@@ -463,8 +474,8 @@ class NetworkTest(unittest.TestCase):
         os.mkdir(out)
         on_term = ("wget -q -O - http://$LAST_SERVICE_HOST/ >/out/new 2>&1;"
                    "mv /out/new /out/answer; exit 0")  # fmt: skip
-        serve = ("mkdir -p /www; hostname > /www/index.html; httpd -p 80 -h /www;"
-                 f"trap '{on_term}' TERM; while true; do sleep 0.1; done")  # fmt: skip
+        serve = (f"trap '{on_term}' TERM; mkdir -p /www; hostname > /www/index.html;"
+                 "httpd -p 80 -h /www; while true; do sleep 0.1; done")  # fmt: skip
         last = pod("last", "n1", serve, volumeMounts=[{"name": "out", "mountPath": "/out"}],
                    readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1})  # fmt: skip
         last["spec"] |= {"terminationGracePeriodSeconds": 30,
@@ -487,6 +498,7 @@ class NetworkTest(unittest.TestCase):
         here = self.get(f"{PODS}/web")["status"]["podIP"]
         pods = self.get(f"{PODS}?fieldSelector=spec.nodeName%3Dn2")["items"]
         far = next(p for p in pods if p["status"].get("podIP"))
+        self.wait_ready(far["metadata"]["name"])  # the address is reported before the container
         self.assertEqual(self.fetch(far["metadata"]["name"], here), "web")
         self.inside("client", "ping", "-c", "1", "-W", "10", far["status"]["podIP"])
         page = lan.sh(f"busybox wget -q -O - http://{here}/", self.nodes["n2"].enter)

@@ -254,9 +254,13 @@ class Nodes(dict):
         ended = {node.name: node.agent.stop() for node in self.values() if node.agent.alive()}
         self.stop()
         assert kind is not None or not any(ended.values()), f"agents exited with {ended}"
-        left = processes_below(self.cluster.dir) + mounts_below(self.cluster.dir)
-        left = [what for what in left if "tuttid server" not in what.replace("\0", " ")]
-        assert kind is not None or not left, f"left behind: {left}"
+
+        def left():
+            found = processes_below(self.cluster.dir) + mounts_below(self.cluster.dir)
+            return [what for what in found if "tuttid server" not in what.replace("\0", " ")]
+
+        if kind is None:  # the cleanup process does not wait for the shims that it kills
+            wait_for(f"nothing is left behind: {left()}", lambda: not left(), 10, 0.1)
 
     def start(self):
         hide_cgroup2()

@@ -139,7 +139,7 @@ def main():
         machine = {"metadata": {"name": "order"}, "spec": {"definition": handle.read()}}
     with Cluster(3) as cluster:
         workers = Workers(cluster)
-        assert workers.call("POST", "statemachines", machine).code == 201
+        cluster.call("POST", f"{API}/statemachines", machine, codes=(201,))
         workers.thread.start()
         try:
             for number in range(len(ORDERS)):

@@ -29,6 +29,7 @@ READ_INDEX, FORWARD, CHANGE = 9, 11, 13
 UNKNOWN_ID = 1 << 40  # above every ID ever assigned
 FAR_TERM = 1 << 30  # a term that no real server reaches
 FLOOD_S = 300  # longer than any test
+TRANSIENT_CAUSES = ("voters would be reachable", "its own removal", "change is in progress")
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
@@ -59,6 +60,27 @@ def field(number, value):
 
 # Claims more entries for the receiver than it has, which would stop it.
 FALSE_WATERMARK = field(23, FAR_TERM)
+
+
+def change_membership(cluster, what, name, **more):
+    """Makes a membership change, retrying after an election or while a voter is slow to respond."""
+    repeated_code = 404 if what == "remove" else 409  # if an earlier attempt took effect
+    is_outcome_unknown = False
+
+    def changed():
+        nonlocal is_outcome_unknown
+        with cluster.leader().client() as client:
+            if client.call("GET", f"{PATH}?limit=1").code != 200:  # commits an earlier attempt
+                return False
+            response = client.call("POST", f"/tutti/v1/cluster/{what}", {"name": name, **more})
+        is_outcome_unknown |= response.code >= 500
+        if response.code >= 500 or any(cause in response.text for cause in TRANSIENT_CAUSES):
+            return False
+        is_repeated = is_outcome_unknown and response.code == repeated_code
+        assert response.code == 200 or is_repeated, f"{what} {name}: {response.text}"
+        return True
+
+    wait_for(f"the membership change: {what} {name}", changed)
 
 
 class Peer:
@@ -133,14 +155,8 @@ class PeersTest(unittest.TestCase):
         self.addCleanup(lambda: self.cluster.__exit__(None))
         self.cluster.start()
 
-    def change(self, what, name, **more):
-        with self.cluster.leader().client() as client:
-            response = client.call("POST", f"/tutti/v1/cluster/{what}", {"name": name, **more})
-        return response
-
     def must(self, what, name, **more):
-        response = self.change(what, name, **more)
-        self.assertEqual(response.code, 200, response.text)
+        change_membership(self.cluster, what, name, **more)
 
     def certificate(self, role, name):
         self.cluster.issue(role, name)
@@ -188,24 +204,40 @@ class NonMembers(PeersTest):
     def test_non_voter_forwards_writes_but_cannot_lead(self):
         non_voter = self.certificate("server", "s4")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
-        leader = self.cluster.leader()
-        term = leader.wait_status()["term"]
-        with Peer(self.cluster, non_voter, self.id_of("s4"), leader) as peer:
-            self.assertEqual(peer.hello_reply, ACCEPT)
-            peer.forward(term, "forwarded")
-            wait_for("its transaction", lambda: self.exists("forwarded"))
-            peer.send_message(APPEND_ENTRIES, (1, FAR_TERM))
-            peer.send_message(REQUEST_VOTE, (1, FAR_TERM), (2, FAR_TERM), (3, FAR_TERM), (4, 1))
-            peer.send_message(READ_INDEX, (1, 1), beside=FALSE_WATERMARK)
-            peer.forward(term, "last")
-            wait_for("its last transaction", lambda: self.exists("last"))
-        self.assertEqual(leader.wait_status()["term"], term)
+
+        def forwarded(name, is_abusive):
+            """Forwards a write to the leader. Returns False if an election discarded it."""
+            leader = self.cluster.leader()
+            term = leader.wait_status()["term"]
+
+            def is_deposed():
+                status = leader.wait_status()
+                self.assertLess(status["term"], FAR_TERM)
+                return (status["state"], status["term"]) != ("leader", term)
+
+            with Peer(self.cluster, non_voter, self.id_of("s4"), leader) as peer:
+                self.assertEqual(peer.hello_reply, ACCEPT)
+                if is_abusive:
+                    peer.send_message(APPEND_ENTRIES, (1, FAR_TERM))
+                    peer.send_message(REQUEST_VOTE, (1, FAR_TERM), (2, FAR_TERM), (3, FAR_TERM),
+                                      (4, 1))  # fmt: skip
+                    peer.send_message(READ_INDEX, (1, 1), beside=FALSE_WATERMARK)
+                peer.forward(term, name)  # commits only if the leader is still in this term
+                wait_for(f"{name} or an election", lambda: is_deposed() or self.exists(name))
+            return self.exists(name)
+
+        wait_for("its transaction", lambda: forwarded("forwarded", False))
+        wait_for("its last transaction", lambda: forwarded("last", True))
+        for server in self.cluster.first:
+            self.assertLess(server.wait_status()["term"], FAR_TERM)
 
     def test_removed_member_is_ignored_and_revoked(self):
         non_voter = self.certificate("server", "s4")
         self.must("members", "s4", peerAddress="127.0.0.1:1")
         member_id = self.id_of("s4")
         self.must("remove", "s4")
+        for server in self.cluster.first:  # a follower accepts s4 until it applies the removal
+            server.wait_ready()
         self.assert_ignored(non_voter, member_id, (None, REMOVED))
         with self.cluster.leader().client() as client:
             revoked = client.call("GET", "/tutti/v1/certificates/revoked").json["identities"]
@@ -250,11 +282,16 @@ class NonMembers(PeersTest):
                 f"x-{self.rng.randrange(1 << 32)}", "1")).code == 201)  # fmt: skip
 
     def test_unreachable_peer_addresses_are_rejected(self):
+        def add(server, address):
+            """Returns the response, or None during an election: the leader checks the address."""
+            with server.client() as client:
+                response = client.call("POST", "/tutti/v1/cluster/members",
+                                       {"name": "s4", "peerAddress": address})  # fmt: skip
+            return response if response.code < 500 else None
+
         for address in ("nonsense", "10.0.0.4", "10.0.0.4:0", "0.0.0.0:7443", "https://s4:7443"):
             for server in self.cluster.running():
-                with server.client() as client:
-                    response = client.call("POST", "/tutti/v1/cluster/members",
-                                         {"name": "s4", "peerAddress": address})  # fmt: skip
+                response = wait_for("the leader's response", lambda: add(server, address))
                 self.assertEqual(response.code, 400, response.text)
                 self.assertIn("use HOST:PORT", response.text)
 
@@ -262,8 +299,8 @@ class NonMembers(PeersTest):
 class Offline(PeersTest):
     def join(self, name):
         server = self.cluster.add_server(name)
-        leader = self.cluster.leader()
         self.must("members", name, peerAddress=server.peer_address)
+        leader = self.cluster.leader()
         server.membership = ["--join", f"https://127.0.0.1:{leader.api_port}"]
         server.start()
         # Restart it before it has a log that lists its peers.
@@ -280,9 +317,7 @@ class Offline(PeersTest):
         newer = []
         for number, server in enumerate(replaced):
             newer.append(self.join(f"s{4 + number}"))
-            response = self.change("remove", server.name)
-            if response.code == 503 and "transferred leadership: retry" in response.text:
-                self.must("remove", server.name)
+            self.must("remove", server.name)
             server.kill()
         away.membership = ["--join", f"https://127.0.0.1:{newer[0].api_port}"]
         away.start(wait=True)

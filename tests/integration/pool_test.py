@@ -348,7 +348,9 @@ class Pools(unittest.TestCase):
         pools = [(replacement.place(pool), pool) for _, pool in self.history(POOLS)]
         places = [place for place, _ in itertools.groupby(pools, lambda one: one[0])
                   if place != "Serving"]  # fmt: skip
-        self.assertEqual(places, [*STATES, "Gone, then Serving"])
+        failures = {(name, one.get("message")) for _, pool in pools
+                    for name, one in members_of(pool).items() if one["step"] == "Failing"}
+        self.assertEqual(places, [*STATES, "Gone, then Serving"], failures)
         addresses = {one["address"] for one in self.members().values()}
         named = next(record for _, record in self.history(RECORDS)
                      if set(record["status"].get("values", [])) == addresses)  # fmt: skip
@@ -391,13 +393,13 @@ class Pools(unittest.TestCase):
             has_leaked = any(fragment in text for fragment in fragments)
             self.assertFalse(has_leaked, f"{place} contains a credential")
 
-    def kill_leader_at(self, replacement, step, timeout_s=STEP_S):
+    def kill_leader_at(self, replacement, step):
         """Kills the leader during a blocked step and checks that the next one sees the same state.
         """
         def place():
             return replacement.place(self.cluster.call("GET", f"{POOLS}/web"))
 
-        reach(step, lambda: place() == step, timeout_s)
+        reach(step, lambda: place() == step)
         leader = self.cluster.leader()
         leader.kill()
         leader.start()
@@ -421,13 +423,16 @@ class Pools(unittest.TestCase):
         create()
         self.kill_leader_at(replacement, next(steps))
         install()
-        self.kill_leader_at(replacement, next(steps), ANSIBLE_S)
+        # A new leader repeats an unfinished "add", which restarts the server's health checks.
+        reach("the new one is checked", lambda: "'reason': 'Down'" in str(self.cluster.call(
+            "GET", f"{BACKENDS}/{new}", codes=(200, 404))), ANSIBLE_S)  # fmt: skip
+        self.kill_leader_at(replacement, next(steps))
         reach("the old one is not named", lambda: len(self.bind.query(f"web.{ZONE}")) == 1)
-        update = self.proxy.stop("arrived", "update")
+        update = self.proxy.stop("arrived", "update", repeats=True)
         self.addCleanup(update.release)
         join()
         reach("the DNS update arrives", update.reached.is_set)
-        again = self.proxy.stop("arrived", "update")  # the next leader's update
+        again = self.proxy.stop("arrived", "update", repeats=True)  # the next leader's update
         self.addCleanup(again.release)
         self.kill_leader_at(replacement, next(steps))
         update.lose()

@@ -18,7 +18,10 @@ import unittest
 from cluster import HANG_S, Cluster, run_tests, wait_for
 from workload import PATH, configmap
 
-LIFE_S = 12  # renewed with a third left, which must exceed any pause of a busy host
+# A certificate is renewed with a third of its lifetime left. That must cover up to 3 s until a
+# server has renewed and reloaded it, plus any pause of a busy host.
+LIFE_S = 21
+AGE_S = 10  # of the initial certificates, so that the first renewal is due after 4 s
 RENEWALS = 3  # per certificate
 AGENT_RENEWED = "the certificate was renewed"
 SERVER_RENEWED = "renewed the server certificate"
@@ -161,7 +164,7 @@ class User(Actor):
             watch.start()
             with self.server.client() as client:
                 client.context = context
-                while time.time() < ends - LIFE_S / 3:
+                while time.time() < ends - LIFE_S / 3 and not self.stopping:
                     self.expect(client.call("GET", f"{PATH}?limit=1"), 200)
                 reply = client.call("POST", "/tutti/v1/certificates/renew", {"csr": csr})
                 self.expect(reply, 201)
@@ -213,11 +216,12 @@ class Rotation(unittest.TestCase):
         with Cluster() as cluster:
             cluster.issue("user", "brief", "--groups", "tutti:admins")
             cluster.issue("agent", "n1")
-            shorten(cluster, "user", "brief", "clientAuth", "/O=tutti:admins")
-            shorten(cluster, "agent", "n1", "clientAuth,serverAuth", hosts=",IP:127.0.0.1")
+            aged = {"begins": -AGE_S, "life": LIFE_S - AGE_S}
+            shorten(cluster, "user", "brief", "clientAuth", "/O=tutti:admins", **aged)
+            shorten(cluster, "agent", "n1", "clientAuth,serverAuth", hosts=",IP:127.0.0.1", **aged)
             for name in cluster.servers:
                 shorten(cluster, "server", name, "clientAuth,serverAuth",
-                        hosts=",IP:127.0.0.1,DNS:localhost")  # fmt: skip
+                        hosts=",IP:127.0.0.1,DNS:localhost", **aged)  # fmt: skip
             self.start_agent(cluster)
             try:
                 self.follow(cluster)

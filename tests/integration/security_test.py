@@ -23,6 +23,7 @@ from workload import PATH, configmap
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 PODS = "/api/v1/namespaces/default/pods"
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 REVOKE_S = 5
 
 
@@ -56,11 +57,7 @@ class Watch:
         self.server = server
         self.ended = False
         self.lines = 0
-        self.connection = test.cluster.client(server, user).open()
-        self.connection.request("GET", f"{path}&watch=1&allowWatchBookmarks=1")
-        self.response = self.connection.getresponse()
-        test.assertEqual(self.response.status, 200)
-        assert self.response.readline()  # the watch is established
+        self.connection, self.response = test.open_watch(user, server, path)
         self.follower = threading.Thread(target=self.follow)
         self.follower.start()
 
@@ -98,8 +95,28 @@ class SecurityTest(unittest.TestCase):
             cls.cluster.__exit__(None)
 
     def call(self, user, method, path, body=None, server="s1"):
-        with self.cluster.client(server, user) as client:
-            return client.call(method, path, body)
+        """Returns the response. Retries a 503, which means that nothing was written."""
+
+        def send():
+            with self.cluster.client(server, user) as client:
+                response = client.call(method, path, body)
+            return response if response.code != 503 else None
+
+        return wait_for(f"{method} {path}", send)
+
+    def open_watch(self, user, server, path):
+        """Returns the connection and response of an established watch, retrying after a 503."""
+
+        def send():
+            connection = self.cluster.client(server, user).open()
+            connection.request("GET", f"{path}&watch=1&allowWatchBookmarks=1")
+            response = connection.getresponse()
+            return connection.close() if response.status == 503 else (connection, response)
+
+        connection, response = wait_for(f"a watch of {path}", send)
+        self.assertEqual(response.status, 200)
+        self.assertTrue(response.readline())  # an event or a bookmark
+        return connection, response
 
     def code(self, *args, **kwargs):
         return self.call(*args, **kwargs).code
@@ -251,6 +268,9 @@ class Agents(SecurityTest):
         """The limit holds for concurrent requests to different servers."""
         self.cluster.issue("agent", "n8")
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n8"}}
+        # Without a lease, the node controller records an Event that counts towards the limit.
+        lease = {"metadata": {"name": "n8"}, "spec": {"leaseDurationSeconds": 3600}}
+        self.must("admin", "POST", LEASES, lease)
         self.must("admin", "POST", "/api/v1/nodes", node)
         events = "/api/v1/namespaces/default/events"
 
@@ -267,6 +287,7 @@ class Agents(SecurityTest):
             codes = [code for codes in pool.map(report, range(6)) for code in codes]
         self.assertEqual((codes.count(201), codes.count(403)), (128, 112), set(codes))
         node = self.must("n8", "GET", "/api/v1/nodes/n8").json
+        del node["metadata"]["resourceVersion"]  # controllers also write the Node
         node["status"] = {"nodeInfo": {"bootID": "x" * 200000}}
         self.assertEqual(self.code("n8", "PUT", "/api/v1/nodes/n8/status", node), 413)
 
@@ -400,13 +421,7 @@ class Revocation(SecurityTest):
         text = openssl("x509", "-noout", "-serial", "-in", f"{self.cluster.pki}/leaver.crt")
         serial = text.strip().partition("=")[2].lower()
         revision = self.must("admin", "GET", f"{PATH}?limit=1").revision
-        client = self.cluster.client("s2", "leaver")
-        connection = client.open()
-        query = f"watch=1&allowWatchBookmarks=1&resourceVersion={revision}"
-        connection.request("GET", f"{PATH}?{query}")
-        response = connection.getresponse()
-        self.assertEqual(response.status, 200)
-        self.assertTrue(response.readline())  # a bookmark: the watch is established
+        connection, response = self.open_watch("leaver", "s2", f"{PATH}?resourceVersion={revision}")
         ended = []
 
         def follow():
@@ -619,6 +634,8 @@ class Canaries(SecurityTest):
         token = self.must("admin", "POST", "/tutti/v1/tokens", body).json["token"]
         self.cluster.wait_equal()
         for server in self.cluster.servers:
+            # The status is cached. A linearizable read proves that the server has every write.
+            self.must("admin", "GET", f"{PATH}/plain", server=server)
             self.must("admin", "POST", "/tutti/v1/cluster/snapshot", server=server)
         self.assertGreaterEqual(len(self.files_containing(plain)), 3, "the search misses data")
         with open(f"{self.cluster.pki}/ca.key", encoding="ascii") as handle:

@@ -13,6 +13,7 @@ import concurrent.futures
 import http.server
 import io
 import os
+import pathlib
 import random
 import shutil
 import socket
@@ -46,20 +47,21 @@ if sys.argv[1] == "delete":
         os.unlink(path)
     print("{}")
 else:
-    is_new = not os.path.exists(path)
+    is_new = not os.path.exists(path) or not os.path.getsize(path)  # empty after a killed run
     if is_new:
         with open(path, "a") as file:
             file.write(desired["name"] + "\\n")
-        if desired.get("settings", {}).get("hangs"):
-            print("waiting for the hypervisor", file=sys.stderr, flush=True)
-            os.execv("/bin/sh", ["sh", "-c", "sleep 3601 & sleep 3602"])
+    if desired.get("settings", {}).get("hangs") and not os.path.exists(path + ".repaired"):
+        print("waiting for the hypervisor", file=sys.stderr, flush=True)
+        os.execv("/bin/sh", ["sh", "-c", "sleep 3601 & sleep 3602"])
     time.sleep(0.1)
     print(json.dumps({"address": address, "created": is_new, "refreshes": True}))
 """
 
 # Installs by appending a line to the machine's file. Concurrent runs write the line "both".
+# A file named "hold" blocks every installation.
 INSTALLER = """#!/usr/bin/python3
-import json, os, sys, time
+import fcntl, json, os, sys, time
 desired = json.load(sys.stdin)
 here = os.path.dirname(os.path.realpath(__file__))
 path = f"{here}/installed-{desired['server']['name']}"
@@ -69,13 +71,16 @@ if desired.get("installed") != "/".join(inputs):
     if inputs[1] == "fails":
         print(json.dumps({"output": "TASK [pay]\\nfatal: no money\\n"}))
         sys.exit("pay: no money")
-    busy = os.path.exists(path + ".busy")
-    if inputs[1] == "hangs once" and not os.path.exists(path + ".hung"):
-        open(path + ".hung", "w").close()
-        time.sleep(3600)
-    with open(path + ".busy", "w"):
-        time.sleep(3600 if inputs[1] == "hangs" else 0.2)
-    os.unlink(path + ".busy")
+    while os.path.exists(f"{here}/hold"):
+        if inputs[1] == "hangs":
+            open(path + ".hung", "w").close()
+        time.sleep(0.02)
+    lock, busy = open(path + ".lock", "w"), False  # a killed run releases it too
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        busy = True
+    time.sleep(0.2)
     with open(path, "a") as file:
         print("both" if busy else "/".join(inputs), file=file)
     print(json.dumps({"hash": "/".join(inputs), "message": "1 thing"}))
@@ -157,6 +162,11 @@ class ServerTest(unittest.TestCase):
 
     def call(self, method, path, body=None, codes=(200,)):
         return self.cluster.call(method, path, body, codes=codes)
+
+    def change(self, path, **spec):
+        """Patches the spec. Unlike a PUT, a patch cannot conflict with a status update."""
+        self.cluster.call("PATCH", path, {"spec": spec},
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
 
     def make(self, manifest):
         created = self.call("POST", PATH, manifest, (201, 409))  # 409: an earlier response was lost
@@ -259,12 +269,15 @@ class Providers(ServerTest):
         other = server("beside")
         self.make(other)
         wait_for("others are made meanwhile", lambda: self.ready(other)[0] == "True", 10)
-        wait_for("the timeout is reported", lambda: self.ready(hung)[1] == "CreateFailed", 20)
-        message = self.ready(hung)[2]
+        # A run that starts slowly times out without any output.
+        wait_for("the timeout is reported with the last output",
+                 lambda: "waiting for the hypervisor" in self.ready(hung)[2], 20)
+        _, reason, message = self.ready(hung)
+        self.assertEqual(reason, "CreateFailed")
         self.assertIn("timed out and was killed", message)
         self.assertIn("spec.timeoutSeconds", message)
-        self.assertIn("waiting for the hypervisor", message)
         self.assertEqual(processes_of("^sleep 360[12]$"), [], "what it had started goes with it")
+        pathlib.Path(f"{self.machine(uid)}.repaired").touch()
         wait_for("it is found", lambda: self.ready(hung)[0] == "True", 40)
         with open(self.machine(uid), encoding="utf-8") as machine:
             self.assertEqual(machine.read(), "hung\n")
@@ -275,9 +288,22 @@ class Providers(ServerTest):
         for provider, why in (("none", "the provider none is not installed"),
                               ("open", "writable only by their owner")):  # fmt: skip
             manifest = server(f"of-{provider}", provider)
+            term = self.cluster.leader().wait_status()["term"]
             self.make(manifest)
             wait_for("it is refused", lambda: why in self.ready(manifest)[2])
-            self.remove(manifest)
+            path = f"{PATH}/of-{provider}"
+            self.call("DELETE", path)
+
+            def is_settled():
+                """Reports whether the Server is gone. After an election it may have to stay,
+                because the previous leader may have created a machine.
+                """
+                found = self.call("GET", path, codes=(200, 404))
+                return found["kind"] == "Status" or (
+                    found["status"]["conditions"][0]["reason"] == "DeleteFailed"
+                    and self.cluster.leader().wait_status()["term"] > term)  # fmt: skip
+
+            wait_for("it is deleted without the provider", is_settled)
         self.call("POST", PATH, server("outside", "../files"), (422,))
 
 
@@ -368,10 +394,12 @@ class Software(ServerTest):
         self.is_installed("a/1/k", "b/1/k")
         wait_for("both finish", lambda: self.reason("a") == self.reason("b") == "Installed")
         leader = self.cluster.leader()
-        changed = self.call("GET", f"{SOFTWARE}/a")
-        changed["spec"]["variables"]["version"] = "2"
-        self.call("PUT", f"{SOFTWARE}/a", changed)
+        hold = pathlib.Path(f"{self.dir}/hold")
+        hold.touch()  # an installation whose result is lost with the leader would be repeated
+        self.change(f"{SOFTWARE}/a", variables={"version": "2"})
         leader.kill()
+        self.cluster.leader()
+        hold.unlink()
         self.is_installed("a/1/k", "b/1/k", "a/2/k")
         leader.start(wait=True)
         self.call("POST", SOFTWARE, self.software("d", "fails"), (201,))
@@ -380,14 +408,16 @@ class Software(ServerTest):
         self.assertEqual(output, "TASK [pay]\nfatal: no money\n")
         self.call("DELETE", f"{SOFTWARE}/d")
         once = self.software("e", "hangs once")
-        once["spec"]["timeoutSeconds"] = 1
+        once["spec"]["timeoutSeconds"] = 4  # the retry must finish within it
+        hold.touch()
         self.call("POST", SOFTWARE, once, (201,))
         wait_for("the timeout is reported", lambda: self.reason("e") == "InstallFailed")
+        hold.unlink()
         self.is_installed("a/1/k", "b/1/k", "a/2/k", "e/hangs once/k")
         self.call("DELETE", f"{SOFTWARE}/e")
+        hold.touch()
         self.call("POST", SOFTWARE, self.software("c", "hangs"), (201,))
-        busy = f"{self.dir}/installed-host.busy"
-        wait_for("it hangs", lambda: os.path.exists(busy))
+        wait_for("it hangs", lambda: os.path.exists(f"{self.dir}/installed-host.hung"))
         for name in ("a", "b", "c"):
             self.call("DELETE", f"{SOFTWARE}/{name}")
         wait_for("they are gone", lambda: not self.call("GET", SOFTWARE)["items"], 5)
@@ -411,13 +441,9 @@ class RealMachines(ServerTest):
         self.call("POST", rules, rule, (201,))
         wait_for("it is enforced", lambda: self.reason("login", rules) == "Enforced", 10)
         self.assertTrue(can_connect(timeout_s=HANG_S))
-        rule = self.call("GET", f"{rules}/login")
-        rule["spec"]["from"] = ["192.0.2.7"]
-        self.call("PUT", f"{rules}/login", rule)
+        self.change(f"{rules}/login", **{"from": ["192.0.2.7"]})
         wait_for("connections are blocked", lambda: not can_connect(), 10)
-        rule = self.call("GET", f"{rules}/login")
-        rule["spec"]["from"] = ["fe80::/10"]
-        self.call("PUT", f"{rules}/login", rule)
+        self.change(f"{rules}/login", **{"from": ["fe80::/10"]})
         bridge = socket.if_nametoindex("tutti-netns")
         wait_for("IPv6 is allowed", lambda: can_connect(link_local(address), 22, 0, bridge), 10)
         self.assertFalse(can_connect())

@@ -48,11 +48,16 @@ class ShopTest(unittest.TestCase):
 
     def test_1_each_tier_finds_the_next_by_name(self):
         wait_for("the pages", lambda: self.shop.shows("The shop"), 60, 0.1)
+        for name in ("web", "api"):
+            self.wait_declared(name)
+        for node in self.shop.nodes:  # each node applies the Services when it sees them
+            for pod in self.shop.pods("web"):
+                wait_for(f"{node} routes to {pod}",
+                         lambda n=node, p=pod: self.shop.shows(f"served by {p}", n))  # fmt: skip
         self.shop.fetch("/cgi-bin/order", body=b"a pot of tea")
         for name in self.shop.nodes:
             self.assertIn("<li>a pot of tea</li>", self.shop.page(name))
         for name in ("web", "api"):
-            self.wait_declared(name)
             nodes = {pod["spec"]["nodeName"] for pod in self.shop.pods(name).values()}
             self.assertEqual(nodes, set(self.shop.nodes))
 

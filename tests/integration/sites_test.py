@@ -16,7 +16,7 @@ import subprocess
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
-from link import FakeLink, Link, url
+from link import READ_TIMEOUT, FakeLink, Link, url
 from rotation_test import openssl, shorten
 
 SITES = "/apis/site.tutti.dev/v1/sites"
@@ -104,8 +104,7 @@ class Sites(unittest.TestCase):
     def test_hub_reads_the_site_within_its_permissions(self):
         """Hub users are `site:HUB/NAME` at the site and have no permissions by default."""
         maps = f"{SITES}/shop-7/proxy/api/v1/namespaces/default/configmaps"
-        wait_for("the site agent is connected", lambda: self.hub_get(maps).code != 503)
-        refused = self.hub_get(maps)
+        refused = self.link.proxy("GET", maps)
         self.assertEqual(refused.code, 403)
         self.assertIn('User "site:tutti-test/admin" cannot list', refused.json["message"])
 
@@ -114,9 +113,9 @@ class Sites(unittest.TestCase):
         path = "/api/v1/namespaces/default/configmaps"
         self.shop.call("POST", path, only, codes=(201,))
         wait_for("the hub has read access", lambda: self.hub_get(maps).code == 200)
-        names = [item["metadata"]["name"] for item in self.hub_get(maps).json["items"]]
+        names = [item["metadata"]["name"] for item in self.link.proxy("GET", maps).json["items"]]
         self.assertIn("of-the-shop", names)
-        self.assertEqual(self.hub_get(maps.replace("configmaps", "secrets")).code, 403)
+        self.assertEqual(self.link.proxy("GET", maps.replace("configmaps", "secrets")).code, 403)
         self.shop.issue("user", "site")
         self.assertEqual(self.impersonate("site:tutti-test/alice"), 200)
         self.assertEqual(self.impersonate("site:tutti-test/mallory"), 403)
@@ -126,26 +125,25 @@ class Sites(unittest.TestCase):
             self.assertIn("printable ASCII", odd.json["message"], "rejected by the hub")
         self.assertEqual(self.link.call("GET", maps).code, 403, "sites cannot use the proxy")
 
-        table = self.hub.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7")
+        table = self.link.hub_ctl("get", "configmaps", "-n", "default", "--sites", "shop-7")
         self.assertRegex(table, r"(?m)^SITE +NAME")
         self.assertRegex(table, r"(?m)^shop-7 +of-the-shop ")
         words = ("get", "configmaps", "-n", "default", "--sites", "shop-7")
-        found = json.loads(self.hub.ctl(*words, "-o", "json"))["items"][0]["metadata"]
+        found = json.loads(self.link.hub_ctl(*words, "-o", "json"))["items"][0]["metadata"]
         self.assertEqual(found["annotations"]["site.tutti.dev/site"], "shop-7")
-        self.assertIn("shop-7 configmap/of-the-shop", self.hub.ctl(*words, "-o", "name"))
+        self.assertIn("shop-7 configmap/of-the-shop", self.link.hub_ctl(*words, "-o", "name"))
         self.follow_table(words, path)
         with self.assertRaisesRegex(RuntimeError, "site absent is unavailable: .*not found"):
-            self.hub.ctl("get", "configmaps", "-n", "default", "--sites", "shop-7,absent")
+            self.link.hub_ctl("get", "configmaps", "-n", "default", "--sites", "shop-7,absent")
 
         kubeconfig = f"{self.hub.dir}/shop-7.kubeconfig"
         self.hub.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
-        self.assertIn("of-the-shop", self.hub.ctl("get", "cm", "--kubeconfig", kubeconfig))
+        self.assertIn("of-the-shop", self.link.hub_ctl("get", "cm", "--kubeconfig", kubeconfig))
         with self.assertRaisesRegex(RuntimeError, "cannot delete resource .*configmaps"):
-            self.hub.ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
+            self.link.hub_ctl("delete", "cm/of-the-shop", "--kubeconfig", kubeconfig)
         if shutil.which("kubectl"):
-            command = ["kubectl", "--kubeconfig", kubeconfig, "get", "cm", "of-the-shop"]
-            done = subprocess.run(command, capture_output=True, text=True, timeout=HANG_S)
-            self.assertRegex(done.stdout, r"(?m)^of-the-shop ", done.stderr)
+            _, output = self.kubectl("get", "cm", "of-the-shop", space="default")
+            self.assertRegex(output, r"(?m)^of-the-shop ")
 
         self.link.process.send_signal(signal.SIGSTOP)
         timeouts = [self.hub_get(maps) for _ in range(3)]  # then the agent is considered dead
@@ -154,15 +152,20 @@ class Sites(unittest.TestCase):
         self.link.process.send_signal(signal.SIGCONT)
         wait_for("the site agent reconnects", lambda: self.hub_get(maps).code == 200)
 
-    def kubectl(self, *words, manifest=None):
+    def kubectl(self, *words, manifest=None, space="ours"):
         """Runs kubectl against the site as the hub's administrator. Returns (exit code, output)."""
         kubeconfig = f"{self.hub.dir}/lead.kubeconfig"
         if not os.path.exists(kubeconfig):
             self.hub.ctl("kubeconfig", "--site", "shop-7", "-o", kubeconfig)
-        done = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "-n", "ours", *words],
-                              input=json.dumps(manifest) if manifest else None, text=True,
-                              capture_output=True, timeout=HANG_S)  # fmt: skip
-        return done.returncode, done.stdout + done.stderr
+
+        def attempt():
+            done = subprocess.run(["kubectl", "--kubeconfig", kubeconfig, "-n", space, *words],
+                                  input=json.dumps(manifest) if manifest else None, text=True,
+                                  capture_output=True, timeout=HANG_S)  # fmt: skip
+            is_late = done.returncode != 0 and READ_TIMEOUT.search(done.stderr)
+            return None if is_late else (done.returncode, done.stdout + done.stderr)
+
+        return wait_for(f"the site responds to kubectl {words}", attempt)
 
     @unittest.skipUnless(shutil.which("kubectl"), "needs kubectl")
     def test_kubectl_changes_the_site_within_its_permissions(self):
@@ -199,11 +202,13 @@ class Sites(unittest.TestCase):
         self.assertEqual(live["spec"], live["spec"] | expected)
         self.assertEqual(live["metadata"]["labels"]["by"], "hub")
         self.assertEqual(self.at_shop(f"{OURS}/conf")["data"], {"a": "3"})
-        self.assertEqual(self.kubectl("delete", "deploy/web", "cm/conf")[0], 0)
+        code, output = self.kubectl("delete", "deploy/web", "cm/conf", "--ignore-not-found")
+        self.assertEqual(code, 0, output)
+        self.assertIsNone(self.at_shop("/apis/apps/v1/namespaces/ours/deployments/web"))
         self.assertIsNone(self.at_shop(f"{OURS}/conf"))
         self.assertRegex(self.link.log(), '"user":"site:tutti-test/admin","method":"DELETE"')
         own = f"{SITES}/shop-7/proxy/tutti/v1/certificates/renew"
-        response = self.hub_post(own)
+        response = self.link.proxy("POST", own, BODY)
         self.assertEqual(response.code, 403, "it would renew the site agent's certificate")
         self.assertIn("without impersonation", response.json["message"])
         self.check_quota_rejection(conf)
@@ -215,16 +220,24 @@ class Sites(unittest.TestCase):
         idle = {"metadata": {"name": "idle"}, "spec": {"ports": [{"port": 80}]}}
         services = "/api/v1/namespaces/ours/services"
         self.shop.call("POST", services, idle, codes=(201,))
-        response = self.hub_post(f"{SITES}/shop-7/proxy{services}/idle/proxy/")
+        response = self.link.proxy("POST", f"{SITES}/shop-7/proxy{services}/idle/proxy/", BODY)
         self.assertEqual((response.code, response.headers["Retry-After"]), (504, None),
                          response.text)
         self.assertRegex(response.json["message"],
                          "may or may not have been applied .*no endpoints")
 
+    def create_quota(self, space, hard):
+        """Creates a quota at the site, waits until its usage is known, and returns its path."""
+        quotas = f"/api/v1/namespaces/{space}/resourcequotas"
+        quota = {"metadata": {"name": "small"}, "spec": {"hard": hard}}
+        self.shop.call("POST", quotas, quota, codes=(201,))
+        path = f"{quotas}/small"
+        wait_for("the quota has usage", lambda: self.at_shop(path).get("status", {}).get("used"))
+        return path
+
     def check_quota_rejection(self, conf):
         """Checks that a 403 caused by a quota does not suggest granting a permission."""
-        quota = {"metadata": {"name": "small"}, "spec": {"hard": {"count/configmaps": "0"}}}
-        self.shop.call("POST", "/api/v1/namespaces/ours/resourcequotas", quota, codes=(201,))
+        self.create_quota("ours", {"count/configmaps": "0"})
         code, output = self.kubectl("create", "-f", "-", manifest=conf)
         self.assertEqual(code, 1, output)
         self.assertIn("exceeded quota", output)
@@ -265,11 +278,12 @@ class Sites(unittest.TestCase):
         with FakeLink("odd", self.hub, self.shop) as link:
             path = f"{SITES}/odd/proxy/api/v1/namespaces/default/configmaps"
             with concurrent.futures.ThreadPoolExecutor(12) as pool:
+                submit = functools.partial(pool.submit, self.hub_post, path)
                 link.open("")
                 self.assertEqual(self.hub_post(path).code, 405, "older agents only read")
 
                 link.open("?changes")
-                waiting = pool.submit(self.hub_post, path)
+                waiting = submit()
                 next_request = link.next_request()
                 self.assertEqual(next_request["size"], len(json.dumps(BODY)))
                 self.assertGreater(next_request["id"], 1 << 32, "IDs must not be reused")
@@ -283,17 +297,15 @@ class Sites(unittest.TestCase):
                 self.assertIn("did not fetch the write", response.json["message"])
 
                 link.open("?changes")
-                waiting = pool.submit(self.hub_post, path)
-                self.assertEqual(json.loads(link.fetch_body(link.next_request())), BODY)
+                waiting, body = link.fetch_write(submit)
+                self.assertEqual(json.loads(body), BODY)
                 link.close()
                 response = waiting.result()
                 self.assertEqual((response.code, response.headers["Retry-After"]), (504, None))
                 self.assertIn("may or may not have been applied", response.json["message"])
 
                 link.open("?changes")
-                waiting = [pool.submit(self.hub_post, path) for _ in range(8)]
-                for _ in waiting:
-                    link.fetch_body(link.next_request())
+                waiting = [link.fetch_write(submit)[0] for _ in range(8)]
                 response = self.hub_post(path)
                 self.assertEqual(response.code, 429, "the limit is per user")
                 self.assertIn("processing 8 of your writes", response.json["message"])
@@ -345,12 +357,12 @@ class Sites(unittest.TestCase):
             large = {"metadata": {"name": f"m{i}"}, "data": {"text": "x" * 1000000}}
             self.shop.call("POST", "/api/v1/namespaces/heavy/configmaps", large, codes=(201,))
         path = f"{SITES}/shop-7/proxy/api/v1/namespaces/heavy/configmaps"
-        wait_for("the hub has read access", lambda: self.hub_get(f"{path}/m0").code == 200)
-        self.assertEqual(self.hub_get(path).code, 413)
+        wait_for("the CA is listed", lambda: self.hub_get(f"{path}/kube-root-ca.crt").code == 200)
+        self.assertEqual(self.link.proxy("GET", path).code, 413)
         words = ("get", "configmaps", "-n", "heavy", "--sites", "shop-7", "-o", "json")
-        names = {item["metadata"]["name"] for item in json.loads(self.hub.ctl(*words))["items"]}
+        names = {one["metadata"]["name"] for one in json.loads(self.link.hub_ctl(*words))["items"]}
         self.assertEqual(names, {"kube-root-ca.crt", *(f"m{i}" for i in range(5))})
-        output = self.hub.ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
+        output = self.link.hub_ctl("describe", "configmaps", "-n", "heavy", "--site", "shop-7")
         self.assertEqual(re.findall(r"(?m)^Name: +(m\d)$", output), [f"m{i}" for i in range(5)])
         for i in range(5):
             event = {"metadata": {"annotations": {"a": "x" * 250000}},
@@ -360,8 +372,8 @@ class Sites(unittest.TestCase):
             for half in "ab":
                 event["metadata"]["name"] = f"e{i}{half}"
                 self.shop.call("POST", "/api/v1/namespaces/heavy/events", event, codes=(201,))
-        self.assertEqual(self.hub_get(path.replace("configmaps", "events")).code, 413)
-        output = self.hub.ctl("events", "-n", "heavy", "--site", "shop-7")
+        self.assertEqual(self.link.proxy("GET", path.replace("configmaps", "events")).code, 413)
+        output = self.link.hub_ctl("events", "-n", "heavy", "--site", "shop-7")
         self.assertEqual(len(re.findall(r"event \d", output)), 10, output)
 
     def test_a_log_is_streamed(self):
@@ -381,10 +393,15 @@ class Sites(unittest.TestCase):
         """Checks that `get -w` lists existing objects and then new ones."""
         command = [f"{self.hub.build}/tuttictl", "--kubeconfig",
                    f"{self.hub.dir}/admin.kubeconfig", *words, "-w"]  # fmt: skip
-        process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        self.assertRegex(process.stdout.readline(), r"^SITE +NAME")
+
+        def start():  # the command exits without output if its list takes more than a second
+            process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+            self.addCleanup(process.communicate)
+            self.addCleanup(process.kill)
+            return (process, line) if (line := process.stdout.readline()) else None
+
+        process, heading = wait_for("the site is listed", start)
+        self.assertRegex(heading, r"^SITE +NAME")
         self.assertRegex(process.stdout.readline(), r"^shop-7 +kube-root-ca.crt ")
         self.assertRegex(process.stdout.readline(), r"^shop-7 +of-the-shop ")
         self.shop.call("POST", path, {"metadata": {"name": "of-today"}}, codes=(201,))
@@ -432,6 +449,7 @@ class Sites(unittest.TestCase):
         self.hub.issue("user", "alice")
         self.hub.call("POST", f"{rbac}/clusterroles", {**target, "rules": rules}, codes=(201,))
         self.shop.call("POST", "/api/v1/namespaces", space, codes=(201,))
+        wait_for("the CA is published", lambda: self.at_shop(f"{maps}/kube-root-ca.crt"))
         for cluster, binding in ((self.hub, "reader"), (self.shop, "visitors-view")):
             self.hub.call("POST", f"{rbac}/clusterrolebindings", target, codes=(201, 409))
             wait_for("alice has access", lambda: self.hub_get(proxied, "alice").code == 200)
@@ -467,11 +485,9 @@ class Sites(unittest.TestCase):
         self.hub.issue("user", "alice")
         for user, words in (("alice", "cannot create resource .*sites/proxy"),
                             ("admin", "admin.* cannot create resource .*pods/exec")):  # fmt: skip
-            with self.hub.client(user=user) as client:
-                ask = functools.partial(self.not_503, client, session, upgrade)
-                response = wait_for("the site agent is connected", ask)
-                self.assertEqual(response.code, 403, response.text)
-                self.assertRegex(response.json["message"], words)
+            response = self.link.proxy("GET", session, headers=upgrade, user=user)
+            self.assertEqual(response.code, 403, response.text)
+            self.assertRegex(response.json["message"], words)
         output = [json.loads(line) for line in self.link.log().splitlines() if "a session" in line]
         self.assertEqual({(one["user"], one["path"], one["status"]) for one in output},
                          {("site:tutti-test/admin", session.split("?")[0].partition("/proxy")[2],
@@ -479,11 +495,6 @@ class Sites(unittest.TestCase):
         with self.hub.client() as client:
             odd = client.call("GET", session, headers={**upgrade, "Upgrade": "h2c"})
             self.assertIn("sessions must use", odd.json["message"], "rejected by the hub")
-
-    @staticmethod
-    def not_503(client, path, headers):
-        response = client.call("GET", path, headers=headers)
-        return response if response.code != 503 else None
 
     def at_shop(self, path):
         """Returns the object at the site, or None."""
@@ -663,16 +674,14 @@ class Sites(unittest.TestCase):
 
     def test_workload_blocked_by_quota_is_reported(self):
         """The site's quota allows the Deployment but no pods."""
-        quota = {"metadata": {"name": "none"}, "spec": {"hard": {"pods": "0"}}}
         self.begin("tight", {"siteNames": ["shop-7"]})
-        path = "/api/v1/namespaces/tight/resourcequotas"
-        self.shop.call("POST", path, quota, codes=(201,))
+        quota = self.create_quota("tight", {"pods": "0"})
         generation = self.change("tight", {"replicas": 1})
         work = deployment("web:1")
         self.hub.call("POST", DEPLOYMENTS.replace("shop", "tight"), work, codes=(201,))
         wait_for("a quota error",
                  lambda: self.placement_message("tight", generation, "exceeded quota"))
-        self.shop.call("DELETE", f"{path}/none")
+        self.shop.call("DELETE", quota)
         lagging = "has pods that are not ready"  # the site has no nodes
         wait_for("the error clears", lambda: self.placement_message("tight", generation, lagging))
 

@@ -301,6 +301,8 @@ class Stacks(unittest.TestCase):
         shop_a["data"]["n"] = "3"
         self.call("PUT", f"{MAPS}/shop-a", shop_a)
         self.assertIn('"3" → "2"', self.ctl("drift", "shop", code=2))
+        # The status update that reports the drift would conflict with the rollback's write.
+        wait_for("the drift is reported", lambda: not self.is_ready("shop"))
         self.ctl("rollback", "shop")
         wait_for("it is as before",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "1")  # fmt: skip
@@ -312,7 +314,11 @@ class Stacks(unittest.TestCase):
         web["object"]["spec"]["replicas"] = 1
         after = config_map("after", {"count": "${wide.status.availableReplicas}"})
         self.call("POST", STACKS, stack("why", web, after), code=201)
-        wait_for("it waits", lambda: "is not scheduled" in self.ctl("why", "stack", "why"))
+        # The scheduler and the Deployment controller report independently.
+        causes = ("Deployment default/wide: 0 of 1 pods are available",
+                  "is not scheduled: 0/0 nodes are available")  # fmt: skip
+        for cause in causes:
+            wait_for(cause, lambda c=cause: c in self.ctl("why", "stack", "why"))
         lines = self.ctl("why", "configmap", "after").splitlines()
         self.assertIn("Waiting for wide", lines[0])
         self.assertIn("└ Deployment default/wide: 0 of 1 pods are available", lines[1])

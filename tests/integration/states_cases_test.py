@@ -146,6 +146,7 @@ class Player:
         """Replays one script and returns the differences."""
         lines, response, started, activity = [], None, 0, "activity_arn"
         token = version = ""
+        stops = any(step.get("op") == "stop_execution" for step in script["steps"])
         for step in script["steps"]:
             if "match" in step:
                 expected = script["responses"].get(step["match"])
@@ -175,7 +176,8 @@ class Player:
                 self.work(activity, script["responses"].get("get_execution_history", {}))
             if step["op"] in ("start_execution", "stop_execution") and code == 200:
                 arn = body.get("executionArn") or params["executionArn"]
-                self.end(arn, 10 if has_worker else 0.5)
+                keeps_running = stops and step["op"] == "start_execution"
+                self.end(arn, 0.5 if keeps_running else 10)
             activity = body.get("activityArn", activity)
             token = body.get("nextToken", token)
             version = body.get("stateMachineVersionArn", version).rpartition(":")[2]
@@ -204,7 +206,7 @@ class Player:
             if not os.path.exists(self.log):
                 return None
             with open(self.log, encoding="utf-8") as handle:
-                events = [json.loads(line) for line in handle if arn in line]
+                events = [json.loads(one) for one in handle if arn in one and one.endswith("\n")]
             return events[-1] if events and events[-1]["type"].startswith("ExecutionS") else None
 
         return wait_for("the end is logged", found, 10)

@@ -82,14 +82,18 @@ class StatesTasksTest(StatesCase):
 
     def test_activity_must_exist_when_its_state_is_reached(self):
         ends = []
+        gate = self.states.good("CreateActivity", name="Gate")["activityArn"]
         for name in ("Later", "Never"):
             activity = f"arn:aws:states:us-east-1:111111111111:activity:{name}"
             work = {"Type": "Task", "Resource": activity, "End": True}
-            states = {"W": {"Type": "Wait", "Seconds": 1, "Next": "T"}, "T": work}
+            states = {"W": {"Type": "Task", "Resource": gate, "Next": "T"}, "T": work}
             arn = self.machine(name, json.dumps({"StartAt": "W", "States": states}))
             started = self.states.good("StartExecution", stateMachineArn=arn)["executionArn"]
+            held = self.states.good("GetActivityTask", activityArn=gate)
             if name == "Later":
                 self.states.good("CreateActivity", name=name)
+            self.states.good("SendTaskSuccess", taskToken=held["taskToken"], output="{}")
+            if name == "Later":
                 polled = self.states.good("GetActivityTask", activityArn=activity)
                 self.states.good("SendTaskSuccess", taskToken=polled["taskToken"], output="1")
             ends.append(self.end(started).get("error"))

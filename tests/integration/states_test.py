@@ -1,5 +1,6 @@
 """Tests the Step Functions API of a real server: signatures, permissions and each operation."""
 
+import contextlib
 import datetime
 import json
 import os
@@ -19,11 +20,12 @@ TURNS = 6300  # loop iterations, four events each
 
 def stored_bytes(server):
     """Returns the total size of the server's data directory."""
-    return sum(
-        os.path.getsize(os.path.join(folder, name))
-        for folder, _, names in os.walk(server.data_dir)
-        for name in names
-    )
+    total = 0
+    for folder, _, names in os.walk(server.data_dir):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):  # the server renames and deletes files
+                total += os.path.getsize(os.path.join(folder, name))
+    return total
 
 
 class StatesTest(StatesCase):

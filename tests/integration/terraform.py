@@ -129,8 +129,10 @@ class ProvidersTest(unittest.TestCase):
             return None
 
     def write(self, name, text):
-        with open(f"{self.files}/{name}", "w", encoding="utf-8") as file:
+        """Replaces a fixture file atomically. A refresh would repair an empty one as drift."""
+        with open(f"{self.files}/{name}.new", "w", encoding="utf-8") as file:
             file.write(text)
+        os.replace(file.name, f"{self.files}/{name}")
 
 
 def run(description, *programs):

@@ -40,8 +40,13 @@ class Terraform(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster())
 
     def call(self, method, path, body=None, user="admin", headers=None):
-        with self.cluster.client(user=user) as client:
-            return client.call(method, path, body, headers)
+        """Returns the response, retrying during an election as terraform does."""
+        def send():
+            with self.cluster.client(user=user) as client:
+                response = client.call(method, path, body, headers)
+            return response if response.code not in (503, 504) else None
+
+        return wait_for(f"{method} {path}", send)
 
     def expect(self, code, method, path, body=None, user="admin"):
         response = self.call(method, path, body, user)

@@ -106,6 +106,8 @@ class VersionsTest(unittest.TestCase):
         found = self.good("DescribeStateMachineAlias", stateMachineAliasArn=alias)
         self.assertEqual(found["routingConfiguration"][0]["stateMachineVersionArn"], f"{arn}:1")
         # A running execution keeps its version, even if the version is deleted.
+        path = f"{API}/tasks?fieldSelector=spec.execution%3Dwaits"
+        tasks = wait_for("the execution runs", lambda: self.cluster.call("GET", path)["items"], 20)
         version = {"stateMachineVersionArn": f"{arn}:1"}
         self.assertEqual(
             self.states.error("DeleteStateMachineVersion", **version), "ConflictException"
@@ -120,7 +122,6 @@ class VersionsTest(unittest.TestCase):
             "StateMachineDoesNotExist",
         )
         self.assertEqual(self.end(self.start(alias))["output"], '"new"')
-        tasks = self.cluster.call("GET", f"{API}/tasks")["items"]
         self.cluster.ctl("workflow", "complete-task", tasks[0]["metadata"]["name"], "--output", "1")
         found = self.end(waits)
         self.assertEqual(found["output"], '"old"')
@@ -133,10 +134,10 @@ class VersionsTest(unittest.TestCase):
         self.good("DeleteStateMachine", stateMachineArn=arn)
         self.assertEqual(self.machine("Life", returning("third"), publish=True), arn)
         self.assertEqual(self.versions(arn), [f"{arn}:1"])
-        self.assertEqual(
-            self.states.error("DescribeStateMachineAlias", stateMachineAliasArn=alias),
-            "ResourceNotFound",
-        )
+        old = {"stateMachineAliasArn": alias}
+        wait_for("the alias is garbage collected",
+                 lambda: self.states.call("DescribeStateMachineAlias", **old)[0] != 200, 20)
+        self.assertEqual(self.states.error("DescribeStateMachineAlias", **old), "ResourceNotFound")
         self.assertEqual(self.end(self.start(f"{arn}:1"))["output"], '"third"')
 
     def test_alias_distributes_executions_by_weight(self):
@@ -219,6 +220,18 @@ class VersionsTest(unittest.TestCase):
             )
         self.good("StopExecution", executionArn=first)
 
+    def logged(self, arn):
+        """Returns the events of a failed execution from whichever leader logged them, or None."""
+        for server in self.cluster.servers.values():
+            path = f"{server.data_dir}/executions.log"
+            if os.path.exists(path):
+                with open(path, encoding="utf-8") as handle:
+                    lines = [json.loads(line) for line in handle if line.endswith("\n")]
+                events = [one for one in lines if one.get("execution_arn") == arn]
+                if events and events[-1]["type"] == "ExecutionFailed":
+                    return events
+        return None
+
     def test_executions_are_logged(self):
         group = "arn:aws:logs:us-east-1:111111111111:log-group:orders:*"
         destinations = [{"cloudWatchLogsLogGroup": {"logGroupArn": group}}]
@@ -229,16 +242,10 @@ class VersionsTest(unittest.TestCase):
             logging["destinations"] = destinations
             arn = self.machine(name, fail, loggingConfiguration=logging)
             ends.append(self.end(self.start(arn, input='{"a": 1}'))["executionArn"])
-        path = f"{self.cluster.leader().data_dir}/executions.log"
 
         def lines():
-            if not os.path.exists(path):
-                return None
-            with open(path, encoding="utf-8") as handle:
-                found = [json.loads(line) for line in handle]
-            each = [[one for one in found if one["execution_arn"] == arn] for arn in ends]
-            have_ended = all(one and one[-1]["type"] == "ExecutionFailed" for one in each)
-            return each if have_ended else None
+            each = [self.logged(arn) for arn in ends]
+            return each if all(each) else None
 
         everything, fatal = wait_for("both are logged", lines, 10)
         self.assertEqual([one["id"] for one in everything], ["1", "2", "3"])

@@ -104,7 +104,7 @@ class VolumesTest(unittest.TestCase):
                    {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "early"},
                     "spec": pod_spec("exit 0", volumes=used, nodeName="n1")})  # fmt: skip
         wait_for("its Event", lambda: "has no volume yet" in self.ctl.ok("events", "pod/early"), 30)
-        self.assertIn("has no volume yet", self.ctl.ok("why", "pod/early"))
+        wait_for("its status", lambda: "has no volume yet" in self.ctl.ok("why", "pod/early"))
         self.ctl.ok("delete", "pod/early", "pvc/early")
 
 

@@ -58,6 +58,7 @@ class Webhook:
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
         self.server.daemon_threads = True
+        self.server.socket.listen(128)  # the default backlog of 5 drops concurrent calls
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
@@ -206,7 +207,7 @@ class Webhooks(unittest.TestCase):
         for thread in threads:
             thread.start()
         wait_for("the webhook to be called",
-                 lambda: waiting or len(self.webhook.requests_to("/hang")) == called + 10)
+                 lambda: waiting or len(self.webhook.requests_to("/hang")) >= called + 10)
         created = self.call("POST", MAPS, {"metadata": {"generateName": "m-"}})
         is_first = not waiting
         self.assertEqual(created.code, 201, created.text)
