@@ -305,14 +305,13 @@ class Transfer(MembershipTest):
         return response.code == 200
 
     def transfer(self, cluster):
-        """Transfers leadership to another server, retrying if that server is too slow."""
-
-        def is_transferred():
+        """Transfers leadership to another server, tolerating failures caused by a slow disk."""
+        for _ in range(TRIES):
             leader = cluster.leader()
             target = self.rng.choice([s for s in cluster.running() if s is not leader])
-            return self.try_transfer(leader, target)
-
-        wait_for("another server takes over", is_transferred)
+            if self.try_transfer(leader, target):
+                return
+        self.fail("no server took over")
 
     def test_transfers_under_load_lose_nothing(self):
         with Cluster() as cluster:

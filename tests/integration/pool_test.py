@@ -479,8 +479,11 @@ class Pools(unittest.TestCase):
         self.assertEqual(self.lines(f"runs-{name}"), runs)
         self.assertEqual((same["hash"], same["output"]), (first["hash"], first["output"]))
         self.write(f"{self.dir}/playbooks/web/roles/service/defaults/main.yml", "motto: other")
+        term = self.cluster.leader().wait_status()["term"]
         changed = self.refresh_software(name, 602)
-        self.assertEqual(self.lines(f"runs-{name}"), [*runs, "other"])
+        elections = self.cluster.leader().wait_status()["term"] - term  # each may repeat the run
+        self.assertIn(self.lines(f"runs-{name}"),
+                      [runs + ["other"] * (1 + extra) for extra in range(elections + 1)])
         self.assertNotEqual(changed["hash"], first["hash"])
         self.assertIn("TASK [service : start it, other]", changed["output"])
 
