@@ -34,7 +34,7 @@ int expander_add(struct expander *expander, const struct rt_env *variable, struc
     size_t size = name.len + strlen(variable->value) + 2; /* '=' and NUL */
     if (size > EXPAND_TEXT_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "variable %.*s exceeds the exec limit of %d KiB",
-                       TT_STR_ARG(tt_str_head(name, 64)), EXPAND_TEXT_MAX >> 10);
+                       TT_STR_ARG(tt_utf8_head(name, 64)), EXPAND_TEXT_MAX >> 10);
     }
     int r = charge(expander, size, err);
     if (r == TT_OK &&

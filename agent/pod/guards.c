@@ -155,7 +155,7 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
     if (!is_local_path(name) || size >= (int)sizeof path) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "seccompProfile: \"%.*s\" is not a path under %s/seccomp",
-                       TT_STR_ARG(tt_str_head(name, 64)), guards->root);
+                       TT_STR_ARG(tt_utf8_head(name, 64)), guards->root);
     }
     if (!tt_path_exists(path)) {
         return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: %s does not exist on this node", path);

@@ -91,7 +91,7 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
         if (strstr(path, "$(") != NULL) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "subPathExpr \"%.*s\" references an undefined variable",
-                           TT_STR_ARG(tt_str_head(expression, 128)));
+                           TT_STR_ARG(tt_utf8_head(expression, 128)));
         }
     } else if (plain.len > 0) {
         path = tt_arena_strndup(planner->arena, plain.ptr, plain.len);

@@ -10,6 +10,7 @@
 #include "api/auth/pod_node.h"
 #include "base/log.h"
 #include "lib/json/find.h"
+#include "lib/json/stored.h"
 #include "model/crd/conversion.h"
 #include "model/object/status.h"
 
@@ -89,7 +90,7 @@ static yyjson_val *side_root(struct watch_context *context, struct watch_side *s
     if (!side->parsed) {
         side->parsed = true;
         yyjson_doc *doc = NULL;
-        if (text.len > 0 && tt_json_read(context->arena, text, &doc, NULL) == TT_OK) {
+        if (text.len > 0 && tt_json_read_stored(context->arena, text, &doc, NULL) == TT_OK) {
             side->root = yyjson_doc_get_root(doc);
         }
     }

@@ -10,7 +10,7 @@ bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjso
     struct tt_str text = tt_json_mut_str_of(name);
     if (text.ptr == NULL || asl_states_find(c->states, text) == NULL) {
         asl_report(c, loc, "must name a state in the same States object%s%.*s%s",
-                   text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
+                   text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_utf8_head(text, 80)),
                    text.ptr != NULL ? "\"" : "");
         return false;
     }

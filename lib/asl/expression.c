@@ -30,7 +30,7 @@ static int parse_call(struct parser *p, unsigned depth, struct asl_expression *o
 static int fail_here(const struct parser *p, const char *what)
 {
     return TT_FAIL(p->err, TT_EBADREQUEST, "%s at character %zu of \"%.*s\"", what,
-                   p->text.len - p->rest.len + 1, TT_STR_ARG(tt_str_head(p->text, 120)));
+                   p->text.len - p->rest.len + 1, TT_STR_ARG(tt_utf8_head(p->text, 120)));
 }
 
 static int fail_full(const struct parser *p)

@@ -227,12 +227,15 @@ static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *
     if (separators.len > 0 && !asl_spend(e, text.len)) {
         return NULL;
     }
-    for (size_t i = 0; i <= text.len && out != NULL; i++) {
-        bool is_end = i == text.len || tt_str_find(separators, text.ptr[i]) >= 0;
+    for (size_t i = 0, size; i <= text.len && out != NULL; i += size) {
+        struct tt_str rest = tt_str_skip(text, i);
+        size = tt_utf8_sequence(rest);
+        size += size == 0;
+        bool is_end = i == text.len || tt_str_find_str(separators, tt_str_head(rest, size)) >= 0;
         if (is_end && i > begin) {
             out = append(e, out, asl_string(e, tt_str(text.ptr + begin, i - begin)));
         }
-        begin = is_end ? i + 1 : begin;
+        begin = is_end ? i + size : begin;
     }
     return out;
 }

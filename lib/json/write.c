@@ -1,5 +1,6 @@
-/* Writes values as compact JSON. Strings are copied in runs between characters that need escaping;
- * parsed text is already valid UTF-8. Recursion is bounded by TT_JSON_DEPTH_MAX. */
+/* Writes values as compact JSON. Strings are copied in runs between characters that need escaping.
+ * Invalid UTF-8 and NUL become U+FFFD, so the output can be parsed even if a string holds a
+ * truncated message or the output of a program. Recursion is bounded by TT_JSON_DEPTH_MAX. */
 #include "lib/json/json.h"
 
 enum { BLOCK = 64 };
@@ -28,12 +29,13 @@ static char escape_of(unsigned char c)
     }
 }
 
-/* Returns nonzero if any of the 8 bytes is a quote, a backslash or a control character. */
+/* Returns nonzero if any of the 8 bytes is a quote, a backslash, a control character or not
+ * ASCII. */
 static uint64_t needs_escape(uint64_t v)
 {
     const uint64_t ones = 0x0101010101010101u, tops = 0x8080808080808080u;
     uint64_t quote = v ^ (ones * '"'), slash = v ^ (ones * '\\');
-    return (((quote - ones) & ~quote) | ((slash - ones) & ~slash) | ((v - ones * 0x20) & ~v)) &
+    return (((quote - ones) & ~quote) | ((slash - ones) & ~slash) | (v - ones * 0x20) | v) &
            tops;
 }
 
@@ -42,7 +44,7 @@ static bool is_clean_block(const char *p)
     uint8_t found = 0;
     for (size_t k = 0; k < BLOCK; k++) { /* the constant length enables vectorization */
         uint8_t c = (uint8_t)p[k];
-        found |= (uint8_t)((c == '"') | (c == '\\') | (c < 0x20));
+        found |= (uint8_t)((c == '"') | (c == '\\') | ((int8_t)c < 0x20));
     }
     return found == 0;
 }
@@ -66,7 +68,7 @@ static uint64_t last_bytes(const char *p, size_t size)
     return (uint64_t)first << 32 | last;
 }
 
-static size_t clean_run(const char *p, size_t size)
+static size_t ascii_run(const char *p, size_t size)
 {
     size_t i = 0;
     while (i + BLOCK <= size && is_clean_block(p + i)) {
@@ -78,8 +80,22 @@ static size_t clean_run(const char *p, size_t size)
     if (size >= 4 && size - i < 8 && needs_escape(last_bytes(p, size)) == 0) {
         return size; /* the common case */
     }
-    while (i < size && escape_of((unsigned char)p[i]) == 0) {
+    while (i < size && (unsigned char)p[i] < 0x80 && escape_of((unsigned char)p[i]) == 0) {
         i++;
+    }
+    return i;
+}
+
+/* Returns the number of leading bytes that can be copied unchanged. */
+static size_t clean_run(const char *p, size_t size)
+{
+    size_t i = ascii_run(p, size), sequence;
+    while (i < size && (unsigned char)p[i] >= 0x80 &&
+           (sequence = tt_utf8_sequence(tt_str(p + i, size - i))) > 0) {
+        i += sequence;
+        if (i < size && (unsigned char)p[i] < 0x80) {
+            i += ascii_run(p + i, size - i);
+        }
     }
     return i;
 }
@@ -102,7 +118,9 @@ static void write_string(struct tt_buf *buf, const char *p, size_t size)
         size -= run;
         if (size > 0) {
             char escape = escape_of((unsigned char)*p);
-            if (escape == 'u') {
+            if (escape == 0 || *p == '\0') {
+                tt_buf_c(buf, "\xef\xbf\xbd");
+            } else if (escape == 'u') {
                 tt_buf_printf(buf, "\\u%04x", (unsigned)(unsigned char)*p);
             } else {
                 tt_buf_char(buf, '\\');

@@ -1,5 +1,7 @@
 #include "model/crd/conversion.h"
 
+#include "lib/json/stored.h"
+
 /* Metadata that a conversion may change. */
 static const char *const client_metadata[] = {"labels", "annotations"};
 
@@ -23,7 +25,7 @@ yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
     if (kind->schema != NULL && tt_versions_present(stored)) {
         stored = tt_object_text(kind, arena, stored, UINT64_MAX, &splice);
     }
-    return stored.len > 0 && tt_json_read(arena, stored, &doc, NULL) == TT_OK
+    return stored.len > 0 && tt_json_read_stored(arena, stored, &doc, NULL) == TT_OK
                ? yyjson_doc_get_root(doc)
                : NULL;
 }

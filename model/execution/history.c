@@ -50,7 +50,7 @@ static void write_truncated(struct tt_json_writer *w, const struct tt_asl_event 
     for (size_t i = 0; i < 2; i++) {
         struct tt_str text = tt_json_mut_get_str(event->details, kept_fields[i]);
         if (text.ptr != NULL) {
-            tt_json_str(w, kept_fields[i], tt_str_head(text, NAME_SIZE_MAX));
+            tt_json_str(w, kept_fields[i], tt_utf8_head(text, NAME_SIZE_MAX));
         }
     }
     tt_json_object_end(w);
@@ -143,7 +143,7 @@ static struct tt_str key_of(struct tt_str type, char out[KEY_SIZE_MAX])
         type = tt_str_ends(type, tt_str_c(shared[i])) ? tt_str_c(shared[i]) : type;
     }
     int size = snprintf(out, KEY_SIZE_MAX, "%.*sEventDetails",
-                        TT_STR_ARG(tt_str_head(type, KEY_SIZE_MAX / 2)));
+                        TT_STR_ARG(tt_utf8_head(type, KEY_SIZE_MAX / 2)));
     out[0] = (char)tolower((unsigned char)out[0]);
     return tt_str(out, (size_t)size);
 }

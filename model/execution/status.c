@@ -84,7 +84,7 @@ static bool set_result(const struct tt_journal *journal, const struct tt_asl_out
     bool succeeded = outcome->status == TT_ASL_SUCCEEDED;
     struct tt_str error = outcome->error.ptr != NULL ? outcome->error : TT_STR("");
     struct tt_str cause =
-        tt_str_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
+        tt_utf8_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
     const struct tt_condition complete = {.type = "Complete",
                                           .status = succeeded ? "True" : "False",
                                           .reason = phase_of(outcome->status),

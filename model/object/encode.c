@@ -5,6 +5,7 @@
 #include "model/crd/conversion.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
+#include "model/object/storable.h"
 #include "model/object/storage_alias.h"
 
 static void write_key(struct tt_buf *buf, yyjson_mut_val *key)
@@ -99,6 +100,10 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
 {
     struct tt_object stored = *object;
     int r = object->kind->alias != NULL ? convert_to_stored(object, &stored, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_object_check_storable(&stored, err);
     if (r != TT_OK) {
         return r;
     }

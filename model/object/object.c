@@ -5,6 +5,7 @@
  * object. */
 #include "model/object/object.h"
 
+#include "lib/json/stored.h"
 #include "model/object/strategy.h"
 
 #include "base/clock.h"
@@ -175,7 +176,7 @@ int tt_object_stored(const struct tt_kind *kind, struct tt_arena *arena, struct 
                      uint64_t revision, struct tt_object *ret_object, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
-    int r = tt_json_read(arena, json, &doc, err);
+    int r = tt_json_read_stored(arena, json, &doc, err);
     return r ? TT_WRAP(err, r, "read a stored %.*s", TT_STR_ARG(kind->kind))
              : tt_object_parsed(kind, arena, yyjson_doc_get_root(doc), revision, ret_object, err);
 }

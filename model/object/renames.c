@@ -3,6 +3,7 @@
  * can convert the immutable trees that they read. The document's depth bounds the recursion. */
 #include "model/object/renames.h"
 
+#include "lib/json/stored.h"
 #include "model/object/renames_table.h"
 #include "model/patch/three_way.h"
 
@@ -266,7 +267,7 @@ void tt_renames_convert_patch(const struct tt_kind *kind, struct tt_arena *arena
 int tt_renames_read(struct tt_arena *arena, struct tt_str stored, yyjson_doc **ret_doc,
                     struct tt_err *err)
 {
-    int r = tt_json_read(arena, stored, ret_doc, err);
+    int r = tt_json_read_stored(arena, stored, ret_doc, err);
     if (r != TT_OK) {
         return r;
     }
@@ -328,7 +329,7 @@ struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored)
     TT_AUTO(tt_arena) scratch = scratch_new();
     struct walk walk = {.to = TT_SPELLING_CURRENT};
     yyjson_doc *doc = NULL;
-    if (tt_json_read(scratch, stored, &doc, NULL) != TT_OK) {
+    if (tt_json_read_stored(scratch, stored, &doc, NULL) != TT_OK) {
         return TT_STR("");
     }
     convert_as(&walk, set, yyjson_doc_get_root(doc));

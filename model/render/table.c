@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "lib/json/path.h"
+#include "lib/json/stored.h"
 #include "model/object/object.h"
 #include "model/render/table_cells.h"
 
@@ -202,7 +203,7 @@ static void write_partial(struct tt_buf *buf, yyjson_val *root, uint64_t revisio
 static int read_row(struct tt_arena *arena, const struct tt_table_row *row, yyjson_doc **ret_doc,
                     struct tt_err *err)
 {
-    int r = tt_json_read(arena, row->stored, ret_doc, err);
+    int r = tt_json_read_stored(arena, row->stored, ret_doc, err);
     return r < 0 ? TT_WRAP(err, r, "read a stored object") : TT_OK;
 }
 

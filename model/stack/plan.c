@@ -438,8 +438,8 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
         .object = object, .kind = tt_kinds_kind(planner->source->kinds, version, kind)};
     if (ret_resource->kind == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: unknown kind \"%.*s\" in \"%.*s\"",
-                       index, TT_STR_ARG(tt_str_head(kind, 64)),
-                       TT_STR_ARG(tt_str_head(version, 64)));
+                       index, TT_STR_ARG(tt_utf8_head(kind, 64)),
+                       TT_STR_ARG(tt_utf8_head(version, 64)));
     }
     ret_resource->ref =
         (struct tt_object_ref){ret_resource->kind->group, ret_resource->kind->plural, TT_STR(""),
@@ -565,7 +565,7 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     r = r == TT_OK ? tt_world_get(&world, &ref, &item, &stack.root, err) : r;
     if (r == TT_OK && item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "stacks." TT_STACK_GROUP " \"%.*s\" not found",
-                       TT_STR_ARG(tt_str_head(name, 64)));
+                       TT_STR_ARG(tt_utf8_head(name, 64)));
     }
     r = r == TT_OK ? tt_json_mutable(planner->scratch, stack.root, &object.doc, err) : r;
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;

@@ -29,6 +29,8 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
 /* Creates the controller that computes the usage of each ResourceQuota. */
 struct tt_controller *tt_quota_controller_new(void);
+/* Creates the controller that rewrites stored objects which clients cannot decode. */
+struct tt_controller *tt_repair_controller_new(void);
 /* The CA bundle that verifies the servers' certificates. */
 enum { TT_CA_BUNDLE_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
 struct tt_ca_bundle {

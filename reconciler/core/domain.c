@@ -18,6 +18,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_quota_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_account},
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},
+    {TT_ENGINE_MAIN, .create = tt_repair_controller_new},
 };
 
 const struct tt_domain tt_core_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

@@ -8,6 +8,7 @@
 
 #include "api/admission/convert.h"
 #include "model/object/renames.h"
+#include "model/object/storable.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -470,6 +471,16 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
     return r != TT_OK ? r : add_put(pass, key, 0, &object, err);
 }
 
+/* Discards the write at index `at`, if any, if it stores the same text again. Encoding normalizes
+ * values, so such an object differs from the stored one in every pass and would never converge. */
+static void drop_if_unchanged(struct tt_pass *pass, const struct tt_view *view, size_t at)
+{
+    if (pass->write_count > at && open_edited(pass, view->item) &&
+        tt_str_eq(pass->writes[at].json, pass->edited_text)) {
+        tt_pass_truncate(pass, at);
+    }
+}
+
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err)
 {
@@ -490,7 +501,10 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
     if (tt_object_equal(object, &old)) {
         return TT_OK;
     }
-    return add_put(pass, view->item->key, view->item->mod_revision, object, err);
+    size_t before = pass->write_count;
+    r = add_put(pass, view->item->key, view->item->mod_revision, object, err);
+    drop_if_unchanged(pass, view, before);
+    return r;
 }
 
 int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
@@ -554,6 +568,10 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
     yyjson_val *stored = yyjson_obj_get(view->root, "status");
     int r = TT_OK;
     if (!tt_json_equal(status, yyjson_val_mut_copy(object->doc, stored))) {
+        r = tt_object_check_storable(object, err);
+        if (r != TT_OK) {
+            return r;
+        }
         TT_AUTO_BUF struct tt_buf text;
         tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
         tt_object_write_status(&text, view->root, status);
@@ -564,6 +582,7 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                                             .json = tt_str(json, text.len),
                                             .splice = view->item->value.splice};
         r = json != NULL ? add_write(pass, &write, err) : too_large(err);
+        drop_if_unchanged(pass, view, before);
     }
     return rely_if_unwritten(pass, view, before, r, err);
 }
@@ -734,64 +753,4 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
                                .actor = actor,
                                .verb = TT_STR("reconcile")};
     return tt_txn_encode(&txn, ret_command, err);
-}
-
-struct tt_str tt_view_str(const struct tt_view *view, const char *dotted)
-{
-    return tt_json_get_str(view->root, dotted);
-}
-
-int64_t tt_view_i64(const struct tt_view *view, const char *dotted, int64_t fallback)
-{
-    return tt_json_get_i64(view->root, dotted, fallback);
-}
-
-bool tt_view_has_same(const struct tt_view *a, const struct tt_view *b, const char *dotted)
-{
-    yyjson_val *left = tt_json_get(a->root, dotted);
-    yyjson_val *right = tt_json_get(b->root, dotted);
-    return left == right || (left != NULL && right != NULL && yyjson_equals(left, right));
-}
-
-bool tt_view_is_deleting(const struct tt_view *view)
-{
-    return tt_view_str(view, "metadata.deletionTimestamp").len > 0;
-}
-
-bool tt_view_has_finalizer(const struct tt_view *view, const char *finalizer)
-{
-    size_t i;
-    size_t count;
-    yyjson_val *item;
-    yyjson_arr_foreach(tt_json_get(view->root, "metadata.finalizers"), i, count, item)
-    {
-        if (tt_str_eq_c(tt_json_str_of(item), finalizer)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-struct tt_str tt_view_uid(const struct tt_view *view)
-{
-    return tt_view_str(view, "metadata.uid");
-}
-
-bool tt_view_controller(const struct tt_view *view, struct tt_str *ret_kind,
-                        struct tt_str *ret_name, struct tt_str *ret_uid)
-{
-    yyjson_val *owners = tt_json_get(view->root, "metadata.ownerReferences");
-    size_t index;
-    size_t count;
-    yyjson_val *owner;
-    yyjson_arr_foreach(owners, index, count, owner)
-    {
-        if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
-            *ret_kind = tt_json_str_of(yyjson_obj_get(owner, "kind"));
-            *ret_name = tt_json_str_of(yyjson_obj_get(owner, "name"));
-            *ret_uid = tt_json_str_of(yyjson_obj_get(owner, "uid"));
-            return true;
-        }
-    }
-    return false;
 }

@@ -40,7 +40,7 @@ int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *aren
         is_plain(name) ? tt_arena_printf(arena, "%s/%.*s", dir, TT_STR_ARG(name)) : NULL;
     if (path == NULL || stat(path, &info) != 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "the provider %.*s is not installed on this server",
-                       TT_STR_ARG(tt_str_head(name, NAME_SIZE_MAX)));
+                       TT_STR_ARG(tt_utf8_head(name, NAME_SIZE_MAX)));
     }
     if (!is_trusted(dir, S_IFDIR) || !is_trusted(path, S_IFREG)) {
         return TT_FAIL(err, TT_EFORBIDDEN,

@@ -59,7 +59,7 @@ static struct tt_str last_line(struct tt_str text)
     while (text.len > 0 && tt_str_cut(&text, '\n', &line)) {
         last = tt_str_trim(line).len > 0 ? tt_str_trim(line) : last;
     }
-    return tt_str_head(last, REASON_SIZE_MAX);
+    return tt_utf8_head(last, REASON_SIZE_MAX);
 }
 
 static bool is_response(const struct work *work, const struct tt_process_end *end)

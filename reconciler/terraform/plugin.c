@@ -88,7 +88,7 @@ static struct tt_str crash_message(struct tt_str log)
         if (at >= 0) {
             struct tt_str rest = tt_str_skip(log, (size_t)at), line = TT_STR_NONE;
             (void)tt_str_cut(&rest, '\n', &line); /* known to be non-empty */
-            return tt_str_head(line, REASON_SIZE_MAX);
+            return tt_utf8_head(line, REASON_SIZE_MAX);
         }
     }
     return TT_STR("");

@@ -150,7 +150,7 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
     ProtobufCMessage *message = NULL;
     if (!find(description, name, &bytes) && name.len > 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "the provider has no type %.*s",
-                       TT_STR_ARG(tt_str_head(name, NAME_SHOWN_MAX)));
+                       TT_STR_ARG(tt_utf8_head(name, NAME_SHOWN_MAX)));
     }
     int r = decode(&tutti__tfplugin__schema__descriptor, bytes, arena, &message, err);
     if (r == TT_OK) {

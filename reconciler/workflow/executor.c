@@ -130,7 +130,7 @@ static struct tt_str machine_of(const struct execution_step *step, const struct 
 static struct tt_str title_of(const struct execution_step *step, const struct tt_asl_task *task)
 {
     struct tt_arena *arena = step->pass->arena;
-    struct tt_str name = tt_str_head(tt_json_mut_get_str(task->input, "Name"), TITLE_SIZE_MAX);
+    struct tt_str name = tt_utf8_head(tt_json_mut_get_str(task->input, "Name"), TITLE_SIZE_MAX);
     const struct tt_object_ref ref =
         tt_workflow_machine(arena, step->view.ref.ns, machine_of(step, task), 0);
     struct tt_view machine;

@@ -31,7 +31,7 @@ static int64_t count_instances(yyjson_val *resources)
 
 static bool copy_str(struct tt_arena *arena, struct tt_str text, struct tt_str *ret_text)
 {
-    text = tt_str_head(text, TEXT_MAX);
+    text = tt_utf8_head(text, TEXT_MAX);
     const char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
     *ret_text = tt_str(copy, copy ? text.len : 0);
     return copy != NULL;

@@ -121,10 +121,15 @@ static bool read_quantity(yyjson_val *resources, struct tt_str name, struct tt_q
     return tt_quantity_parse(tt_json_str_of(yyjson_obj_getn(resources, name.ptr, name.len)), ret);
 }
 
+/* The value of an overflowing sum: the largest that tt_quantity_add accepts as an operand. */
+#define SUM_MAX ((tt_i128)1 << 96)
+
 void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b)
 {
     a->format = a->nano == 0 ? b->format : a->format;
-    (void)tt_quantity_add(a, b); /* an overflowing sum exceeds every quota */
+    if (!tt_quantity_add(a, b)) {
+        a->nano = b->nano > 0 ? SUM_MAX : -SUM_MAX;
+    }
 }
 
 bool tt_pod_is_sidecar(yyjson_val *init_container)

@@ -32,7 +32,7 @@ const char *tt_quota_metered_resource(size_t i);
  * or Failed pod counts only towards "count/pods". */
 void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
                      struct tt_quantity *ret_amount);
-/* Adds b to a. The sum keeps a's format unless a is zero. On overflow, a's value is unchanged. */
+/* Adds b to a. The sum keeps a's format unless a is zero. On overflow, the sum saturates. */
 void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b);
 /* Reports whether an init container is a sidecar (restartPolicy: Always). */
 bool tt_pod_is_sidecar(yyjson_val *init_container);

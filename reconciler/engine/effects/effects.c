@@ -257,7 +257,7 @@ static void on_call_done(struct tt_effect_call *call, const struct tt_effect_end
     TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
     TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
     bool fits = outcome->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
-    struct tt_str message = fits ? tt_str_head(outcome->message, MESSAGE_SIZE_MAX)
+    struct tt_str message = fits ? tt_utf8_head(outcome->message, MESSAGE_SIZE_MAX)
                                  : TT_STR("the result exceeds the size limit");
     char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
     run->code = fits ? outcome->code : TT_ETOOLARGE;

@@ -262,7 +262,7 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
     if (is_bad) {
         struct tt_str code = xml_text(error_of(response.root), "Code");
         const char *status = tt_arena_printf(work->tree, "%u", end->status);
-        response.message = tt_str_head(xml_text(error_of(response.root), "Message"), REASON_MAX);
+        response.message = tt_utf8_head(xml_text(error_of(response.root), "Message"), REASON_MAX);
         response.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
     }
     if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) &&

@@ -2,6 +2,7 @@
  * usage. */
 #include "tests/unit/reconciler/settle.h"
 
+#include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
 
 #define NS "shop"
@@ -255,9 +256,20 @@ static void runtime_class_is_applied_to_pods(void **state)
     assert_text(world, "pods", "a", "spec.nodeSelector.vm", "yes");
 }
 
+static void overflowing_sum_saturates(void **state)
+{
+    (void)state;
+    struct tt_quantity sum, large;
+    assert_true(tt_quantity_parse(TT_STR("70E"), &large));
+    assert_true(tt_quantity_parse(TT_STR("20E"), &sum));
+    tt_quota_add(&sum, &large);
+    assert_true(tt_quantity_cmp(&sum, &large) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(overflowing_sum_saturates),
         cmocka_unit_test_setup_teardown(quota_limits_namespace_usage, setup, teardown),
         cmocka_unit_test_setup_teardown(scoped_quota_counts_only_matching_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(quota_limits_requested_storage, setup, teardown),

@@ -1,0 +1,22 @@
+/* Ensures that every client can decode an object before it is stored. A Go client decodes a list as
+ * a whole, so one object that it cannot decode hides all the others. tt_object_encode runs the
+ * check for every writer; the JSON writer itself guarantees valid UTF-8.
+ *
+ * Ownership: changes the tree in place; new strings are in the object's arena.
+ * Thread: the arena's.
+ * Errors: TT_EINVALID, with the path of the value. */
+#ifndef MODEL_OBJECT_STORABLE_H
+#define MODEL_OBJECT_STORABLE_H
+
+#include "model/object/object.h"
+
+/* Checks the nesting depth (TT_JSON_STORED_DEPTH_MAX), that each number fits in a float64, and that
+ * each known field has the type of its schema. Rewrites values that have an equivalent which Go
+ * accepts, such as 3.0 in an integer field. An object that is being deleted is repaired instead of
+ * rejected, so that this check never blocks a deletion. */
+int tt_object_check_storable(const struct tt_object *object, struct tt_err *err) TT_MUST_USE;
+/* Replaces each value that tt_object_check_storable would reject with null, which decodes as unset,
+ * but keeps nesting that the parser accepts. Returns whether it changed anything. */
+bool tt_object_repair(const struct tt_object *object);
+
+#endif
