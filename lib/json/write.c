@@ -35,8 +35,7 @@ static uint64_t needs_escape(uint64_t v)
 {
     const uint64_t ones = 0x0101010101010101u, tops = 0x8080808080808080u;
     uint64_t quote = v ^ (ones * '"'), slash = v ^ (ones * '\\');
-    return (((quote - ones) & ~quote) | ((slash - ones) & ~slash) | (v - ones * 0x20) | v) &
-           tops;
+    return (((quote - ones) & ~quote) | ((slash - ones) & ~slash) | (v - ones * 0x20) | v) & tops;
 }
 
 static bool is_clean_block(const char *p)

@@ -132,9 +132,15 @@ static bool has_shape(enum tt_type_kind kind, yyjson_mut_val *val)
         return is_quantity(val);
     case TT_TYPE_DURATION:
         return is_duration(val);
-    default:
-        return true;
+    case TT_TYPE_INT32:
+    case TT_TYPE_INT64:
+    case TT_TYPE_INT_OR_STRING:
+    case TT_TYPE_TIME:
+    case TT_TYPE_MICRO_TIME:
+    case TT_TYPE_ANY:
+        break; /* left to fit_scalar */
     }
+    return true;
 }
 
 /* Returns what `val` must be, or NULL if it can be stored. Does not examine its children. */
@@ -223,9 +229,9 @@ static int walk_value(struct walk *walk, const struct tt_type *type, yyjson_mut_
 
 static int walk_object(struct walk *walk)
 {
-    const struct tt_object *object = walk->object;
-    walk->is_kubernetes = tt_str_starts(object->kind->type->name, TT_STR("io.k8s."));
-    return walk_value(walk, object->kind->type, object->root, NULL);
+    const struct tt_type *type = walk->object->kind->type;
+    walk->is_kubernetes = type != NULL && tt_str_starts(type->name, TT_STR("io.k8s."));
+    return walk_value(walk, type, walk->object->root, NULL);
 }
 
 int tt_object_check_storable(const struct tt_object *object, struct tt_err *err)

@@ -161,9 +161,9 @@ static void large_placement_uses_the_fewest_transactions(void **state)
 
 static void increment(struct tt_object *map)
 {
-    int64_t count = tt_json_mut_get_i64(map->root, "data.count", 0);
-    assert_true(
-        tt_json_set(map->doc, map->root, "data.count", yyjson_mut_sint(map->doc, count + 1)));
+    const char *count = tt_arena_printf(map->arena, "%.*s+",
+                                        TT_STR_ARG(tt_json_mut_get_text(map->root, "data.count")));
+    assert_true(tt_json_set_str(map->doc, map->root, "data.count", tt_str_c(count)));
 }
 
 static void change_maps(struct world *world)
@@ -193,7 +193,7 @@ static void constant_changes_starve_no_delivery(void **state)
         (void)snprintf(name, sizeof name, "shop.configmaps.m%d", i);
         const struct tt_object_ref ref = delivery(name);
         assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
-        assert_true(tt_json_get_i64(view.root, "spec.object.data.count", 0) > 0);
+        assert_true(tt_json_get_str(view.root, "spec.object.data.count").len > 0);
     }
 }
 
