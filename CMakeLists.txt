@@ -32,14 +32,15 @@ tt_third_party(agent/network        PkgConfig::nftables PkgConfig::ldns)
 target_include_directories(tt_lib_curl SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
 
 tt_program(tuttid     server/main.c     DEPS server ALLOCATOR ${TT_MIMALLOC_LIBRARY})
-tt_program(tutti-node agent/main/main.c DEPS agent/site agent)
+tt_program(tutti-node agent/main/main.c DEPS agent/dev agent/site agent)
 tt_program(tuttictl   ctl/main.c        DEPS ctl)
 tt_program(tutti-cni  agent/cni/main.c  DEPS lib/json base)
 target_link_options(tutti-cni PRIVATE -Wl,--as-needed) # starts four times per pod
 # The agent copies the plugin to the runtime's plugin directory; its libraries stay where the package
 # installed them.
 set_property(TARGET tutti-cni APPEND PROPERTY BUILD_RPATH /usr/lib/tutti)
-add_dependencies(tuttid tutti-node tutti-cni) # tuttid executes tutti-node, which installs tutti-cni
+# tuttid executes tutti-node, which installs tutti-cni and, for `tuttid dev`, runs tuttictl.
+add_dependencies(tuttid tutti-node tutti-cni tuttictl)
 
 # The reference for kinds and commands. The schemas are part of tuttid.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -14,10 +14,15 @@ function(tt_embed target symbol pattern)
     message(FATAL_ERROR "cannot embed ${symbol}: no file matches ${pattern}")
   endif()
   list(SORT files COMPARE FILE_BASENAME)
+  tt_embed_files(${target} ${symbol} "${files}" ${P_COMPACT_JSON})
+endfunction()
+
+# Embeds a list of absolute paths, which may be outputs of the build, as tt_embed does.
+function(tt_embed_files target symbol files compact_json)
   set(generated ${CMAKE_BINARY_DIR}/embedded/${symbol}.c)
   set(script ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/embed_files.cmake)
   add_custom_command(OUTPUT ${generated}
-    COMMAND ${CMAKE_COMMAND} -DOUT=${generated} -DSYMBOL=${symbol} -DCOMPACT_JSON=${P_COMPACT_JSON}
+    COMMAND ${CMAKE_COMMAND} -DOUT=${generated} -DSYMBOL=${symbol} -DCOMPACT_JSON=${compact_json}
       "-DFILES=${files}" -P ${script}
     DEPENDS ${files} ${script} VERBATIM)
   target_sources(${target} PRIVATE ${generated})

@@ -1,5 +1,5 @@
-/* The tuttid entry point. `tuttid server` runs a server, `tuttid agent` a node agent, and `tuttid
- * site` a site agent. */
+/* The tuttid entry point. `tuttid server` runs a server, `tuttid agent` a node agent, `tuttid
+ * site` a site agent, and `tuttid dev` a development cluster. */
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -54,6 +54,7 @@ static int print(FILE *out, void (*write)(struct tt_buf *buf))
 static void usage(struct tt_buf *buf)
 {
     tt_buf_c(buf, "tuttid runs the components of a tutti cluster.\n\n"
+                  "  tuttid dev        Run a complete single-machine cluster for development.\n"
                   "  tuttid server …   Run a server: a Raft member, the API and the controllers.\n"
                   "  tuttid agent …    Run a node agent, which runs the pods bound to its node.\n"
                   "  tuttid site …     Run a site agent, which connects this cluster to a hub.\n"
@@ -139,7 +140,8 @@ int main(int argc, char **argv)
     if (tt_str_eq(command, TT_STR("server"))) {
         return run_server(argc - 2, argv + 2);
     }
-    if (tt_str_eq(command, TT_STR("agent")) || tt_str_eq(command, TT_STR("site"))) {
+    if (tt_str_eq(command, TT_STR("agent")) || tt_str_eq(command, TT_STR("site")) ||
+        tt_str_eq(command, TT_STR("dev"))) {
         return run_node(argv);
     }
     if (tt_str_eq(command, TT_STR("restore"))) {

@@ -218,23 +218,26 @@ static int open_replica(struct server *server, struct tt_err *err)
     return tt_replica_new(&config, &server->replica, err);
 }
 
-static int open_thread(struct server *server, struct api_thread *thread,
-                       const struct server_share *share, struct tt_err *err)
+/* Adds an API thread that listens on `ip`, or on the listen addresses if `ip` is NULL. */
+static int open_thread(struct server *server, const char *ip, const struct server_share *share,
+                       struct tt_err *err)
 {
+    struct api_thread *thread = &server->threads[server->thread_count++];
     char name[16];
     (void)snprintf(name, sizeof name, "api-%u", (unsigned)(server->thread_count % 100));
     const struct tt_loop_config loop = {.name = name, .mailbox_max = API_MAILBOX_MAX};
     const struct server_options *o = &server->options;
     bool has_signed = o->workflow_listen != NULL;
+    const char *signed_host = ip != NULL ? ip : o->workflow_host;
     thread->server = server;
     thread->loop = tt_loop_new(&loop, err);
     if (thread->loop == NULL) {
         return TT_EINTERNAL;
     }
     const struct tt_api_worker_config worker = {.loop = thread->loop,
-                                                .host = server->options.api_host,
+                                                .host = ip != NULL ? ip : o->api_host,
                                                 .port = server->options.api_port,
-                                                .signed_host = has_signed ? o->workflow_host : NULL,
+                                                .signed_host = has_signed ? signed_host : NULL,
                                                 .signed_port = o->workflow_port,
                                                 .limits = share->http,
                                                 .tunnels_max = share->tunnels_max};
@@ -276,6 +279,11 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# TYPE tutti_ca_expiration_timestamp_seconds gauge\n"
                   "tutti_ca_expiration_timestamp_seconds %" PRIu64 "\n",
                   end_s, ca_end_s);
+    tt_buf_printf(buf,
+                  "# HELP tutti_encryption_key_missing 1 if this server has no encryption key.\n"
+                  "# TYPE tutti_encryption_key_missing gauge\n"
+                  "tutti_encryption_key_missing %d\n",
+                  server_keys_sealer(server->keys) == NULL);
 }
 
 static int open_webhooks(struct server *server, struct tt_err *err)
@@ -283,6 +291,32 @@ static int open_webhooks(struct server *server, struct tt_err *err)
     const struct tt_webhooks_config config = {tt_replica_store(server->replica), server->agent_tls,
                                               server->cluster, server->options.egress};
     return tt_webhook_caller_new(&config, &server->webhooks, err);
+}
+
+static int check_ports(const struct server_options *o, struct tt_err *err)
+{
+    bool has_workflow = o->workflow_listen != NULL;
+    const struct {
+        const char *option;
+        const char *value; /* NULL: no such listener */
+        const char *host;
+        uint16_t port;
+    } listeners[] = {
+        {"api-listen", o->api_listen, o->api_host, o->api_port},
+        {"workflow-listen", o->workflow_listen, o->workflow_host, o->workflow_port},
+        {"extra-listen-ip", o->extra_listen_ip, o->extra_listen_ip, o->api_port},
+        {"extra-listen-ip", has_workflow ? o->extra_listen_ip : NULL, o->extra_listen_ip,
+         o->workflow_port},
+    };
+    for (size_t i = 0; i < sizeof listeners / sizeof listeners[0]; i++) {
+        int r = listeners[i].value != NULL
+                    ? tt_tls_port_check(listeners[i].host, listeners[i].port, err)
+                    : TT_OK;
+        if (r != TT_OK) {
+            return TT_WRAP(err, r, "--%s %s", listeners[i].option, listeners[i].value);
+        }
+    }
+    return TT_OK;
 }
 
 static int open_api(struct server *server, struct tt_err *err)
@@ -310,27 +344,24 @@ static int open_api(struct server *server, struct tt_err *err)
         .dialect = &tt_states_dialect,
         .write_metrics = write_metrics,
         .metrics_ctx = server};
-    int r = tt_tls_port_check(server->options.api_host, server->options.api_port, err);
+    int r = check_ports(&server->options, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "--api-listen %s", server->options.api_listen);
-    }
-    if (server->options.workflow_listen != NULL) {
-        r = tt_tls_port_check(server->options.workflow_host, server->options.workflow_port, err);
-    }
-    if (r != TT_OK) {
-        return TT_WRAP(err, r, "--workflow-listen %s", server->options.workflow_listen);
+        return r;
     }
     server->api = tt_api_new(&config);
+    const char *extra_ip = server->options.extra_listen_ip;
+    uint64_t extra = extra_ip != NULL ? 1 : 0; /* that address has one thread of its own */
     uint64_t count = server->options.api_threads;
     if (count == 0) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
         count = cores > 0 ? (uint64_t)cores : 1;
     }
-    count = tt_u64_min(count, TT_API_WORKERS_MAX);
+    count = tt_u64_min(count, TT_API_WORKERS_MAX - extra) + extra;
     uint64_t listeners = count * (server->options.workflow_listen != NULL ? 2 : 1);
     const struct server_share share = server_share(server_descriptors(), listeners);
     while (r == TT_OK && server->thread_count < count) {
-        r = open_thread(server, &server->threads[server->thread_count++], &share, err);
+        r = open_thread(server, server->thread_count < count - extra ? NULL : extra_ip, &share,
+                        err);
     }
     return r;
 }

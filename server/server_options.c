@@ -5,7 +5,7 @@
 
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 26, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 27, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -19,6 +19,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"workflow-listen", 0, TT_OPTION_STRING, &o->workflow_listen, "HOST:PORT",
          "Listen address of the Step Functions API; see docs/guides/workflows/workflows.md "
          "(default: disabled)"},
+        {"extra-listen-ip", 0, TT_OPTION_STRING, &o->extra_listen_ip, "IP",
+         "Second IP address on which the API and the Step Functions API listen, with the same "
+         "ports (default: none)"},
         {"peer-listen", 0, TT_OPTION_STRING, &o->peer_listen, "HOST:PORT",
          "Listen address for traffic from other servers (default: 127.0.0.1:7443)"},
         {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE", "Certificate of this server (required)"},

@@ -17,6 +17,7 @@ struct server_options {
     const char *api_listen;            /* host:port */
     const char *api_advertise;         /* host:port for clients and members; NULL: api_listen */
     const char *workflow_listen;       /* host:port of the Step Functions API, or NULL */
+    const char *extra_listen_ip;       /* also serves both APIs, or NULL */
     const char *peer_listen;           /* host:port */
     const char *cert, *key, *ca;       /* required PEM files: certificate, key, trusted CAs */
     const char *ca_key;                /* NULL: cannot sign joins or renewals */

@@ -1,9 +1,10 @@
-/* Entry point of tutti-node, the executable that `tuttid agent` and `tuttid site` exec. */
+/* Entry point of tutti-node, the executable that `tuttid agent`, `site` and `dev` exec. */
 #include <malloc.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "agent/dev/dev.h"
 #include "agent/site/site_agent.h"
 #include "base/log.h"
 #include "lib/tls/seal.h"
@@ -80,6 +81,13 @@ static int run_site(int argc, char **argv)
     return r != TT_OK ? report("site", &err) : 0;
 }
 
+static int run_dev(int argc, char **argv)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    return dev_run(argc, argv, &err) != TT_OK ? report("dev", &err) : 0;
+}
+
 /* Tunes malloc for a mostly idle process: one arena, and large buffers are unmapped when freed. */
 static void tune_malloc(void)
 {
@@ -96,6 +104,9 @@ int main(int argc, char **argv)
     }
     if (tt_str_eq_c(command, "site")) {
         return run_site(argc - 2, argv + 2);
+    }
+    if (tt_str_eq_c(command, "dev")) {
+        return run_dev(argc - 2, argv + 2);
     }
     (void)fprintf(stderr, "tutti-node: run `tuttid agent` or `tuttid site` instead\n");
     return EXIT_USAGE;

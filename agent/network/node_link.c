@@ -26,29 +26,41 @@ static int set_forwarding(struct tt_err *err)
     return r;
 }
 
-static int add_address(struct netlink *netlink, uint32_t address, struct tt_err *err)
+static int change_address(uint32_t address, bool is_new, struct tt_err *err)
 {
+    struct netlink netlink;
     const struct ifaddrmsg message = {.ifa_family = AF_INET,
                                       .ifa_prefixlen = HOST_PREFIX_LEN,
                                       .ifa_scope = RT_SCOPE_UNIVERSE,
                                       .ifa_index = LOOPBACK_INDEX};
-    netlink_begin(netlink, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, &message, sizeof message);
-    netlink_u32(netlink, IFA_LOCAL, htonl(address));
-    netlink_u32(netlink, IFA_ADDRESS, htonl(address));
-    return netlink_send(netlink, "add an address to the loopback interface", err);
+    int r = netlink_open(&netlink, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    netlink_begin(&netlink, is_new ? RTM_NEWADDR : RTM_DELADDR,
+                  is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &message, sizeof message);
+    netlink_u32(&netlink, IFA_LOCAL, htonl(address));
+    netlink_u32(&netlink, IFA_ADDRESS, htonl(address));
+    r = netlink_send(&netlink, "change the addresses of the loopback interface", err);
+    netlink_close(&netlink);
+    return r;
+}
+
+int node_link_add_address(uint32_t address, struct tt_err *err)
+{
+    return change_address(address, true, err);
+}
+
+void node_link_remove_address(uint32_t address)
+{
+    TT_IGNORE(change_address(address, false, NULL));
 }
 
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
 {
-    struct netlink netlink;
     int r = set_forwarding(err);
-    r = r != TT_OK ? r : netlink_open(&netlink, err);
-    if (r == TT_OK) {
-        r = add_address(&netlink, gateway, err);
-        r = r != TT_OK ? r : add_address(&netlink, dns_address, err);
-        netlink_close(&netlink);
-    }
-    return r;
+    r = r != TT_OK ? r : node_link_add_address(gateway, err);
+    return r != TT_OK ? r : node_link_add_address(dns_address, err);
 }
 
 static uint32_t mtu_of(const char *name)

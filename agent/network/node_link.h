@@ -13,6 +13,10 @@ enum { NODE_LINK_MTU_MIN = 1280 };
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. Both are IPv4 addresses in host byte order. */
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
+/* Adds an IPv4 address, in host byte order, to the loopback interface. */
+int node_link_add_address(uint32_t address, struct tt_err *err) TT_MUST_USE;
+/* Removes an address that node_link_add_address added, if it exists. */
+void node_link_remove_address(uint32_t address);
 /* Returns the MTU for pod interfaces: the node's MTU minus 50 bytes of VXLAN overhead, but at least
  * NODE_LINK_MTU_MIN. The node's MTU is that of the non-loopback interface with the IPv4 address
  * `node_address`, in host byte order, or 1500 if there is none. */

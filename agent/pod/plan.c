@@ -141,7 +141,9 @@ uint64_t plan_restart_delay_ms(const struct rt_container *ended)
 {
     bool ran_long =
         ended->started_ms > 0 && ended->finished_ms - ended->started_ms >= PLAN_BACKOFF_RESET_MS;
-    return ran_long ? 0 : ended->backoff_ms;
+    /* containerd reports this reason for a container that vanished while it was not running. */
+    bool was_lost = strcmp(ended->reason, "Unknown") == 0;
+    return ran_long || was_lost ? 0 : ended->backoff_ms;
 }
 
 static uint64_t next_backoff_ms(uint64_t delay_ms)

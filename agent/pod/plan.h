@@ -73,7 +73,7 @@ void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 bool plan_restarts(const struct pod *pod, const struct pod_container *container,
                    const struct rt_container *ended);
 /* Returns the backoff between the exit of the instance `ended` and its restart: its backoff_ms, or
- * 0 if it ran for at least PLAN_BACKOFF_RESET_MS. */
+ * 0 if it ran for at least PLAN_BACKOFF_RESET_MS or was lost in a restart of the node. */
 uint64_t plan_restart_delay_ms(const struct rt_container *ended);
 /* The outcome of a pod, which determines its phase: active until all regular containers have exited
  * with no restart pending, or an init container has failed with none pending. */

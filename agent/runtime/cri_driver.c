@@ -129,7 +129,7 @@ static void status_done(struct cri_op *op, const struct tt_err *err)
     }
     const Tutti__Cri__RuntimeCondition *not_ready = network_not_ready((const void *)op->cri.reply);
     if (not_ready != NULL) {
-        (void)TT_FAIL(&local_err, TT_EUNAVAILABLE,
+        (void)TT_FAIL(&local_err, TT_EBUSY, /* brief at every start, so it causes no backoff */
                       "network is not ready: %s: %s (only hostNetwork pods can start)",
                       not_ready->reason, not_ready->message);
         cri_op_end(op, &local_err);

@@ -125,6 +125,17 @@ static void check_certificate(struct findings *findings, struct tt_str name, str
     add_hint(findings, "docs/ops/joining.md, \"Replacing an expired certificate\"");
 }
 
+static void check_encryption_key(struct findings *findings, struct tt_str name,
+                                 struct tt_str metrics)
+{
+    if (sample(metrics, "tutti_encryption_key_missing") == 1) {
+        add_finding(findings, "%.*s has no encryption key, so it rejects Secrets and Stacks",
+                    TT_STR_ARG(name));
+        add_hint(findings, "restart it with --encryption-key and the cluster's seal.key from "
+                           "\"tuttictl pki init\": docs/ops/joining.md, \"The encryption key\"");
+    }
+}
+
 static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
 {
     struct tt_str name = tt_json_get_str(member, "name");
@@ -157,6 +168,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     check_disk(findings, name, metrics);
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);
+    check_encryption_key(findings, name, metrics);
 }
 
 /* ---- the cluster ---- */

@@ -1,0 +1,18 @@
+/* The keys, certificates and client configuration of a development cluster.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the only thread; calls block.
+ * Errors: name the file; those of process.h. */
+#ifndef AGENT_DEV_CREDENTIALS_H
+#define AGENT_DEV_CREDENTIALS_H
+
+#include "agent/dev/state.h"
+
+/* Creates the CA and the encryption key if necessary, issues new certificates to the server, the
+ * agent and the administrator, and writes admin.kubeconfig. */
+int dev_credentials_issue(const struct dev_state *state, struct tt_err *err) TT_MUST_USE;
+/* Creates the ServiceAccount "aws" and its access key if necessary, and writes aws.env. Fails until
+ * the server accepts writes. */
+int dev_credentials_write_aws(const struct dev_state *state, struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,28 @@
+/* The changes that a development node makes to the host's network, and their removal.
+ *
+ * Ownership: dev_network_release undoes a successful dev_network_claim.
+ * Thread: the only thread; calls block.
+ * Errors: the reason why this machine cannot have a development node. */
+#ifndef AGENT_DEV_HOST_NETWORK_H
+#define AGENT_DEV_HOST_NETWORK_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+struct dev_network {
+    int lock_fd;         /* an abstract socket, which is unique in the network namespace */
+    bool was_forwarding; /* net.ipv4.ip_forward before the claim */
+};
+
+/* Reserves the host's network for this node, removes what a killed node left behind, and adds the
+ * node's address. Fails if another node uses the network. */
+int dev_network_claim(struct dev_network *network, struct tt_err *err) TT_MUST_USE;
+/* Removes the node's interfaces, addresses, routes and nftables table, restores IP forwarding, and
+ * ends this process's share of the reservation. */
+void dev_network_release(struct dev_network *network);
+/* Reports whether iptables drops forwarded packets, including those of pods, as Docker and ufw
+ * configure it to do. */
+bool dev_network_is_firewalled(void);
+
+#endif
