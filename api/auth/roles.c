@@ -1,7 +1,8 @@
 /* admin, edit and view are aggregated as in Kubernetes: a ClusterRole with the label
  * rbac.authorization.k8s.io/aggregate-to-view: "true" becomes part of view, and therefore of edit
  * and admin. Secrets are in edit but not in view, because reading them allows acting as other
- * users. Stacks can contain Secrets, so neither view nor tutti:readers includes them. Only admin
+ * users. Stacks can contain Secrets, so neither view nor tutti:readers includes them. Rules
+ * that grant writes name their resources, because a wildcard also matches status. Only admin
  * includes impersonation. The group tutti:admins always has every permission, so it cannot be
  * locked out; its binding only documents that.
  *
@@ -18,6 +19,14 @@
 /* Generated from api/auth/roles/ (module.cmake). */
 extern const struct tt_embedded_file auth_role_files[];
 extern const size_t auth_role_files_count;
+
+/* Their wildcard allowed status writes, including the decision of an Approval. */
+#define RETIRED_EDIT_RULE(more_groups)                                                             \
+    "{\"verbs\":[\"create\",\"delete\",\"deletecollection\",\"patch\",\"update\"],"                \
+    "\"apiGroups\":[\"apps\",\"autoscaling\",\"batch\",\"networking.k8s.io\",\"policy\","          \
+    "\"workflow.tutti.dev\"" more_groups "],\"resources\":[\"*\"]}"
+static const char retired_edit_rules[] =
+    "[" RETIRED_EDIT_RULE("") "," RETIRED_EDIT_RULE(",\"events.k8s.io\"") "]";
 
 size_t tt_default_role_count(void)
 {
@@ -40,5 +49,8 @@ struct tt_default_role tt_default_role_get(size_t index)
     size_t name_size = strcspn(name, "\"");
     TT_ASSERT(name_size < sizeof role.name);
     memcpy(role.name, name, name_size);
+    if (strcmp(role.name, "system:aggregate-to-edit") == 0) {
+        role.retired_rules = retired_edit_rules;
+    }
     return role;
 }

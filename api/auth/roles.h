@@ -16,6 +16,8 @@ struct tt_default_role {
     const char *resource; /* "clusterroles" or "clusterrolebindings" */
     char name[TT_DEFAULT_ROLE_NAME_SIZE];
     const char *json; /* the compact manifest, without the fields that the server sets */
+    /* Rules of earlier releases that an upgrade removes, as a JSON array; NULL if none. */
+    const char *retired_rules;
 };
 
 size_t tt_default_role_count(void);

@@ -212,7 +212,26 @@ static bool has_default_rules(struct tt_str stored, const char *json)
     return tt_str_find_str(stored, tt_str(rules, (size_t)(end - rules))) >= 0;
 }
 
-/* Adds the missing default rules to an existing role. */
+/* Removes the role's retired rules from `rules`. Returns whether any was present. */
+static bool remove_retired(struct bootstrap *b, const struct tt_default_role *role,
+                           const struct tt_object *stored, yyjson_mut_val *rules)
+{
+    yyjson_doc *doc = NULL;
+    if (role->retired_rules == NULL ||
+        tt_json_read(b->arena, tt_str_c(role->retired_rules), &doc, NULL) != TT_OK) {
+        return false;
+    }
+    yyjson_mut_val *retired = yyjson_val_mut_copy(stored->doc, yyjson_doc_get_root(doc));
+    size_t count = yyjson_mut_arr_size(rules);
+    for (size_t i = count; i > 0; i--) {
+        if (has_equal(retired, yyjson_mut_arr_get(rules, i - 1))) {
+            (void)yyjson_mut_arr_remove(rules, i - 1); /* the index is valid */
+        }
+    }
+    return yyjson_mut_arr_size(rules) < count;
+}
+
+/* Adds the missing default rules to an existing role and removes its retired rules. */
 static int reconcile_role(struct bootstrap *b, const struct tt_kind *kind,
                           const struct tt_default_role *role, struct tt_err *err)
 {
@@ -230,7 +249,7 @@ static int reconcile_role(struct bootstrap *b, const struct tt_kind *kind,
     if (r == TT_OK) {
         yyjson_mut_val *old = yyjson_mut_obj_get(stored.root, "rules");
         yyjson_mut_val *rules = yyjson_mut_obj_get(shipped.root, "rules");
-        if (has_all(old, rules)) {
+        if (!remove_retired(b, role, &stored, old) && has_all(old, rules)) {
             return TT_OK;
         }
         r = join_rules(&stored, old, rules, err);

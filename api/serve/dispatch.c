@@ -108,6 +108,18 @@ static int authorize_initial(struct api_request *rq, struct tt_err *err)
     return r;
 }
 
+/* Reports whether the resource accepts the request's verb. The routes of a writable subresource
+ * check their own verbs. */
+static bool is_supported(const struct api_request *rq)
+{
+    if (rq->path.subresource.len == 0) {
+        return tt_kind_has_verb(rq->kind, tt_str_c(tt_verb_name(rq->verb)));
+    }
+    bool is_update = rq->verb == TT_VERB_UPDATE || rq->verb == TT_VERB_PATCH;
+    return !is_update ||
+           !tt_str_eq_c(tt_kind_subresource(rq->kind, rq->path.subresource)->verbs, "get");
+}
+
 static int resource_verb(struct api_request *rq, struct tt_err *err)
 {
     int r = find_kind(rq, err);
@@ -124,9 +136,7 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    bool supported = rq->path.subresource.len > 0 ||
-                     tt_kind_has_verb(rq->kind, tt_str_c(tt_verb_name(rq->verb)));
-    if (!supported) {
+    if (!is_supported(rq)) {
         return TT_FAIL(err, TT_EMETHOD,
                        "the server does not allow this method on the requested resource");
     }

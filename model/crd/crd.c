@@ -291,8 +291,11 @@ static int define_subresources(struct definer *d, struct tt_kind *kind, yyjson_m
     kind->subresources = list;
     kind->has_status = keyword(sub, "status") != NULL;
     if (kind->has_status) {
-        list[kind->subresource_count++] =
-            (struct tt_subresource){.name = TT_STR("status"), .verbs = TT_STR("get,patch,update")};
+        /* Roles can grant the kinds of Terraform providers only by a wildcard, which also matches
+         * status. Only the built-in controller writes their status. */
+        bool is_generated = tt_str_eq_c(kind->group, "terraform.tutti.dev");
+        list[kind->subresource_count++] = (struct tt_subresource){
+            .name = TT_STR("status"), .verbs = tt_str_c(is_generated ? "get" : "get,patch,update")};
     }
     if (scale != NULL) {
         list[kind->subresource_count++] =

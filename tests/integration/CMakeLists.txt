@@ -33,6 +33,7 @@ tt_integration_test(ctl 20)
 tt_integration_test(ctl_api 30 API_SERVER)
 tt_integration_test(custom_kinds 10 ISOLATED)
 tt_integration_test(kubectl 30 API_SERVER)
+tt_integration_test(roles 5)
 tt_integration_test(token 10 API_SERVER)
 tt_integration_test(webhooks 30)
 

@@ -101,6 +101,13 @@ def check_new_rules(client):
     wait_for("rules that are new", lambda: any(
         "events.k8s.io" in rule["apiGroups"] for rule in client.call("GET", role).json["rules"]))
 
+    def has_current_edit_rules():
+        rules = client.call("GET", role.replace("view", "edit")).json["rules"]
+        return any("servers" in rule["resources"] for rule in rules) and not any(
+            "apps" in rule["apiGroups"] and "*" in rule["resources"] for rule in rules)
+
+    wait_for("edit covers Servers and no longer allows status writes", has_current_edit_rules)
+
 
 def read(archive_path):
     cluster = Cluster(1)

@@ -8,6 +8,7 @@
  *   contain secrets.
  */
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/owners.h"
 #include "model/kinds/site/placed.h"
 
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
@@ -90,15 +91,6 @@ static int authorize_old_sites(struct tt_admission *admission, const struct tt_o
                          admission_title(old, admission->arena));
 }
 
-/* Adding an owner is a way to delete the Placement, through garbage collection. */
-static bool has_new_owners(const struct tt_object *placement, const struct tt_object *old)
-{
-    static const char field[] = "metadata.ownerReferences";
-    yyjson_mut_val *owners = tt_json_mut_get(placement->root, field);
-    return yyjson_mut_arr_size(owners) > 0 &&
-           !tt_json_equal(owners, tt_json_mut_get(old->root, field));
-}
-
 static int placement_delete(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_delete_options *options, struct tt_err *err)
 {
@@ -121,7 +113,7 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
     struct tt_rbac_request stacks = read;
     stacks.group = TT_STR("infra.tutti.dev");
     stacks.resource = TT_STR("stacks");
-    bool is_same = old != NULL && !has_new_owners(placement, old) &&
+    bool is_same = old != NULL && !admission_has_new_owners(placement, old) &&
                    tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
                                  yyjson_mut_obj_get(old->root, "spec"));
     if (is_same || admission->subject == NULL) {

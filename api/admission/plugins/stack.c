@@ -5,12 +5,13 @@
  *
  * Happy path: the graph is read and validated, then each resource is authorized, including those of
  * nested stacks. An update that leaves the spec unchanged needs no authorization, unless it changes
- * the owning stack. A resource removed from the stack or a nested one will be deleted, which also
- * requires permission; a protected resource cannot be removed. Failure: 422 with the field, or 403
- * with the resource and the missing permission. */
+ * the owning stack or adds an owner reference. A resource removed from the stack or a nested one
+ * will be deleted, which also requires permission; a protected resource cannot be removed. Failure:
+ * 422 with the field, or 403 with the resource and the missing permission. */
 #include "api/admission/plugins/stack.h"
 
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/owners.h"
 #include "api/admission/policies.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
@@ -446,7 +447,8 @@ static bool is_unchanged(const struct tt_admission *admission, const struct tt_o
 {
     return tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
                          yyjson_mut_obj_get(old->root, "spec")) &&
-           (!admission->subject || tt_str_eq(owner_of(object), owner_of(old)));
+           (!admission->subject ||
+            (tt_str_eq(owner_of(object), owner_of(old)) && !admission_has_new_owners(object, old)));
 }
 
 static int stack_update(struct tt_admission *admission, struct tt_object *object,

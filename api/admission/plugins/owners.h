@@ -1,0 +1,22 @@
+/* Detects new owner references. Adding an owner is a way to delete an object through garbage
+ * collection, so plugins that restrict deletion must restrict it too.
+ *
+ * Ownership: the objects are borrowed.
+ * Thread: any.
+ * Errors: none. */
+#ifndef API_ADMISSION_PLUGINS_OWNERS_H
+#define API_ADMISSION_PLUGINS_OWNERS_H
+
+#include "api/admission/plugin.h"
+
+/* Reports whether `object` has owners and they differ from those of `old`. */
+static inline bool admission_has_new_owners(const struct tt_object *object,
+                                            const struct tt_object *old)
+{
+    static const char field[] = "metadata.ownerReferences";
+    yyjson_mut_val *owners = tt_json_mut_get(object->root, field);
+    return yyjson_mut_arr_size(owners) > 0 &&
+           !tt_json_equal(owners, tt_json_mut_get(old->root, field));
+}
+
+#endif
