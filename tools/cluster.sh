@@ -3,12 +3,19 @@
 #   DIR/cluster.json       names, ids, pids, addresses, logs
 #   DIR/admin.kubeconfig   for kubectl and tuttictl; also ca.crt, admin.crt, admin.key
 #   DIR/aws.env            for `aws stepfunctions`, after sourcing it
+#   DIR/env                sets KUBECONFIG, PATH, CLUSTER_DIR and NODE_IP (of n1), after sourcing it
 #   DIR/<name>/run         starts that process again in the foreground, with its data
 #   DIR/<name>/pid, log    written by run
+#   DIR/<node>/enter       runs a command in that node's network namespace, as root
+# Servers listen on the host's 127.0.0.1; tools/network.sh connects the nodes.
 # Uses the executables in $TUTTI_BUILD, or builds them first if it is unset.
 # Ports: API base+1…, peers base+101…, agents base+201…, Step Functions API base+51….
 
-CLUSTER_READY_S=30
+source tools/containerd.sh
+source tools/image.sh
+source tools/network.sh
+
+CLUSTER_READY_S=60
 PROGRAMS=$(realpath -m "${TUTTI_BUILD:-build}")
 
 cluster_usage() {
@@ -51,7 +58,8 @@ cluster_pki() {
     local pki=$DIR/pki i
     "$PROGRAMS/tuttictl" pki init --dir "$pki" --cluster tutti-local >/dev/null
     for ((i = 1; i <= SERVERS; i++)); do
-        "$PROGRAMS/tuttictl" pki issue --dir "$pki" server "s$i" --hours 8760 >/dev/null
+        "$PROGRAMS/tuttictl" pki issue --dir "$pki" server "s$i" --hours 8760 \
+            ${NETWORK:+--hosts "localhost,127.0.0.1,$NETWORK.254"} >/dev/null
     done
     for ((i = 1; i <= AGENTS; i++)); do
         "$PROGRAMS/tuttictl" pki issue --dir "$pki" agent "n$i" --hours 8760 >/dev/null
@@ -127,29 +135,30 @@ cluster_write_servers() {
     done
 }
 
+# Prints the URLs at which the nodes reach the servers.
 cluster_server_urls() {
     local i urls=''
     for ((i = 1; i <= SERVERS; i++)); do
-        urls+="${urls:+,}https://127.0.0.1:$((BASE_PORT + i))"
+        urls+="${urls:+,}https://$NETWORK.254:$((BASE_PORT + i))"
     done
     echo "$urls"
 }
 
-# One containerd per node; the agents themselves use the host's network.
+# cluster_start_runtime NAME: starts the node's containerd and imports the images.
+cluster_start_runtime() {
+    local socket
+    socket=$(containerd_start "$DIR/$1/containerd" "$1" "$DIR/$1/enter")
+    image_import "$socket"
+}
+
 cluster_write_agents() {
-    local i socket
-    [ "$AGENTS" -gt 0 ] || return 0
-    source tools/containerd.sh
-    source tools/image.sh
+    local i
     for ((i = 1; i <= AGENTS; i++)); do
-        mkdir -p "$DIR/n$i"
-        socket=$(containerd_start "$DIR/n$i/containerd" "n$i")
-        image_import "$socket"
-        cluster_program "n$i" "$PROGRAMS/tuttid" agent --name "n$i" \
+        cluster_program "n$i" "$DIR/n$i/enter" "$PROGRAMS/tuttid" agent --name "n$i" \
             --server "$(cluster_server_urls)" --cert "$DIR/pki/n$i.crt" \
             --key "$DIR/pki/n$i.key" --ca "$DIR/pki/ca.crt" --data-dir "$DIR/n$i/data" \
-            --runtime-endpoint "$socket" --listen "127.0.0.1:$((BASE_PORT + 200 + i))" \
-            --pod-network runtime # this machine's own network stays as it is
+            --runtime-endpoint "$DIR/n$i/containerd/n$i/c.sock" \
+            --listen "$(network_node_address "$i"):$((BASE_PORT + 200 + i))"
     done
 }
 
@@ -213,12 +222,23 @@ TEXT
         umask 077
         {
             "$PROGRAMS/tuttictl" access-key create aws "${as_admin[@]}" --namespace default
+            echo "export AWS_REGION=us-east-1"
             echo "export AWS_DEFAULT_REGION=us-east-1"
             printf 'export AWS_CA_BUNDLE=%q\n' "$DIR/ca.crt"
             echo "export AWS_ENDPOINT_URL_SFN=https://127.0.0.1:$((BASE_PORT + 51))"
             echo "export AWS_DISABLE_HOST_PREFIX_INJECTION=true" # no sync-127.0.0.1
         } >"$DIR/aws.env"
     )
+}
+
+cluster_env() {
+    {
+        printf 'export CLUSTER_DIR=%q\n' "$DIR"
+        printf 'export KUBECONFIG=%q\n' "$DIR/admin.kubeconfig"
+        # shellcheck disable=SC2016 # expanded by the user's shell
+        printf 'export PATH=%q:"$PATH"\n' "$PROGRAMS"
+        [ "$AGENTS" -eq 0 ] || echo "export NODE_IP=$(network_node_address 1)"
+    } >"$DIR/env"
 }
 
 cluster_json() {
@@ -235,8 +255,8 @@ cluster_json() {
         printf '], "agents": ['
         for ((i = 1; i <= AGENTS; i++)); do
             [ "$i" -eq 1 ] || printf ', '
-            printf '{"name": "n%d", "pid": %d, "log": "%s"}' "$i" "$(cat "$DIR/n$i/pid")" \
-                "$DIR/n$i/log"
+            printf '{"name": "n%d", "pid": %d, "address": "%s", "log": "%s"}' "$i" \
+                "$(cat "$DIR/n$i/pid")" "$(network_node_address "$i")" "$DIR/n$i/log"
         done
         printf ']}\n'
     } >"$DIR/cluster.json.tmp"
@@ -246,28 +266,51 @@ cluster_json() {
 cluster_start() {
     cluster_options "$@"
     mkdir -p "$DIR"
-    DIR=$(cd "$DIR" && pwd)
+    DIR=$(cd "$DIR" && pwd -P)
     [ ! -e "$DIR/cluster.json" ] ||
         die "$DIR already contains a cluster; stop it with ./dev cluster stop --dir $DIR"
     [ ! -e "$DIR/pki" ] ||
-        die "$DIR contains a stopped cluster: restart it with $DIR/*/run, or remove it"
+        die "$DIR contains a stopped cluster: remove it, or restart its servers with $DIR/s*/run"
     need build run
     if [ -z "${TUTTI_BUILD:-}" ]; then
         source tools/build.sh
         dev_build
     fi
+    trap cluster_abort EXIT
+    cluster_launch
+    trap - EXIT
+    log "started $SERVERS servers and $AGENTS agents; KUBECONFIG=$DIR/admin.kubeconfig"
+}
+
+cluster_launch() {
+    local i job runtimes=()
+    NETWORK=''
+    [ "$AGENTS" -eq 0 ] ||
+        network_start "$DIR" "$AGENTS" "$((BASE_PORT + 1))-$((BASE_PORT + SERVERS))"
+    for ((i = 1; i <= AGENTS; i++)); do
+        cluster_start_runtime "n$i" &
+        runtimes+=($!)
+    done
     cluster_pki
     cluster_kubeconfig
     cluster_write_servers
     cluster_write_agents
-    local i
     for ((i = 1; i <= SERVERS; i++)); do cluster_spawn "s$i"; done
     cluster_wait_ready
     cluster_aws
+    for job in "${runtimes[@]}"; do wait "$job" || die "a container runtime did not start"; done
     for ((i = 1; i <= AGENTS; i++)); do cluster_spawn "n$i"; done
     cluster_wait_nodes
+    cluster_env
     cluster_json
-    log "started $SERVERS servers and $AGENTS agents; KUBECONFIG=$DIR/admin.kubeconfig"
+}
+
+# Stops what a failed or interrupted start has created. Keeps the logs.
+cluster_abort() {
+    trap '' INT TERM HUP
+    wait # for runtimes that are still starting
+    cluster_stop --dir "$DIR"
+    exit 1
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.
@@ -294,9 +337,8 @@ cluster_end() {
 cluster_stop() {
     cluster_options "$@"
     [ -d "$DIR" ] || die "$DIR does not exist"
-    DIR=$(cd "$DIR" && pwd)
-    local path name
-    source tools/containerd.sh
+    DIR=$(cd "$DIR" && pwd -P)
+    local path name stopping=()
     # Agents first: what they run is stopped with their containerd.
     for path in "$DIR"/n[0-9]/pid; do
         [ -e "$path" ] || continue
@@ -305,8 +347,11 @@ cluster_stop() {
     done
     for path in "$DIR"/n[0-9]/containerd; do
         [ -e "$path" ] || continue
-        containerd_stop "$path" "$(basename "$(dirname "$path")")"
+        containerd_stop "$path" "$(basename "$(dirname "$path")")" &
+        stopping+=($!)
     done
+    [ ${#stopping[@]} -eq 0 ] || { wait "${stopping[@]}" && containerd_clear_host; } || true
+    network_stop "$DIR"
     # Pod Secrets are separate mounts, which outlive the agent.
     containerd_unmount "$DIR"
     for path in "$DIR"/s[0-9]/pid; do

@@ -1,7 +1,8 @@
 # One containerd per agent, with all its state below one directory. Sourced, never run.
 #
-#   containerd_start DIR NAME   starts it (or finds it running) and prints the path of its socket
-#   containerd_stop DIR NAME    stops it with everything it runs; leaves no shim and no mount
+#   containerd_start DIR NAME [WRAPPER]   starts it (or finds it running) and prints the path of its
+#                                         socket; WRAPPER is a program that executes its arguments
+#   containerd_stop DIR NAME              stops it with everything it runs; leaves no shim or mount
 #
 # Files: DIR/NAME/{config.toml,root,state,c.sock,containerd.log,containerd.pid}. DIR must be short:
 # it contains the shim sockets, and a socket path is limited to 107 bytes. containerd runs as root,
@@ -90,7 +91,7 @@ containerd_start() {
         rm -f "$dir/c.sock" "$dir/t.sock"
         containerd_config "$dir" >"$dir/config.toml"
         root_spawn "$dir/containerd.pid" "$dir/containerd.log" \
-            containerd --config "$dir/config.toml" --log-level warn
+            "${@:3}" containerd --config "$dir/config.toml" --log-level warn
     fi
     for ((i = 0; i < 150; i++)); do
         if containerd_answers "$dir"; then
@@ -114,17 +115,22 @@ containerd_clear() {
     ids=$(containerd_ctr "$dir" 10 -n k8s.io containers ls -q 2>/dev/null) || ids=
     # shellcheck disable=SC2086 # one word per id
     [ -z "$ids" ] || containerd_ctr "$dir" 60 -n k8s.io containers rm $ids >/dev/null 2>&1 || true
+    # The CNI library caches the result of each sandbox in a fixed directory.
+    # shellcheck disable=SC2016,SC2086 # expanded by the inner shell; one word per id
+    as_root sh -c 'for id; do rm -f /var/lib/cni/results/*-"$id"-*; done' sh $ids
+}
+
+# Removes the empty directories and control groups that all containerd instances share, unless
+# another instance is running.
+containerd_clear_host() {
+    ! pgrep -x containerd >/dev/null || return 0
+    as_root rmdir /sys/fs/cgroup/{,*/}k8s.io /var/lib/cni{/results,} \
+        /run/containerd{/runc/k8s.io,/runc,/s,/fifo,} 2>/dev/null || true
 }
 
 # Prints the PIDs of the shims whose command line contains this containerd's socket.
 containerd_shims() {
-    local proc
-    for proc in /proc/[0-9]*; do
-        if { tr '\0' ' ' <"$proc/cmdline"; } 2>/dev/null |
-            grep -q "containerd-shim.* $1/c.sock "; then
-            printf '%s\n' "${proc#/proc/}"
-        fi
-    done
+    pgrep -a containerd-shim | awk -v socket=" $1/c.sock " 'index($0 " ", socket) {print $1}' || true
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.

@@ -23,7 +23,8 @@ packages_of() {
         echo "clang-$(clang_version) libclang-rt-$(clang_version)-dev"
         ;;
     run)
-        echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables
+        echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables \
+            slirp4netns
         ;;
     test)
         echo python3 mold procps openssl strace zsh fish man-db
