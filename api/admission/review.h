@@ -32,6 +32,8 @@ struct tt_reviews {
     struct tt_str rejection;            /* untruncated message in the admission's arena, or "" */
     bool is_dry_run;                    /* nothing will be written */
     uint64_t budget;                    /* CEL steps remaining in this attempt */
+    uint8_t seed[32];                   /* for random values that must not vary between attempts */
+    bool has_seed;                      /* `seed` is drawn on first use */
 };
 /* Starts an admission attempt that consults `webhooks`. Discards pending webhook calls that were
  * never sent, and resets the expression budget and the rejection message. Keeps completed calls. */

@@ -6,6 +6,7 @@ Stack does only what its author is permitted to do.
 
 Usage: stack_test.py [--seed N] [--long N] [unittest arguments]
 """
+import base64
 import http.client
 import json
 import os
@@ -127,6 +128,44 @@ class Stacks(unittest.TestCase):
         wait_for("all is gone", lambda: self.check_order() == 0, 60)
         wait_for("the stacks, too", lambda: not self.call("GET", STACKS)["items"])
         killed.start(wait=True)
+
+    def test_generated_secret_is_usable_and_stable(self):
+        secrets = "/api/v1/namespaces/default/secrets"
+
+        def secret(keys, **more):
+            metadata = {"name": "login", "annotations": {"tutti.dev/generate": keys}}
+            return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, **more}
+
+        def data(name):
+            stored = self.call("GET", f"{secrets}/{name}")["data"]
+            return {key: base64.b64decode(value).decode() for key, value in stored.items()}
+
+        def spec(keys):
+            copy = {"apiVersion": "v1", "kind": "Secret", "data": {"p": "${login.data.password}"}}
+            return stack("generated", {"name": "copy", "object": copy},
+                         {"name": "login", "object": secret(keys, stringData={"user": "ann"})})
+
+        self.call("POST", STACKS, spec("password,user"), code=201)
+        wait_for("the Stack", lambda: self.is_ready("generated"))
+        first = data("login")
+        self.assertRegex(first["password"], "^[A-Za-z0-9]{32}$")
+        self.assertEqual((first["user"], data("copy")["p"]), ("ann", first["password"]))
+        self.cluster.call("PATCH", f"{STACKS}/generated", spec("password, token"),
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("the added key", lambda: "token" in data("login"))
+        second = data("login")
+        self.assertEqual(second["password"], first["password"])
+        self.assertNotEqual(second["token"], first["password"])
+        self.call("DELETE", f"{STACKS}/generated")
+        wait_for("the deletion", lambda: not self.call("GET", STACKS)["items"])
+
+        created = self.call("POST", secrets, secret("password"), code=201)
+        self.assertNotEqual(data("login")["password"], first["password"])
+        replaced = self.call("PUT", f"{secrets}/login", secret("password"))
+        self.assertEqual(replaced["data"], created["data"])
+        for keys in ("a b", "a,,b", ",".join("abcdefghijklmnopq")):
+            self.call("PUT", f"{secrets}/login", secret(keys), code=422)
+        self.call("DELETE", f"{secrets}/login")
 
     def test_stack_is_limited_to_its_authors_permissions(self):
         self.cluster.issue("user", "bob")

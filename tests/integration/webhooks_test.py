@@ -144,6 +144,21 @@ class Webhooks(unittest.TestCase):
         self.assertEqual(patched.code, 403, patched.text)
         self.assertEqual(self.call("GET", f"{MAPS}/bad").code, 404)
 
+    def test_webhook_reviews_the_generated_value_that_is_stored(self):
+        self.register("validating", "/check", ["secrets"])
+        secrets = "/api/v1/namespaces/default/secrets"
+        metadata = {"name": "generated", "annotations": {"tutti.dev/generate": "password"}}
+        stored = self.cluster.call("POST", secrets, {"metadata": metadata}, codes=[201])
+        reviewed = [r for r in self.webhook.requests_to("/check") if r["name"] == "generated"]
+        self.assertEqual(reviewed[-1]["object"]["data"], stored["data"])
+        resource = {"name": "of-stack", "object": {
+            "apiVersion": "v1", "kind": "Secret",
+            "metadata": {"annotations": metadata["annotations"]}}}  # fmt: skip
+        self.cluster.call("POST", "/apis/infra.tutti.dev/v1/namespaces/default/stacks",
+                          {"metadata": {"name": "generated"}, "spec": {"resources": [resource]}},
+                          codes=[201])  # fmt: skip
+        wait_for("the Stack's Secret", lambda: self.call("GET", f"{secrets}/of-stack").code == 200)
+
     def test_single_and_collection_deletions_are_admitted(self):
         body = {"metadata": {"generateName": "keep-", "labels": {"verdict": "no"}}}
         names = [self.call("POST", MAPS, body).json["metadata"]["name"] for _ in range(3)]
