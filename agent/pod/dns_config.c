@@ -49,6 +49,21 @@ static void add_line(struct tt_arena *arena, struct tt_str line, struct string_l
     }
 }
 
+static void add_file(struct tt_arena *arena, const char *path, struct string_list servers,
+                     struct string_list searches, struct string_list options)
+{
+    struct tt_buf text;
+    struct tt_str line;
+    if (tt_file_read(path, FILE_SIZE_MAX, &text, NULL) != TT_OK) {
+        return;
+    }
+    struct tt_str rest = tt_buf_view(&text);
+    while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
+        add_line(arena, line, servers, searches, options);
+    }
+    tt_buf_fini(&text);
+}
+
 static void add_strings(struct tt_arena *arena, yyjson_val *spec, struct string_list list)
 {
     size_t index;
@@ -94,15 +109,34 @@ static void add_cluster(struct tt_arena *arena, const struct pod *pod, struct st
     add(arena, options, TT_STR("ndots:5"));
 }
 
+/* Replaces the node's loopback name servers, which a pod on the pod network cannot reach, with the
+ * cluster's name server, which forwards to them. */
+static void replace_loopback(struct tt_arena *arena, struct string_list servers,
+                             const char *name_server)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < *servers.count; i++) {
+        struct tt_str address = tt_str_c(servers.items[i]);
+        if (!tt_str_starts(address, TT_STR("127.")) && !tt_str_eq_c(address, "::1")) {
+            servers.items[kept++] = servers.items[i];
+        }
+    }
+    *servers.count = kept;
+    if (kept == 0) {
+        add(arena, servers, tt_str_c(name_server));
+    }
+}
+
 Tutti__Cri__DNSConfig *dns_config(struct tt_arena *arena, const struct pod *pod,
                                   const char *name_server, const char *node_file)
 {
     yyjson_val *spec = yyjson_obj_get(pod->spec, "dnsConfig");
     bool is_policy_none = tt_str_eq_c(tt_json_get_str(pod->spec, "dnsPolicy"), "None");
     bool is_first = name_server != NULL && is_cluster_first(pod);
-    struct tt_buf text;
+    bool is_routed = name_server != NULL && !pod->host_network;
     Tutti__Cri__DNSConfig *config = tt_arena_alloc(arena, sizeof *config);
-    if (config == NULL || (yyjson_obj_size(spec) == 0 && !is_policy_none && !is_first)) {
+    bool differs = yyjson_obj_size(spec) > 0 || is_policy_none || is_first || is_routed;
+    if (config == NULL || !differs) {
         return NULL;
     }
     tutti__cri__dnsconfig__init(config);
@@ -119,16 +153,14 @@ Tutti__Cri__DNSConfig *dns_config(struct tt_arena *arena, const struct pod *pod,
         add(arena, servers, tt_str_c(name_server));
         add_cluster(arena, pod, searches, options);
     }
-    if (!is_policy_none && tt_file_read(node_file, FILE_SIZE_MAX, &text, NULL) == TT_OK) {
+    if (!is_policy_none) {
         size_t ignored = 0; /* the cluster's server forwards to the node's */
         struct string_list discard = {NULL, &ignored, 0};
-        struct tt_str rest = tt_buf_view(&text);
-        struct tt_str line;
-        while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
-            add_line(arena, line, is_first ? discard : servers, searches,
-                     is_first ? discard : options);
-        }
-        tt_buf_fini(&text);
+        add_file(arena, node_file, is_first ? discard : servers, searches,
+                 is_first ? discard : options);
+    }
+    if (is_routed && !is_policy_none) {
+        replace_loopback(arena, servers, name_server);
     }
     add_strings(arena, nameservers, servers);
     add_strings(arena, domains, searches);

@@ -265,6 +265,16 @@ static void dns_config_extends_or_replaces_node_resolver(void **state)
     dns = dns_config(f->arena, f->pod, NULL, path);
     assert_int_equal(dns->n_servers, 1);
     assert_int_equal(dns->n_searches, 0);
+    /* The cluster's name server replaces a loopback resolver. */
+    assert_int_equal(plan(f, "", "\"dnsPolicy\":\"Default\","), TT_OK);
+    dns = dns_config(f->arena, f->pod, "10.96.0.10", path);
+    assert_int_equal(dns->n_servers, 1);
+    assert_string_equal(dns->servers[0], "1.1.1.1");
+    assert_int_equal(tt_file_write_atomic(path, TT_STR("nameserver 127.0.0.53\n"), 0600, NULL),
+                     TT_OK);
+    dns = dns_config(f->arena, f->pod, "10.96.0.10", path);
+    assert_int_equal(dns->n_servers, 1);
+    assert_string_equal(dns->servers[0], "10.96.0.10");
 }
 
 int main(void)
