@@ -237,7 +237,13 @@ cluster_env() {
         printf 'export KUBECONFIG=%q\n' "$DIR/admin.kubeconfig"
         # shellcheck disable=SC2016 # expanded by the user's shell
         printf 'export PATH=%q:"$PATH"\n' "$PROGRAMS"
-        [ "$AGENTS" -eq 0 ] || echo "export NODE_IP=$(network_node_address 1)"
+        if [ "$AGENTS" -gt 0 ]; then
+            echo "export NODE_IP=$(network_node_address 1)"
+            # shellcheck disable=SC2016 # likewise; a proxy cannot reach the cluster
+            echo 'export no_proxy=${no_proxy:-${NO_PROXY:-localhost}},127.0.0.1,$NODE_IP'
+            # shellcheck disable=SC2016
+            echo 'export NO_PROXY=$no_proxy'
+        fi
     } >"$DIR/env"
 }
 

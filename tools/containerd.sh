@@ -130,7 +130,8 @@ containerd_clear_host() {
 
 # Prints the PIDs of the shims whose command line contains this containerd's socket.
 containerd_shims() {
-    pgrep -a containerd-shim | awk -v socket=" $1/c.sock " 'index($0 " ", socket) {print $1}' || true
+    pgrep -a containerd-shim |
+        awk -v socket=" $1/c.sock " 'index($0 " ", socket) {print $1}' || true
 }
 
 # Treats a zombie as exited, because init may be slow to reap it.

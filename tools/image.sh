@@ -2,6 +2,7 @@
 #
 #   image_build OUT           writes OUT, an archive with tutti.local/sys:pause and :busybox
 #   image_import SOCKET [ARCHIVE]   imports it where it is missing (built below build/ by default)
+#   image_import_redis SOCKET...    builds and imports tutti.local/sys:redis, BusyBox with Redis
 
 image_pause_source() {
     cat <<'C'
@@ -85,4 +86,36 @@ image_import() {
     done
     [ -z "$missing" ] || as_root timeout 60 ctr -a "$sock" -n k8s.io images import \
         --base-name tutti.local/sys "$archive" >/dev/null
+}
+
+# Debian's redis-server is a link to redis-check-rdb, so redis-tools suffices and no service is
+# installed on the host.
+image_redis_tree() {
+    local tree=$1 library
+    image_busybox_tree "$tree"
+    cp /usr/bin/redis-check-rdb "$tree/bin/redis-server"
+    cp /usr/bin/redis-cli "$tree/bin/"
+    for library in $(ldd /usr/bin/redis-check-rdb /usr/bin/redis-cli | grep -oP '/\S+(?= \()' |
+        sort -u); do
+        install -D "$library" "$tree$library"
+    done
+}
+
+image_import_redis() {
+    local archive=build/images/redis.tar work socket
+    if [ ! -s "$archive" ]; then
+        work=$(mktemp -d)
+        image_redis_tree "$work/tree"
+        umoci init --layout "$work/oci"
+        umoci new --image "$work/oci:redis"
+        umoci insert --rootless --image "$work/oci:redis" "$work/tree" /
+        umoci config --image "$work/oci:redis" --config.cmd redis-server --config.env PATH=/bin
+        tar -C "$work/oci" -cf "$archive.$$" .
+        mv "$archive.$$" "$archive"
+        rm -rf "$work"
+    fi
+    for socket in "$@"; do
+        as_root timeout 60 ctr -a "$socket" -n k8s.io images import --base-name tutti.local/sys \
+            "$archive" >/dev/null
+    done
 }

@@ -1,4 +1,4 @@
-# The network of a local cluster's nodes. Sourced, never run. See docs/adr/0305.
+# The network of a local cluster's nodes. Sourced, never run. ADR 0305 gives the reasons.
 #
 #   network_start DIR NODES PORTS   creates it and sets NETWORK to its prefix, such as 10.213.0
 #   network_stop DIR                removes it, even if it is incomplete

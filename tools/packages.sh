@@ -26,6 +26,9 @@ packages_of() {
         echo openssl curl containerd runc crun umoci busybox-static procps iproute2 nftables \
             slirp4netns
         ;;
+    example)
+        echo redis-tools
+        ;;
     test)
         echo python3 mold procps openssl strace zsh fish man-db
         command -v kubectl >/dev/null || echo kubectl

@@ -1,49 +1,25 @@
-# ./dev run: three servers and two agents with the example applied, shown live on a terminal.
+# ./dev run: three servers and two agents with the example Stack applied.
+# Uses the executables in $TUTTI_BUILD, or builds them first if it is unset.
 
 RUN_DIR=${TUTTI_RUN_DIR:-${HOME:-~}/.local/state/tutti/run}
+RUN_EXAMPLE=docs/examples/guestbook/guestbook.yaml
 RUN_ROLLOUT_S=120
 
-# Prints the name of the current leader.
-run_leader() {
-    build/tuttictl cluster status -o json | sed -n 's/.*"leader": *"\([^"]*\)".*/\1/p'
-}
-
 run_next_steps() {
-    local leader root=''
-    leader=$(run_leader)
-    [ "$(id -u)" -eq 0 ] || root='sudo ' # containers and agents run as root
     cat <<TEXT
 
-The example is running: curl http://127.0.0.1:8080/ (also ports 8081 and 8082).
+The example is running at http://$NODE_IP:30080/ ($RUN_EXAMPLE).
 
-  export KUBECONFIG=$RUN_DIR/admin.kubeconfig
-  build/tuttictl get pods -o wide          or kubectl get pods -o wide
-  build/tuttictl cluster status
+Set up this shell, then try:
+  source $RUN_DIR/env
+  curl -d 'Ada was here' http://\$NODE_IP:30080/
+  tuttictl get pods -o wide
+  tuttictl graph guestbook
+  tuttictl workflow start review-entry --name review --input '{"entry": "Hello"}'
+  tuttictl workflow approve review
 
-Kill something, and watch the recovery with: build/tuttictl get pods -w
-  a container   ${root}kill -9 \$(pgrep -f 'httpd -f -v' | head -n 1)
-  an agent      ${root}kill -9 \$(cat $RUN_DIR/n1/pid)     restart: $RUN_DIR/n1/run
-                (its pods move to the other node after 15 s)
-  the leader    kill -9 \$(cat $RUN_DIR/$leader/pid)     restart: $RUN_DIR/$leader/run
-                (cluster status shows the new leader; kubectl uses only the first server,
-                so select another with --server https://127.0.0.1:$((BASE_PORT + 2)))
-
-Stop everything: ./dev down
+Next: docs/tutorials/first-cluster.md. Stop everything and delete its data: ./dev down
 TEXT
-}
-
-# The pods, redrawn every second on a terminal, until all replicas are available.
-run_view() {
-    local deadline=$((SECONDS + RUN_ROLLOUT_S)) ready
-    while [ "$SECONDS" -lt "$deadline" ]; do
-        ready=$(build/tuttictl get deployment hello \
-            -o json 2>/dev/null | sed -n 's/.*"availableReplicas": *\([0-9]*\).*/\1/p' | head -n 1)
-        [ ! -t 1 ] || printf '\033[H\033[2J'
-        [ ! -t 1 ] || build/tuttictl get pods -o wide
-        [ "${ready:-0}" -lt 3 ] || return 0
-        sleep 1
-    done
-    die "the example is not available after $RUN_ROLLOUT_S s: see the logs below $RUN_DIR"
 }
 
 # Removes the state left by a run before a reboot. Fails if the cluster is still running.
@@ -71,13 +47,19 @@ run_controllers() {
 
 dev_run() {
     run_controllers
-    need build run
+    need build run example
     source tools/cluster.sh
     run_clear
     dev_cluster start --dir "$RUN_DIR" --servers 3 --agents 2
-    export KUBECONFIG=$RUN_DIR/admin.kubeconfig
-    build/tuttictl apply -f docs/examples/hello/
-    run_view
-    build/tuttictl get pods -o wide
+    # shellcheck source=/dev/null
+    source "$RUN_DIR/env"
+    trap cluster_abort EXIT
+    image_import_redis "$RUN_DIR"/n[0-9]/containerd/*/c.sock
+    tuttictl apply -f "$RUN_EXAMPLE" --wait --timeout "${RUN_ROLLOUT_S}s" ||
+        die "the example did not become ready: see the logs below $RUN_DIR"
+    # The nodes learn of the ready pods a moment after the Stack does.
+    curl -fs --noproxy '*' --retry 10 --retry-delay 1 --retry-all-errors -o /dev/null \
+        "http://$NODE_IP:30080/" || die "the example does not respond at http://$NODE_IP:30080/"
+    trap - EXIT
     run_next_steps
 }

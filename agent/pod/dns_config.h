@@ -2,8 +2,9 @@
  *
  * ClusterFirst, the default, uses the cluster's name server and puts the cluster's search domains
  * before the node's. It applies to pods on the pod network; ClusterFirstWithHostNet extends it to
- * hostNetwork pods. Default uses the node's resolv.conf, without loopback name servers on the pod network, and None starts empty. dnsConfig is added
- * in every case. Source: Kubernetes API, PodDNSConfig; resolv.conf(5).
+ * hostNetwork pods. Default uses the node's resolv.conf, except for loopback name servers in a pod
+ * on the pod network. None starts empty. dnsConfig is added in every case. Source: Kubernetes API,
+ * PodDNSConfig; resolv.conf(5).
  *
  * Ownership: the result is allocated in the arena.
  * Thread: the loop thread.

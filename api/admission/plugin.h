@@ -60,7 +60,7 @@ struct tt_admission_plugin {
     X(admission_ingress_plugin)                                                                    \
     X(admission_storage_protection_plugin)                                                         \
     X(admission_default_storage_class_plugin)                                                      \
-    X(admission_generated_secret_plugin) \
+    X(admission_generated_secret_plugin)                                                           \
     X(admission_access_key_plugin)                                                                 \
     X(admission_roles_plugin)                                                                      \
     X(admission_signing_plugin)                                                                    \

@@ -590,7 +590,7 @@ const struct ctl_command ctl_apply_commands[] = {
                 "A saved plan (plan --out) is applied only if it would still make the same\n"
                 "changes.\n\n"
                 "Examples:\n"
-                "  tuttictl apply -f docs/examples/hello/\n"
+                "  tuttictl apply -f docs/examples/guestbook/\n"
                 "  tuttictl apply -f shop.yaml --wait\n"
                 "  tuttictl apply -f app.yaml --dry-run=server\n"
                 "  tuttictl apply -f app/ --prune -l app=shop\n"

@@ -53,6 +53,7 @@ tt_integration_test(security 30)
 # Containers
 tt_integration_test(containers 100)
 tt_integration_test(dev_cluster 10 ISOLATED)
+tt_integration_test(local_cluster 15)
 tt_integration_test(network 60)
 tt_integration_test(sessions 40)
 tt_integration_test(shop 60)

@@ -10,6 +10,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import lan  # noqa: E402
 from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
@@ -22,7 +23,7 @@ def pod_spec(script, **more):
     main = {"name": "main", "image": IMAGE, "imagePullPolicy": "Never",
             "command": ["/bin/sh", "-c", script],
             "volumeMounts": [{"name": "data", "mountPath": "/data"}]}  # fmt: skip
-    return {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [main], **more}
+    return {"terminationGracePeriodSeconds": 0, "containers": [main], **more}
 
 
 def static_volume(path):
@@ -53,8 +54,9 @@ class VolumesTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(count=1))
-        cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 1))
+        network = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(count=1, address=lan.HUB))
+        cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 1, network))
         cls.ctl = Ctl(cls.cluster, list(cls.cluster.servers.values()))
         cls.ctl.ok("wait", "node/n1", "--for=create", f"--timeout={HANG_S}s")
         cls.ctl.ok("wait", "node/n1", "--for=condition=Ready", f"--timeout={HANG_S}s")
@@ -109,9 +111,10 @@ class VolumesTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    reason = skip_reason()
+    reason = skip_reason() or lan.skip_reason()
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    lan.enter()
     run_tests(__doc__)

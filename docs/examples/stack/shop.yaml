@@ -7,6 +7,7 @@ spec:
   parameters:
     greeting: open from nine to five
     loginKey: KEY # ./run substitutes a generated key
+    node: NODE_IP # and the node's address
     zone: example.test
     nameServer: 127.0.0.1:15453
     haproxy: 127.0.0.1:15455
@@ -28,7 +29,10 @@ spec:
     object:
       apiVersion: infra.tutti.dev/v1
       kind: LoadBalancerBackend
-      spec: {loadBalancer: "${balancer.metadata.name}", address: 127.0.0.1, port: 8190}
+      spec:
+        loadBalancer: ${balancer.metadata.name}
+        address: ${parameters.node}
+        port: ${service.spec.ports[0].nodePort}
   - name: balancer
     dependsOn: [web]
     object:
@@ -40,6 +44,15 @@ spec:
         namespaces: [default]
         address: 127.0.0.1
         check: {successThreshold: 1}
+  - name: service
+    object:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: shop}
+      spec:
+        type: NodePort
+        selector: {app: shop}
+        ports: [{port: 8080}]
   - name: web
     dependsOn: [database]
     object:
@@ -53,7 +66,6 @@ spec:
             labels: {app: shop}
             annotations: {greeting: "${parameters.greeting}"} # a change triggers a rollout
           spec:
-            hostNetwork: true
             terminationGracePeriodSeconds: 2
             containers:
             - name: web
@@ -68,11 +80,11 @@ spec:
                 test -n "$greeting"
                 mkdir -p /www
                 echo "The shop is $greeting" >/www/index.html
-                exec httpd -f -p 127.0.0.1:8190 -h /www
+                exec httpd -f -p 8080 -h /www
               env:
               - name: DATABASE
                 valueFrom: {configMapKeyRef: {name: "${settings.metadata.name}", key: database}}
-              readinessProbe: {httpGet: {host: 127.0.0.1, port: 8190}, periodSeconds: 1}
+              readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}
   - name: settings
     object:
       apiVersion: v1

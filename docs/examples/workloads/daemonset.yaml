@@ -10,7 +10,6 @@ spec:
     metadata:
       labels: {app: watcher}
     spec:
-      hostNetwork: true # the nodes of ./dev cluster are one machine
       terminationGracePeriodSeconds: 1
       containers:
       - name: main

@@ -9,7 +9,6 @@ spec:
   completionMode: Indexed
   template:
     spec:
-      hostNetwork: true # the nodes of ./dev cluster are one machine
       restartPolicy: Never
       containers:
       - name: main
@@ -28,7 +27,6 @@ spec:
     spec:
       template:
         spec:
-          hostNetwork: true # the nodes of ./dev cluster are one machine
           restartPolicy: Never
           containers:
           - name: main

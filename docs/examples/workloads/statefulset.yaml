@@ -22,7 +22,6 @@ spec:
     metadata:
       labels: {app: db}
     spec:
-      hostNetwork: true # the nodes of ./dev cluster are one machine
       terminationGracePeriodSeconds: 1
       containers:
       - name: main

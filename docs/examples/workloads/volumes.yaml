@@ -11,7 +11,6 @@ spec:
     metadata:
       labels: {app: notes}
     spec:
-      hostNetwork: true # the nodes of ./dev cluster are one machine
       terminationGracePeriodSeconds: 1
       containers:
       - name: main

@@ -1,0 +1,134 @@
+# The example of ./dev run: a guestbook with a generated password, a Redis database, two web pods,
+# and a workflow that asks a moderator to approve an entry. It needs no registry.
+#
+#   curl -d 'Ada was here' http://$NODE_IP:30080/
+#   tuttictl workflow start review-entry --name review --input '{"entry": "Hello"}'
+#   tuttictl workflow approve review
+apiVersion: infra.tutti.dev/v1
+kind: Stack
+metadata: {name: guestbook}
+spec:
+  parameters: {title: Guestbook, replicas: 2}
+  resources:
+  - name: password
+    object:
+      apiVersion: v1
+      kind: Secret
+      metadata:
+        name: guestbook-db
+        annotations: {tutti.dev/generate: password} # the server generates the value of this key
+
+  - name: db-service
+    object:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: guestbook-db}
+      spec:
+        selector: {app: guestbook-db}
+        ports: [{port: 6379}]
+
+  - name: db
+    object:
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata: {name: guestbook-db}
+      spec:
+        serviceName: ${db-service.metadata.name}
+        selector: {matchLabels: {app: guestbook-db}}
+        template:
+          metadata: {labels: {app: guestbook-db}}
+          spec:
+            containers:
+            - name: redis
+              image: tutti.local/sys:redis
+              command: [redis-server, --requirepass, $(PASSWORD), --dir, /data, --appendonly, "yes"]
+              env:
+              - name: PASSWORD
+                valueFrom: {secretKeyRef: {name: "${password.metadata.name}", key: password}}
+              readinessProbe: {tcpSocket: {port: 6379}, periodSeconds: 1}
+              volumeMounts: [{name: data, mountPath: /data}]
+        volumeClaimTemplates:
+        - metadata: {name: data}
+          spec:
+            accessModes: [ReadWriteOnce]
+            resources: {requests: {storage: 16Mi}}
+
+  - name: page
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: guestbook-page}
+      data:
+        index.cgi: |
+          #!/bin/sh
+          [ "$REQUEST_METHOD" != POST ] ||
+            head -c "$CONTENT_LENGTH" | redis-cli -h "$DATABASE" -x rpush entries >/dev/null
+          entries=$(redis-cli -h "$DATABASE" -e lrange entries -20 -1) ||
+            { printf 'Status: 502 Bad Gateway\r\n\r\nThe database is unavailable.\n'; exit; }
+          printf 'Content-Type: text/plain\r\n\r\n'
+          echo "$TITLE, served by $(hostname)"
+          echo "$entries" | sed -n 's/^./- &/p'
+
+  - name: web
+    dependsOn: [db]
+    object:
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: guestbook}
+      spec:
+        replicas: ${parameters.replicas}
+        selector: {matchLabels: {app: guestbook}}
+        template:
+          metadata: {labels: {app: guestbook}}
+          spec:
+            terminationGracePeriodSeconds: 5
+            tolerations: # a pod on an unreachable node is replaced after 5 s, not after 300 s
+            - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 5}
+            containers:
+            - name: web
+              image: tutti.local/sys:redis # BusyBox's web server and redis-cli
+              command: [httpd, -f, -p, "8080", -h, /srv]
+              env:
+              - {name: TITLE, value: "${parameters.title}"}
+              - {name: DATABASE, value: "${db-service.metadata.name}"}
+              - name: REDISCLI_AUTH
+                valueFrom: {secretKeyRef: {name: "${password.metadata.name}", key: password}}
+              readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}
+              volumeMounts: [{name: page, mountPath: /srv/cgi-bin}]
+            volumes:
+            - name: page
+              configMap: {name: "${page.metadata.name}", defaultMode: 0555}
+
+  - name: service
+    object:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: guestbook}
+      spec:
+        type: NodePort
+        selector: {app: guestbook}
+        ports: [{port: 80, targetPort: 8080, nodePort: 30080}]
+
+  - name: review
+    object:
+      apiVersion: workflow.tutti.dev/v1
+      kind: StateMachine
+      metadata: {name: review-entry}
+      spec:
+        definition: |
+          {
+            "StartAt": "Review",
+            "States": {
+              "Review": {
+                "Type": "Task", "Resource": "approval", "TimeoutSeconds": 86400,
+                "Parameters": {"title.$": "States.Format('New entry: {}', $.entry)"},
+                "ResultPath": "$.review", "Next": "Accept",
+                "Catch": [{"ErrorEquals": ["Rejected", "States.Timeout"], "Next": "Decline"}]
+              },
+              "Accept": {
+                "Type": "Pass", "End": true,
+                "Parameters": {"entry.$": "$.entry", "approvedBy.$": "$.review.by"}
+              },
+              "Decline": {"Type": "Fail", "Error": "EntryDeclined"}
+            }
+          }
