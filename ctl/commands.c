@@ -12,6 +12,7 @@ struct table {
 #define TABLES(X)                                                                                  \
     X("Inspecting resources", ctl_get_commands)                                                    \
     X(NULL, ctl_describe_commands)                                                                 \
+    X(NULL, ctl_explain_commands)                                                                  \
     X(NULL, ctl_logs_commands)                                                                     \
     X(NULL, ctl_session_commands)                                                                  \
     X(NULL, ctl_why_commands)                                                                      \
@@ -22,10 +23,12 @@ struct table {
     X("Terraform", ctl_terraform_commands)                                                         \
     X(NULL, ctl_import_commands)                                                                   \
     X("Managing resources", ctl_apply_commands)                                                    \
+    X(NULL, ctl_edit_commands)                                                                     \
     X(NULL, ctl_delete_commands)                                                                   \
     X(NULL, ctl_rollout_commands)                                                                  \
     X(NULL, ctl_revision_commands)                                                                 \
-    X("Workflows", ctl_execution_commands)                                                         \
+    X("Workflows", ctl_workflow_create_commands)                                                   \
+    X(NULL, ctl_execution_commands)                                                                \
     X(NULL, ctl_worker_commands)                                                                   \
     X(NULL, ctl_execution_list_commands)                                                           \
     X(NULL, ctl_history_commands)                                                                  \
@@ -38,11 +41,14 @@ struct table {
     X(NULL, ctl_backup_commands)                                                                   \
     X("Sites", ctl_site_commands)                                                                  \
     X(NULL, ctl_site_join_commands)                                                                \
-    X("Certificates and credentials", ctl_pki_commands)                                            \
+    X("Certificates and credentials", ctl_invite_commands)                                         \
+    X(NULL, ctl_user_join_commands)                                                                \
+    X(NULL, ctl_pki_commands)                                                                      \
     X(NULL, ctl_identity_commands)                                                                 \
     X(NULL, ctl_join_commands)                                                                     \
     X(NULL, ctl_access_key_commands)                                                               \
-    X("Client configuration", ctl_kubeconfig_commands)
+    X("Client configuration", ctl_kubeconfig_commands)                                             \
+    X(NULL, ctl_completion_commands)
 
 #define DECLARE(title, commands) extern const struct ctl_command commands[];
 TABLES(DECLARE)
@@ -77,6 +83,18 @@ const struct ctl_command *ctl_commands_find(int argc, char **argv, int *ret_used
             }
             if (used > 0) {
                 *ret_used = used;
+                return c;
+            }
+        }
+    }
+    return NULL;
+}
+
+const struct ctl_command *ctl_commands_at(size_t index)
+{
+    for (size_t t = 0; t < TABLE_COUNT; t++) {
+        for (const struct ctl_command *c = tables[t].commands; c->name != NULL; c++) {
+            if (index-- == 0) {
                 return c;
             }
         }

@@ -6,16 +6,19 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "ctl/commands.h"
 #include "ctl/common/output.h"
+#include "ctl/common/program.h"
 
 #define HELP_HINT "Use \"tuttictl COMMAND --help\" for the options and examples of a command.\n"
 
 static void usage(void)
 {
-    ctl_print("tuttictl controls a tutti cluster.\n");
+    ctl_program_print(stdout, "tuttictl controls a tutti cluster.\n");
     ctl_commands_print(stdout);
-    ctl_print("\n" HELP_HINT "Exit codes are listed in docs/reference/exit-codes.md.\n");
+    ctl_program_print(stdout,
+                      "\n" HELP_HINT "Exit codes are listed in docs/reference/exit-codes.md.\n");
 }
 
 /* Handles a command group without a valid subcommand: "pki", "pki --help" or "pki nonsense". */
@@ -27,9 +30,9 @@ static int run_family(int argc, char **argv, struct tt_err *err)
                        "unknown command \"%s %s\"; run \"tuttictl %s --help\" for usage", argv[0],
                        argv[1], argv[0]);
     }
-    ctl_print("Usage: tuttictl %s COMMAND …\n\n", argv[0]);
+    ctl_program_print(stdout, "Usage: tuttictl %s COMMAND …\n\n", argv[0]);
     (void)ctl_commands_family(argv[0], stdout);
-    ctl_print("\n" HELP_HINT);
+    ctl_program_print(stdout, "\n" HELP_HINT);
     return ctl_output_end(err);
 }
 
@@ -37,25 +40,19 @@ static int run_family(int argc, char **argv, struct tt_err *err)
  * shop --context=a get pods", the result is 3. */
 static int count_leading_options(int argc, char **argv, struct tt_err *err)
 {
-    static const char *const names[] = {"--kubeconfig",      "--context", "--namespace",
-                                        "--request-timeout", "--site",    "-n"};
     int count = 0;
     while (count < argc && argv[count][0] == '-') {
-        size_t size = 0;
-        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-            if (strncmp(argv[count], names[i], strlen(names[i])) == 0) {
-                size = strlen(names[i]);
-                break;
-            }
+        const struct ctl_option *option = ctl_connection_options;
+        const char *value = NULL;
+        while (option->name != NULL && !ctl_option_match(option, argv[count], &value)) {
+            option++;
         }
-        char next = argv[count][size];
-        bool is_attached = next == '=' || (size == 2 && next != '\0');
-        if (size == 0 || (next != '\0' && !is_attached)) {
+        if (option->name == NULL) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "unknown option \"%s\": only connection options may precede the command",
                            argv[count]);
         }
-        count += is_attached ? 1 : 2;
+        count += value != NULL || option->kind == TT_OPTION_FLAG ? 1 : 2;
     }
     return count;
 }
@@ -94,7 +91,7 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
     if (r < 0) {
         char text[2048];
         (void)tt_err_format(err, text, sizeof text);
-        (void)fprintf(stderr, "tuttictl %s: %s\n", command->name, text);
+        ctl_program_print(stderr, "tuttictl %s: %s\n", command->name, text);
         err->code = TT_OK; /* already reported */
     }
     return r;
@@ -103,6 +100,15 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
 int main(int argc, char **argv)
 {
     tt_log_setup(STDERR_FILENO, TT_LOG_ERROR, "tuttictl");
+    if (ctl_program_is_completer() || (argc > 1 && strcmp(argv[1], "__complete") == 0)) {
+        int skipped = ctl_program_is_completer() ? 1 : 2;
+        ctl_commands_complete(argc - skipped, argv + skipped);
+        return 0;
+    }
+    if (argc == 2 && strcmp(argv[1], "--version") == 0) {
+        ctl_print("tuttictl %s\n", TT_VERSION_TEXT);
+        return 0;
+    }
     if (argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0) {
         usage();
@@ -115,7 +121,7 @@ int main(int argc, char **argv)
         r = run(argc - 1, argv + 1, r, &err);
     }
     if (r != TT_OK && err.code != TT_OK) {
-        (void)fprintf(stderr, "tuttictl: %s\n", tt_err_cause(&err));
+        ctl_program_print(stderr, "%s: %s\n", ctl_program_name(), tt_err_cause(&err));
     }
     return r > 0 ? r : tt_err_exit_code(r);
 }

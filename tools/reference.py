@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates manual pages and shell completions from the executables' --help output.
+"""Generates manual pages from the executables' --help output, and installs the shell completions.
 
 Usage: reference.py PROGRAMS OUT VERSION DATE
 
@@ -11,19 +11,17 @@ import re
 import subprocess
 import sys
 
-OPTION = re.compile(r"^  (?:-(\w), |    )--([\w-]+)(?: (\S+))? +(.*)$")
 EXIT_CODES_PAGE = "../docs/reference/exit-codes.md"
 EXIT_CODE = re.compile(r"^\| (\d) \| ([^|]+) \|")
 
 
 class Command:
-    """A subcommand, with its name, summary, help text and options."""
+    """A subcommand, with its name, summary and help text."""
 
     def __init__(self, name, summary, text):
         self.name = name
         self.summary = summary
         self.text = text
-        self.options = [m.groups() for m in map(OPTION.match, text.splitlines()) if m]
 
 
 def help_of(program, *words):
@@ -84,108 +82,25 @@ def page(title, section, about, commands, context):
 # ---- completions ----
 
 
-def bash(commands):
-    names = sorted({command.name.split()[0] for command in commands})
-    lines = [
-        "# Completion of tuttictl for bash.",
-        "_tuttictl() {",
-        '    local word=${COMP_WORDS[COMP_CWORD]} one=${COMP_WORDS[1]} list',
-        '    local two="${COMP_WORDS[*]:1:2}"',
-        "    if [ \"$COMP_CWORD\" -eq 1 ]; then",
-        f"        list='{' '.join(names)}'",
-        "    else",
-        "        case $two in",
-    ]
-    for command in commands:
-        if " " in command.name:
-            lines.append(f"        '{command.name}') list='{long_options(command)}' ;;")
-    lines += ["        esac", '        [ -n "$list" ] || case $one in']
-    for command in commands:
-        if " " not in command.name:
-            lines.append(f"        {command.name}) list='{long_options(command)}' ;;")
-    for name in names:
-        rest = [c.name.split()[1] for c in commands if c.name.startswith(f"{name} ")]
-        if rest:
-            lines.append(f"        {name}) list='{' '.join(rest)}' ;;")
-    lines += [
-        "        esac",
-        "    fi",
-        '    mapfile -t COMPREPLY < <(compgen -W "$list" -- "$word")',
-        "}",
-        "complete -o default -F _tuttictl tuttictl",
-    ]
-    return "\n".join(lines) + "\n"
-
-
-def long_options(command):
-    return " ".join(f"--{option[1]}" for option in command.options)
-
-
-def quoted(text):
-    return "'" + text.replace("'", "'\\''") + "'"
-
-
-def zsh(commands):
-    def item(name, about):
-        return quoted(name.replace(":", "\\:") + ":" + about)
-
-    lines = ["#compdef tuttictl", "local -a list", "if (( CURRENT == 2 )); then", "  list=("]
-    seen = set()
-    for command in commands:
-        first, *rest = command.name.split()
-        if first not in seen:
-            lines.append("    " + item(first, f"{first} …" if rest else command.summary))
-        seen.add(first)
-    lines += ["  )", "else", '  case "$words[2] $words[3]" in']
-    for command in commands:
-        pattern = quoted(command.name) + ("" if " " in command.name else "\\ *")
-        options = " ".join(item(f"--{option[1]}", option[3]) for option in command.options)
-        lines.append(f"  {pattern}) list=({options}) ;;")
-    for first in sorted(seen):
-        rest = [c for c in commands if c.name.startswith(f"{first} ")]
-        if rest:
-            words = " ".join(item(c.name.split()[1], c.summary) for c in rest)
-            lines.append(f"  {quoted(first)}\\ *) list=({words}) ;;")
-    lines += ["  esac", "fi", "_describe 'tuttictl' list || _files"]
-    return "\n".join(lines) + "\n"
-
-
-def fish(commands):
-    lines = ["# Completion of tuttictl for fish."]
-    seen = set()
-    for command in commands:
-        first, *rest = command.name.split()
-        where = f"__fish_seen_subcommand_from {first}"
-        if first not in seen:
-            about = quoted(f"{first} …" if rest else command.summary)
-            lines.append(f"complete -c tuttictl -n __fish_use_subcommand -f -a {first} -d {about}")
-        seen.add(first)
-        if rest:
-            lines.append(
-                f"complete -c tuttictl -n '{where}; and test (count (commandline -opc)) -eq 2' -f "
-                f"-a {rest[0]} -d {quoted(command.summary)}"
-            )
-            where += f"; and __fish_seen_subcommand_from {rest[0]}"
-        for letter, name, value, about in command.options:
-            short = f" -s {letter}" if letter else ""
-            lines.append(
-                f"complete -c tuttictl -n '{where}' -l {name}{short}{' -r' if value else ''} "
-                f"-d {quoted(about)}"
-            )
-    return "\n".join(lines) + "\n"
+def completion(program, shell):
+    done = subprocess.run(
+        [program, "completion", shell], capture_output=True, text=True, check=True, timeout=60
+    )
+    return done.stdout
 
 
 def main(programs, out, *context):
-    ctl = commands_of(f"{programs}/tuttictl")
+    tuttictl = f"{programs}/tuttictl"
+    ctl = commands_of(tuttictl)
     daemon = [c for c in commands_of(f"{programs}/tuttid") if c.name != "version"]
     files = {
         "man/man1/tuttictl.1": page(
             "TUTTICTL", 1, "control a tutti cluster", ctl, context
         ),
         "man/man8/tuttid.8": page("TUTTID", 8, "tutti server and node agent", daemon, context),
-        "bash-completion/completions/tuttictl": bash(ctl),
-        "zsh/vendor-completions/_tuttictl": zsh(ctl),
-        "fish/vendor_completions.d/tuttictl.fish": fish(ctl),
+        "bash-completion/completions/tuttictl": completion(tuttictl, "bash"),
+        "zsh/vendor-completions/_tuttictl": completion(tuttictl, "zsh"),
+        "fish/vendor_completions.d/tuttictl.fish": completion(tuttictl, "fish"),
     }
     for name, text in files.items():
         path = os.path.join(out, name)

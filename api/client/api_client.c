@@ -13,10 +13,7 @@
  * Any other result, or the deadline, ends the call. One timer wakes all sleeping calls. */
 #include "api/client/api_client.h"
 
-#include <stdio.h>
-#include <sys/mman.h>
-#include <unistd.h>
-
+#include "api/client/credentials.h"
 #include "base/intmath.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
@@ -36,6 +33,13 @@ struct tt_api_client {
     struct tt_loop *loop;                          /* borrowed */
     struct tt_tls_context *tls;                    /* retained */
     struct tt_http_client *http[TT_ENDPOINTS_MAX]; /* owned; in kubeconfig order */
+    /* Owned, or NULL: those of the previous client certificate, whose calls may be running. */
+    struct tt_http_client *retired[TT_ENDPOINTS_MAX];
+    struct tt_credentials *credentials; /* retained; NULL if the owner provided `tls` */
+    struct tt_endpoint address[TT_ENDPOINTS_MAX];
+    char *server_name;        /* owned; NULL: the endpoint's host */
+    uint32_t connections_max; /* per endpoint */
+    uint64_t keepalive_ms;
     uint32_t endpoint_count;
     uint32_t endpoint;         /* current: the last one that responded */
     char *user_agent;          /* owned */
@@ -53,56 +57,12 @@ struct tt_api_client {
     void *closed_ctx;
 };
 
-/* ---- TLS material from memory ---- */
-
-/* The TLS context loads files, so pass it anonymous in-memory files that keep keys off the disk. */
-static int memory_file(const char *text, char path[32], struct tt_err *err)
-{
-    int fd = memfd_create("tutti-tls", MFD_CLOEXEC);
-    if (fd < 0) {
-        return TT_FAIL(err, TT_EIO, "cannot create an anonymous file");
-    }
-    struct tt_str rest = tt_str_c(text);
-    while (rest.len > 0) {
-        ssize_t count = write(fd, rest.ptr, rest.len);
-        if (count <= 0) {
-            close(fd);
-            return TT_FAIL(err, TT_EIO, "cannot write an anonymous file");
-        }
-        rest = tt_str_skip(rest, (size_t)count);
-    }
-    (void)snprintf(path, 32, "/proc/self/fd/%d", fd);
-    return fd;
-}
-
-int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context **ret_tls,
-                      struct tt_err *err)
-{
-    if (!config->ca_pem || !config->cert_pem || !config->key_pem) {
-        return TT_FAIL(
-            err, TT_EBADREQUEST,
-            "kubeconfig: certificate-authority, client-certificate and client-key are required");
-    }
-    const char *texts[3] = {config->cert_pem, config->key_pem, config->ca_pem};
-    char paths[3][32];
-    int fds[3] = {-1, -1, -1};
-    int r = 0;
-    for (int i = 0; i < 3 && r >= 0; i++) {
-        fds[i] = memory_file(texts[i], paths[i], err);
-        r = fds[i];
-    }
-    if (r >= 0) {
-        struct tt_tls_config tls = {
-            .cert_path = paths[0], .key_path = paths[1], .ca_path = paths[2], .alpn = "h2"};
-        r = tt_tls_context_new(&tls, ret_tls, err);
-    }
-    for (int i = 0; i < 3; i++) {
-        if (fds[i] >= 0) {
-            close(fds[i]);
-        }
-    }
-    return r;
-}
+/* The credential of a call, and the headers that refer to it. */
+struct tt_api_auth {
+    struct tt_credential credential;
+    struct tt_http_header headers[TT_API_HEADERS_MAX + 1 + TT_IMPERSONATION_HEADERS_MAX];
+    bool was_rejected; /* the call has already been repeated with a new credential */
+};
 
 /* ---- errors ---- */
 
@@ -198,6 +158,7 @@ static uint64_t now_of(const struct tt_api_client *client)
 }
 
 static void maybe_shut(struct tt_api_client *client);
+static void use_tls(struct tt_api_client *client, struct tt_tls_context *tls);
 
 static void finish(struct tt_api_call *call, const struct tt_err *err)
 {
@@ -209,6 +170,10 @@ static void finish(struct tt_api_call *call, const struct tt_err *err)
     call->http.response = (struct tt_buf){0};
     call->error_body = (struct tt_buf){0};
     tt_free(TT_TAKE(call->full_path));
+    if (call->auth) {
+        tt_credential_fini(&call->auth->credential);
+        tt_free(TT_TAKE(call->auth));
+    }
     call->response = error_body.len > 0 ? tt_buf_view(&error_body) : tt_buf_view(&body);
     call->done(call, err);
     tt_buf_fini(&body);
@@ -261,6 +226,21 @@ static void retry(struct tt_api_call *call)
     sleep_until(call, now + pause);
 }
 
+/* Schedules one more attempt if the rejected credential can be refreshed. Returns false if not. */
+static bool retry_with_new_credential(struct tt_api_call *call)
+{
+    struct tt_api_auth *auth = call->auth;
+    if (!auth || auth->was_rejected || call->is_cancelled || call->client->is_closing ||
+        !tt_credentials_reject(call->client->credentials, &auth->credential)) {
+        return false;
+    }
+    auth->was_rejected = true;
+    call->tries_in_round = 0;
+    tt_err_init(&call->tls_error);
+    sleep_until(call, now_of(call->client));
+    return true;
+}
+
 static bool is_repeatable(const struct tt_api_call *call)
 {
     return !call->is_once && (call->request_key || strcmp(call->method, "GET") == 0 ||
@@ -285,6 +265,12 @@ static bool can_retry(const struct tt_api_call *call, const struct tt_err *err)
     }
 }
 
+/* Reports whether the server may have rejected the call's client certificate in the handshake. */
+static bool is_certificate_failure(const struct tt_api_call *call, const struct tt_err *err)
+{
+    return err->code == TT_ETLS && call->auth && call->auth->credential.cert_pem;
+}
+
 static void on_transport_error(struct tt_api_call *call, const struct tt_err *err)
 {
     struct tt_api_client *client = call->client;
@@ -292,6 +278,9 @@ static void on_transport_error(struct tt_api_call *call, const struct tt_err *er
                    client->is_closing;
     bool again = !is_over && can_retry(call, err);
     call->err = *err;
+    if (again && is_certificate_failure(call, err) && retry_with_new_credential(call)) {
+        return;
+    }
     if (err->code == TT_ETLS && call->tls_error.code == TT_OK) {
         call->tls_error = *err;
     }
@@ -325,6 +314,9 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
         call->data ? tt_buf_view(&call->error_body) : tt_buf_view(&call->http.response);
     tt_err_init(&call->err);
     (void)tt_api_status_error(http->status, body, &call->err);
+    if (http->status == 401 && retry_with_new_credential(call)) {
+        return;
+    }
     bool is_busy = !call->is_once && (http->status == 429 || http->status == 503);
     bool has_time = now_of(client) + call->retry_after_ms < call->deadline_ms;
     if (is_busy && has_time && !call->is_cancelled && !client->is_closing) {
@@ -420,10 +412,35 @@ static size_t fill_headers(struct tt_api_call *call)
     return count;
 }
 
+/* Adds the current credential to call->http. The time that a plugin takes, which may include a
+ * login in a browser, does not count against the deadline. */
+static int authenticate(struct tt_api_call *call, struct tt_err *err)
+{
+    struct tt_api_client *client = call->client;
+    uint64_t began_ms = now_of(client);
+    struct tt_api_auth *auth = call->auth = call->auth ? call->auth : TT_NEW(struct tt_api_auth);
+    int r = tt_credentials_get(client->credentials, &auth->credential, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    uv_update_time(tt_loop_uv(client->loop));
+    if (call->deadline_ms != UINT64_MAX) {
+        call->deadline_ms += now_of(client) - began_ms;
+    }
+    if (auth->credential.tls != client->tls) {
+        use_tls(client, auth->credential.tls);
+    }
+    size_t count = call->http.header_count;
+    memcpy(auth->headers, call->headers, count * sizeof *auth->headers);
+    call->http.headers = auth->headers;
+    call->http.header_count +=
+        tt_credentials_headers(client->credentials, &auth->credential, auth->headers + count);
+    return TT_OK;
+}
+
 static void try_now(struct tt_api_call *call)
 {
     struct tt_api_client *client = call->client;
-    uint64_t now = now_of(client);
     tt_list_remove(&call->link);
     tt_list_push_back(&client->trying, &call->link);
     call->is_sleeping = false;
@@ -443,11 +460,18 @@ static void try_now(struct tt_api_call *call)
                               .data = call->data ? on_data : NULL,
                               .done = on_http_done,
                               .ctx = call};
+    struct tt_err err;
+    tt_err_init(&err);
+    if (client->credentials && authenticate(call, &err) != TT_OK) {
+        call->err = err;
+        call->deadline_ms = 0;
+        sleep_until(call, 0); /* deferred, so done never runs inside start */
+        return;
+    }
+    uint64_t now = now_of(client);
     if (call->deadline_ms != UINT64_MAX) {
         call->http.timeout_ms = call->deadline_ms > now ? call->deadline_ms - now : 1;
     }
-    struct tt_err err;
-    tt_err_init(&err);
     if (tt_http_call_start(client->http[call->endpoint], &call->http, &err) < 0) {
         call->err = err;
         next_endpoint(call);
@@ -512,6 +536,7 @@ int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call, st
     call->full_path =
         client->path ? tt_xasprintf("%s%.*s", client->path, TT_STR_ARG(call->path)) : NULL;
     call->http = (struct tt_http_call){0};
+    call->auth = NULL;
     tt_buf_init(&call->error_body, ERROR_BODY_MAX);
     tt_err_init(&call->err);
     tt_err_init(&call->tls_error);
@@ -551,6 +576,8 @@ static void part_closed(struct tt_api_client *client)
         client->closed(client->closed_ctx);
     }
     tt_tls_context_unref(client->tls);
+    tt_credentials_unref(client->credentials);
+    tt_free(client->server_name);
     tt_free(client->user_agent);
     tt_free(client->path);
     tt_free(client);
@@ -575,6 +602,9 @@ static void maybe_shut(struct tt_api_client *client)
     client->is_shutting = true;
     for (uint32_t i = 0; i < client->endpoint_count; i++) {
         tt_http_client_close(client->http[i], http_closed, client);
+        if (client->retired[i]) {
+            tt_http_client_close(client->retired[i], http_closed, client);
+        }
     }
     tt_timer_close(&client->timer, timer_closed);
 }
@@ -594,59 +624,64 @@ void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx)
     maybe_shut(client);
 }
 
-static int create_endpoints(struct tt_api_client *client, const struct tt_api_client_config *config,
-                            struct tt_err *err)
+/* Makes later attempts use new connections with `tls`. Calls on the current connections continue
+ * until the certificate is replaced once more. */
+static void use_tls(struct tt_api_client *client, struct tt_tls_context *tls)
 {
-    for (uint32_t i = 0; i < config->kubeconfig->endpoint_count; i++) {
-        const struct tt_endpoint *endpoint = &config->kubeconfig->endpoint[i];
-        const char *name = config->kubeconfig->server_name;
-        struct tt_http_client_config http = {.loop = config->loop,
-                                             .tls = client->tls,
+    tt_tls_context_unref(client->tls);
+    client->tls = tt_tls_context_ref(tls);
+    for (uint32_t i = 0; i < client->endpoint_count; i++) {
+        const struct tt_endpoint *endpoint = &client->address[i];
+        const char *name = client->server_name;
+        struct tt_http_client_config http = {.loop = client->loop,
+                                             .tls = tls,
                                              .host = endpoint->host,
                                              .port = endpoint->port,
                                              .server_name = name ? name : endpoint->host,
-                                             .connections_max = config->connections_max,
-                                             .keepalive_ms = config->keepalive_ms,
+                                             .connections_max = client->connections_max,
+                                             .keepalive_ms = client->keepalive_ms,
                                              .streams_max = 250};
-        int r = tt_http_client_new(&http, &client->http[i], err);
-        if (r < 0) {
-            return r;
+        if (client->retired[i]) {
+            tt_http_client_close(client->retired[i], http_closed, client);
         }
-        client->endpoint_count++;
+        client->retired[i] = client->http[i];
+        int r = tt_http_client_new(&http, &client->http[i], NULL);
+        TT_ASSERT(r == TT_OK); /* fails only without a host */
         client->open_count++;
     }
-    return 0;
 }
 
 int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_client **ret_client,
                       struct tt_err *err)
 {
-    struct tt_tls_context *tls = NULL;
-    if (config->tls) {
-        tls = tt_tls_context_ref(config->tls);
-    } else {
-        int r = tt_api_client_tls(config->kubeconfig, &tls, err);
-        if (r < 0) {
-            return r;
-        }
+    const struct tt_kubeconfig *kubeconfig = config->kubeconfig;
+    struct tt_credential first = {.tls = NULL};
+    if (!config->tls && !kubeconfig->credentials) {
+        return TT_FAIL(err, TT_EBADREQUEST, "an API client requires a TLS context or credentials");
+    }
+    int r = config->tls ? TT_OK : tt_credentials_get(kubeconfig->credentials, &first, err);
+    if (r != TT_OK) {
+        return r;
     }
     struct tt_api_client *client = TT_NEW(struct tt_api_client);
     client->loop = config->loop;
-    client->tls = tls;
+    client->credentials = config->tls ? NULL : tt_credentials_ref(kubeconfig->credentials);
     client->user_agent = tt_xstrdup(config->user_agent ? config->user_agent : "tutti");
-    client->path = config->kubeconfig->path ? tt_xstrdup(config->kubeconfig->path) : NULL;
+    client->path = kubeconfig->path ? tt_xstrdup(kubeconfig->path) : NULL;
+    client->server_name = kubeconfig->server_name ? tt_xstrdup(kubeconfig->server_name) : NULL;
     client->timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_MS;
     client->backoff_ms_max = config->backoff_ms_max ? config->backoff_ms_max : BACKOFF_MS_MAX;
+    client->connections_max = config->connections_max;
+    client->keepalive_ms = config->keepalive_ms;
+    client->endpoint_count = kubeconfig->endpoint_count;
+    memcpy(client->address, kubeconfig->endpoint, sizeof client->address);
     tt_list_init(&client->trying);
     tt_list_init(&client->sleeping);
     tt_timer_init(&client->timer, config->loop, on_timer);
     client->timer_ms = UINT64_MAX;
     client->open_count = 1;
-    int r = create_endpoints(client, config, err);
-    if (r < 0) {
-        tt_api_client_close(client, NULL, NULL);
-        return r;
-    }
+    use_tls(client, config->tls ? config->tls : first.tls);
+    tt_credential_fini(&first);
     *ret_client = client;
     return 0;
 }

@@ -7,7 +7,8 @@
  *
  * A request with an unknown outcome is retried only if that is safe: always for reads, and for
  * writes only with a request key. Responses 429 and 503 are retried after Retry-After. A call with
- * is_once is retried only if it has not reached a server.
+ * is_once is retried only if it has not reached a server. If a server rejects a credential that can
+ * be refreshed (credentials.h), the request is repeated once with a new one.
  *
  * Ownership: the caller keeps a call alive until `done`.
  * Thread: the loop's.
@@ -22,8 +23,8 @@
 struct tt_api_client;
 struct tt_api_client_config {
     struct tt_loop *loop;                   /* must outlive the client */
-    const struct tt_kubeconfig *kubeconfig; /* copied; needs a CA, certificate and key */
-    struct tt_tls_context *tls;             /* retained; if NULL, built from the kubeconfig */
+    const struct tt_kubeconfig *kubeconfig; /* copied */
+    struct tt_tls_context *tls;             /* retained; if NULL, the kubeconfig's credentials */
     const char *user_agent;                 /* copied; NULL = "tutti" */
     uint64_t timeout_ms;                    /* default for calls; 0 = 30 s */
     uint64_t backoff_ms_max;                /* 0 = 2 s; backoff starts at 50 ms and doubles */
@@ -64,6 +65,7 @@ struct tt_api_call {
     struct tt_api_client *client;                      /* NULL when not running */
     struct tt_list link;                               /* in the client's trying or sleeping list */
     struct tt_http_header headers[TT_API_HEADERS_MAX]; /* storage for http */
+    struct tt_api_auth *auth;                          /* owned; NULL without credentials */
     struct tt_buf error_body;                          /* error body of a streaming call */
     struct tt_err err;                                 /* error of the last attempt */
     char *full_path;         /* owned; with the kubeconfig's prefix; NULL if none */
@@ -84,10 +86,6 @@ int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_c
 /* Closes the client and cancels every call, whose `done` receives TT_ECANCELED. Later calls
  * `closed` (optional) on the loop and frees the client. Call it only once. */
 void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx), void *ctx);
-/* Creates an HTTP/2 client TLS context from the kubeconfig's CA, certificate and key; the caller
- * owns the reference. Returns TT_EBADREQUEST if one of the three is missing. */
-int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context **ret_tls,
-                      struct tt_err *err) TT_MUST_USE;
 /* Returns the index of the kubeconfig endpoint that the next call tries first: the last one that
  * responded with success, or the next one after a failure. */
 uint32_t tt_api_client_endpoint(const struct tt_api_client *client);

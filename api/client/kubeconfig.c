@@ -1,56 +1,20 @@
-/* libfyaml builds the document without resolving aliases, which prevents expansion attacks; the
- * rest is lookups by key. The context, its cluster and its user are selected by name. Credentials
- * come from inline base64 or a file, and are kept as PEM text. Failure: unreadable or oversized
- * files, YAML errors (with their line), dangling names and invalid base64. */
+/* Selects the context, its cluster and its user by name, and applies the options. Certificates come
+ * from inline base64 or a file, and are kept as PEM text. In a pod, the ServiceAccount is described
+ * by a generated kubeconfig that has the lowest precedence. Failure: dangling names, invalid server
+ * URLs, unreadable files and invalid base64. */
 #include "api/client/kubeconfig.h"
 
-#include <libfyaml.h>
 #include <openssl/crypto.h>
 #include <stdlib.h>
 
-#include "base/buf.h"
+#include "api/client/credentials.h"
+#include "api/client/kubeconfig_files.h"
 #include "base/file.h"
+#include "base/json.h"
+#include "lib/tls/pki.h"
 
-enum { KUBECONFIG_MAX = 1 << 20, PEM_MAX = 256 << 10, ITEMS_MAX = 1000 };
-
-static struct fy_node *get(struct fy_node *map, const char *key)
-{
-    if (!map || !fy_node_is_mapping(map)) {
-        return NULL;
-    }
-    return fy_node_mapping_lookup_value_by_simple_key(map, key, strlen(key));
-}
-
-static struct tt_str scalar(struct fy_node *node)
-{
-    size_t size = 0;
-    if (!node || !fy_node_is_scalar(node)) {
-        return TT_STR_NONE;
-    }
-    const char *text = fy_node_get_scalar(node, &size);
-    return tt_str(text, text ? size : 0);
-}
-
-static struct tt_str get_text(struct fy_node *map, const char *key)
-{
-    return scalar(get(map, key));
-}
-
-/* Finds the item called `name` in a list of {name, <key>} mappings, and returns its <key>. */
-static struct fy_node *named(struct fy_node *list, struct tt_str name, const char *key)
-{
-    if (!list || !fy_node_is_sequence(list)) {
-        return NULL;
-    }
-    void *cursor = NULL;
-    struct fy_node *item;
-    for (int i = 0; i < ITEMS_MAX && (item = fy_node_sequence_iterate(list, &cursor)); i++) {
-        if (tt_str_eq(get_text(item, "name"), name)) {
-            return get(item, key);
-        }
-    }
-    return NULL;
-}
+#define ACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
+enum { PEM_MAX = 1 << 20, NAMESPACE_MAX = 256 };
 
 /* Splits "host", "host:port", "[v6]" or "[v6]:port", removing the brackets. */
 static bool split_authority(struct tt_str text, struct tt_str *ret_host, struct tt_str *ret_port)
@@ -143,26 +107,20 @@ static int add_endpoint(struct tt_kubeconfig *config, struct tt_str url, struct 
     return 0;
 }
 
-static int read_endpoints(struct tt_kubeconfig *config, struct fy_node *cluster, struct tt_err *err)
+static int read_endpoints(struct tt_kubeconfig *config, struct fy_node *cluster,
+                          const char *override, struct tt_err *err)
 {
-    int r = add_endpoint(config, get_text(cluster, "server"), err);
-    if (r < 0) {
-        return r;
-    }
-    struct fy_node *extension = named(get(cluster, "extensions"), TT_STR("tutti"), "extension");
-    struct fy_node *servers = get(extension, "servers");
-    if (!servers || !fy_node_is_sequence(servers)) {
-        return 0;
-    }
-    void *cursor = NULL;
+    struct tt_str server = override ? tt_str_c(override) : kubeconfig_text(cluster, "server");
+    const char *scheme = tt_str_find_str(server, TT_STR("://")) < 0 ? "https://" : "";
+    TT_AUTO_FREE char *url = tt_xasprintf("%s%.*s", scheme, TT_STR_ARG(server));
+    struct fy_node *servers = kubeconfig_get(kubeconfig_extension(cluster, "tutti"), "servers");
     struct fy_node *item;
-    while ((item = fy_node_sequence_iterate(servers, &cursor))) {
-        r = add_endpoint(config, scalar(item), err);
-        if (r < 0) {
-            return r;
-        }
+    void *cursor = NULL;
+    int r = add_endpoint(config, tt_str_c(url), err);
+    while (r == TT_OK && !override && (item = kubeconfig_next(servers, &cursor))) {
+        r = add_endpoint(config, kubeconfig_scalar(item), err);
     }
-    return 0;
+    return r;
 }
 
 static void wipe(char *text)
@@ -175,11 +133,16 @@ static void wipe(char *text)
 
 static int read_inline(struct tt_str base64, const char *key, char **ret_pem, struct tt_err *err)
 {
-    if (base64.len > PEM_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "%s-data is too large", key);
-    }
+    struct tt_buf joined;
+    struct tt_str line;
     char *pem = tt_xcalloc(1, base64.len + 1);
-    ptrdiff_t size = tt_base64_decode(base64, pem, base64.len);
+    tt_buf_init(&joined, PEM_MAX);
+    while (tt_str_cut(&base64, '\n', &line)) {
+        tt_buf_str(&joined, tt_str_trim(line));
+    }
+    ptrdiff_t size =
+        tt_buf_ok(&joined) ? tt_base64_decode(tt_buf_view(&joined), pem, joined.len) : -1;
+    tt_pki_buf_wipe(&joined);
     if (size <= 0 || memchr(pem, '\0', (size_t)size)) {
         wipe(pem);
         return TT_FAIL(err, TT_EBADREQUEST, "%s-data is not base64-encoded PEM", key);
@@ -189,173 +152,171 @@ static int read_inline(struct tt_str base64, const char *key, char **ret_pem, st
     return 0;
 }
 
-static int read_pem_file(struct tt_str path, const char *base_dir, char **ret_pem,
-                         struct tt_err *err)
-{
-    bool is_relative = path.ptr[0] != '/' && base_dir;
-    TT_AUTO_FREE char *full =
-        is_relative ? tt_xasprintf("%s/%.*s", base_dir, TT_STR_ARG(path)) : tt_str_xdup(path);
-    struct tt_buf pem;
-    int r = tt_file_read(full, PEM_MAX, &pem, err);
-    if (r < 0) {
-        return r;
-    }
-    *ret_pem = tt_xstrndup(pem.ptr ? pem.ptr : "", pem.len);
-    if (pem.ptr) {
-        OPENSSL_cleanse(pem.ptr, pem.len);
-    }
-    tt_buf_fini(&pem);
-    return 0;
-}
-
-/* Reads `<key>-data` (base64) or the file `<key>`. Leaves *ret_pem NULL if neither is set. */
-static int read_material(struct fy_node *map, const char *key, const char *base_dir, char **ret_pem,
-                         struct tt_err *err)
+/* Reads the file `override`, or `<key>-data` (base64), or the file `<key>`. Leaves *ret_pem NULL if
+ * none is set. */
+static int read_material(const struct kubeconfig_entry *entry, const char *key,
+                         const char *override, char **ret_pem, struct tt_err *err)
 {
     TT_AUTO_FREE char *data_key = tt_xasprintf("%s-data", key);
-    struct tt_str data = get_text(map, data_key);
-    struct tt_str path = get_text(map, key);
-    if (data.len > 0) {
+    struct tt_str data = kubeconfig_text(entry->node, data_key);
+    struct tt_str path = override ? tt_str_c(override) : kubeconfig_text(entry->node, key);
+    if (data.len > 0 && !override) {
         return read_inline(data, key, ret_pem, err);
     }
-    if (path.len > 0) {
-        int r = read_pem_file(path, base_dir, ret_pem, err);
-        return r < 0 ? TT_WRAP(err, r, "%s", key) : 0;
+    if (path.len == 0) {
+        return TT_OK;
     }
-    return 0;
+    TT_AUTO_FREE char *full = kubeconfig_path(override ? NULL : entry->dir, path);
+    struct tt_buf pem;
+    int r = tt_file_read(full, PEM_MAX, &pem, err);
+    if (r == TT_OK) {
+        *ret_pem = tt_xstrndup(pem.ptr ? pem.ptr : "", pem.len);
+    }
+    tt_pki_buf_wipe(&pem);
+    return r != TT_OK ? TT_WRAP(err, r, "%s", key) : TT_OK;
 }
 
-static int read_chosen(struct fy_node *root, const char *base_dir, struct tt_str context_name,
-                       struct tt_kubeconfig *config, struct tt_err *err)
+static int read_cluster(struct tt_kubeconfig *config, const struct kubeconfig_entry *cluster,
+                        const struct tt_kubeconfig_options *options, struct tt_err *err)
 {
-    struct fy_node *context = named(get(root, "contexts"), context_name, "context");
-    if (!context) {
-        return TT_FAIL(err, TT_ENOTFOUND, "context \"%.*s\"", TT_STR_ARG(context_name));
+    struct tt_str name = options->server_name || options->server
+                             ? tt_str_c(options->server_name)
+                             : kubeconfig_text(cluster->node, "tls-server-name");
+    config->server_name = name.len > 0 ? tt_str_xdup(name) : NULL;
+    int r = read_endpoints(config, cluster->node, options->server, err);
+    if (r != TT_OK || (options->is_insecure && !options->ca_file)) {
+        return r;
     }
-    struct tt_str cluster_name = get_text(context, "cluster");
-    struct tt_str user_name = get_text(context, "user");
-    struct tt_str namespace = get_text(context, "namespace");
-    struct fy_node *cluster = named(get(root, "clusters"), cluster_name, "cluster");
-    struct fy_node *user = named(get(root, "users"), user_name, "user");
-    if (!cluster) {
-        return TT_FAIL(err, TT_ENOTFOUND, "cluster \"%.*s\"", TT_STR_ARG(cluster_name));
+    return read_material(cluster, "certificate-authority", options->ca_file, &config->ca_pem, err);
+}
+
+static int read_certificate(struct tt_kubeconfig *config, const struct kubeconfig_entry *user,
+                            const struct tt_kubeconfig_options *options, struct tt_err *err)
+{
+    if (options->token && !options->cert_file) {
+        return TT_OK; /* a server would prefer the certificate and ignore the token */
     }
-    config->context = tt_str_xdup(context_name);
-    config->cluster = tt_str_xdup(cluster_name);
-    config->user = tt_str_xdup(user_name);
+    int r = read_material(user, "client-certificate", options->cert_file, &config->cert_pem, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return read_material(user, "client-key", options->key_file, &config->key_pem, err);
+}
+
+static struct tt_str override_or(const char *override, struct tt_str value)
+{
+    return override && override[0] != '\0' ? tt_str_c(override) : value;
+}
+
+static int read_chosen(const struct kubeconfig_files *files,
+                       const struct tt_kubeconfig_options *options, struct tt_kubeconfig *config,
+                       struct tt_err *err)
+{
+    struct tt_str name = override_or(options->context, kubeconfig_current_context(files));
+    struct fy_node *context = kubeconfig_find(files, "context", name).node;
+    struct tt_str namespace = kubeconfig_text(context, "namespace");
+    config->context = tt_str_xdup(name);
+    config->cluster =
+        tt_str_xdup(override_or(options->cluster, kubeconfig_text(context, "cluster")));
+    config->user = tt_str_xdup(override_or(options->user, kubeconfig_text(context, "user")));
     config->namespace = tt_str_xdup(namespace.len > 0 ? namespace : TT_STR("default"));
-    struct tt_str server_name = get_text(cluster, "tls-server-name");
-    config->server_name = server_name.len > 0 ? tt_str_xdup(server_name) : NULL;
-    int r = read_endpoints(config, cluster, err);
-    if (r == 0) {
-        r = read_material(cluster, "certificate-authority", base_dir, &config->ca_pem, err);
+    struct kubeconfig_entry cluster = kubeconfig_find(files, "cluster", tt_str_c(config->cluster));
+    struct kubeconfig_entry user = kubeconfig_find(files, "user", tt_str_c(config->user));
+    if (name.len > 0 && !context) {
+        return TT_FAIL(err, TT_ENOTFOUND, "context \"%s\" does not exist", config->context);
     }
-    if (r == 0) {
-        r = read_material(user, "client-certificate", base_dir, &config->cert_pem, err);
+    if (!cluster.exists && (options->cluster || (context && !options->server))) {
+        return TT_FAIL(err, TT_ENOTFOUND, "cluster \"%s\" does not exist", config->cluster);
     }
-    if (r == 0) {
-        r = read_material(user, "client-key", base_dir, &config->key_pem, err);
+    if (!cluster.exists && !options->server) {
+        return TT_FAIL(err, TT_ENOTFOUND, "%s",
+                       files->count > 0 ? "current-context is not set"
+                                        : "no file was found in $KUBECONFIG or at ~/.kube/config");
     }
-    return r;
+    if (!user.exists && options->user) {
+        return TT_FAIL(err, TT_ENOTFOUND, "user \"%s\" does not exist", config->user);
+    }
+    int r = read_cluster(config, &cluster, options, err);
+    if (r == TT_OK) {
+        r = read_certificate(config, &user, options, err);
+    }
+    return r != TT_OK ? r : kubeconfig_read_credentials(config, &cluster, &user, options, err);
 }
 
-/* Reports the first error that libfyaml collected. */
-static int fail_yaml(struct fy_diag *diag, struct tt_err *err)
+/* Builds the result from `files` if `r` is TT_OK, and releases the files in any case. */
+static int finish(int r, struct kubeconfig_files *files,
+                  const struct tt_kubeconfig_options *options, struct tt_kubeconfig **ret_config,
+                  struct tt_err *err)
 {
-    void *cursor = NULL;
-    const struct fy_diag_error *first = fy_diag_errors_iterate(diag, &cursor);
-    if (!first) {
-        return TT_FAIL(err, TT_EBADREQUEST, "not a YAML document");
+    TT_AUTO(tt_kubeconfig) config = TT_NEW(struct tt_kubeconfig);
+    if (r == TT_OK) {
+        r = read_chosen(files, options, config, err);
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "line %d: %s", first->line, first->msg);
-}
-
-static int parse_document(struct tt_str text, struct fy_document **ret_document, struct tt_err *err)
-{
-    struct fy_diag_cfg diag_config;
-    fy_diag_cfg_default(&diag_config);
-    diag_config.fp = NULL;
-    struct fy_diag *diag = fy_diag_create(&diag_config);
-    TT_ASSERT(diag);
-    fy_diag_set_collect_errors(diag, true);
-    struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG, .diag = diag};
-    struct fy_document *document = fy_document_build_from_string(&config, text.ptr, text.len);
-    int r = document && fy_document_root(document) ? 0 : fail_yaml(diag, err);
-    if (r < 0) {
-        fy_document_destroy(document);
-    } else {
-        *ret_document = document;
+    kubeconfig_files_fini(files);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "kubeconfig");
     }
-    fy_diag_destroy(diag);
-    return r;
+    TT_ASSERT(config->endpoint_count > 0);
+    *ret_config = TT_TAKE(config);
+    return TT_OK;
 }
 
 int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *context,
                         struct tt_kubeconfig **ret_config, struct tt_err *err)
 {
-    if (text.len > KUBECONFIG_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "kubeconfig is too large: %zu bytes", text.len);
+    const struct tt_kubeconfig_options options = {.context = context};
+    TT_AUTO_FREE struct kubeconfig_files *files = TT_NEW(struct kubeconfig_files);
+    if (text.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the kubeconfig is empty");
     }
-    if (text.len == 0 || memchr(text.ptr, '\0', text.len) || !tt_utf8_valid(text)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "kubeconfig is empty or not UTF-8 text");
-    }
-    struct fy_document *document = NULL;
-    int r = parse_document(text, &document, err);
-    if (r < 0) {
-        return TT_WRAP(err, r, "kubeconfig");
-    }
-    struct fy_node *root = fy_document_root(document);
-    struct tt_str name = context ? tt_str_c(context) : get_text(root, "current-context");
-    TT_AUTO(tt_kubeconfig) config = TT_NEW(struct tt_kubeconfig);
-    if (name.len == 0) {
-        r = TT_FAIL(err, TT_ENOTFOUND, "current-context is not set");
-    } else {
-        r = read_chosen(root, base_dir, name, config, err);
-    }
-    fy_document_destroy(document);
-    if (r < 0) {
-        return TT_WRAP(err, r, "kubeconfig");
-    }
-    TT_ASSERT(config->endpoint_count > 0);
-    *ret_config = TT_TAKE(config);
-    return 0;
+    return finish(kubeconfig_files_add(files, text, base_dir, err), files, &options, ret_config,
+                  err);
 }
 
-/* Returns `path`, or the first entry of $KUBECONFIG, or ~/.kube/config. */
-static char *choose_path(const char *path)
+/* Adds a context for the pod's ServiceAccount, if the process runs in a pod that has one. */
+static int add_in_cluster(struct kubeconfig_files *files, struct tt_err *err)
 {
-    if (path) {
-        return tt_xstrdup(path);
+    const char *host = getenv("KUBERNETES_SERVICE_HOST");
+    const char *port = getenv("KUBERNETES_SERVICE_PORT");
+    if (!host || !port || !tt_path_exists(ACCOUNT_DIR "/token")) {
+        return TT_OK;
     }
-    struct tt_str entries = tt_str_c(getenv("KUBECONFIG"));
-    struct tt_str first;
-    if (entries.len > 0 && tt_str_cut(&entries, ':', &first) && first.len > 0) {
-        return tt_str_xdup(first);
+    TT_AUTO_FREE char *url = tt_xasprintf(strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
+    TT_AUTO_BUF struct tt_buf namespace;
+    TT_AUTO_BUF struct tt_buf text;
+    TT_IGNORE(tt_file_read(ACCOUNT_DIR "/namespace", NAMESPACE_MAX, &namespace, NULL));
+    tt_buf_init(&text, 4096);
+    tt_buf_c(&text,
+             "current-context: in-cluster\n"
+             "users: [{name: in-cluster, user: {tokenFile: token}}]\n"
+             "clusters: [{name: in-cluster, cluster: {certificate-authority: ca.crt, server: ");
+    tt_json_quote(&text, tt_str_c(url));
+    tt_buf_c(&text, "}}]\ncontexts: [{name: in-cluster, context: {cluster: in-cluster, "
+                    "user: in-cluster, namespace: ");
+    tt_json_quote(&text,
+                  override_or(getenv("POD_NAMESPACE"), tt_str_trim(tt_buf_view(&namespace))));
+    tt_buf_c(&text, "}}]\n");
+    return kubeconfig_files_add(files, tt_buf_view(&text), ACCOUNT_DIR, err);
+}
+
+int tt_kubeconfig_resolve(const struct tt_kubeconfig_options *options,
+                          struct tt_kubeconfig **ret_config, struct tt_err *err)
+{
+    TT_AUTO_FREE struct kubeconfig_files *files = TT_NEW(struct kubeconfig_files);
+    int r = kubeconfig_files_load(files, options->path, err);
+    /* The pod's token is never sent to a server that the user has chosen. */
+    if (r == TT_OK && !options->server && !options->context && !options->cluster &&
+        kubeconfig_current_context(files).len == 0) {
+        r = add_in_cluster(files, err);
     }
-    const char *home = getenv("HOME");
-    return tt_xasprintf("%s/.kube/config", home ? home : "");
+    return finish(r, files, options, ret_config, err);
 }
 
 int tt_kubeconfig_load(const char *path, const char *context, struct tt_kubeconfig **ret_config,
                        struct tt_err *err)
 {
-    TT_AUTO_FREE char *file = choose_path(path);
-    struct tt_buf text;
-    int r = tt_file_read(file, KUBECONFIG_MAX, &text, err);
-    if (r < 0) {
-        return TT_WRAP(err, r, "kubeconfig");
-    }
-    TT_AUTO_FREE char *dir = tt_xstrdup(file);
-    char *slash = strrchr(dir, '/');
-    if (slash) {
-        *slash = '\0';
-    }
-    r = tt_kubeconfig_parse(tt_buf_view(&text), slash ? dir : NULL, context, ret_config, err);
-    if (text.ptr) {
-        OPENSSL_cleanse(text.ptr, text.len);
-    }
-    tt_buf_fini(&text);
-    return r < 0 ? TT_WRAP(err, r, "%s", file) : 0;
+    const struct tt_kubeconfig_options options = {.path = path, .context = context};
+    return tt_kubeconfig_resolve(&options, ret_config, err);
 }
 
 void tt_kubeconfig_free(struct tt_kubeconfig *config)
@@ -372,5 +333,6 @@ void tt_kubeconfig_free(struct tt_kubeconfig *config)
     tt_free(config->ca_pem);
     tt_free(config->cert_pem);
     wipe(config->key_pem);
+    tt_credentials_unref(config->credentials);
     tt_free(config);
 }

@@ -6,7 +6,8 @@
  *   extensions: [{name: tutti, extension: {servers: [https://127.0.0.1:7443, ...]}}]
  *
  * Inline data takes precedence over a file name. Relative file names are resolved against the
- * kubeconfig's directory.
+ * directory of the file that contains them. Files are merged as kubectl merges them: the first file
+ * that defines a name, or sets current-context, wins.
  *
  * Ownership: the result owns its strings. Key material is wiped when it is freed.
  * Thread: any.
@@ -17,7 +18,7 @@
 #define API_CLIENT_KUBECONFIG_H
 
 #include "base/mem.h"
-#include "base/str.h"
+#include "base/options.h"
 
 enum { TT_ENDPOINTS_MAX = 16 };
 struct tt_endpoint {
@@ -31,14 +32,28 @@ struct tt_kubeconfig {
     char *namespace;                               /* defaults to "default" */
     struct tt_endpoint endpoint[TT_ENDPOINTS_MAX]; /* `server` first */
     uint32_t endpoint_count;                       /* at least 1 */
-    char *path;        /* path of the server URLs, prefixed to requests; or NULL */
-    char *server_name; /* tls-server-name, or NULL */
-    char *ca_pem;      /* PEM text; NULL when absent */
-    char *cert_pem;    /* PEM text; NULL when absent */
-    char *key_pem;     /* PEM text; NULL when absent */
+    char *path;                         /* path of the server URLs, prefixed to requests; or NULL */
+    char *server_name;                  /* tls-server-name, or NULL */
+    char *ca_pem;                       /* PEM text; NULL when absent */
+    char *cert_pem;                     /* PEM text; NULL when absent */
+    char *key_pem;                      /* PEM text; NULL when absent */
+    struct tt_credentials *credentials; /* retained; see credentials.h */
 };
-/* Loads a kubeconfig file. A NULL `path` selects the first entry of $KUBECONFIG, or else
- * ~/.kube/config. A NULL `context` selects current-context. */
+/* Selects a kubeconfig and overrides its fields, like kubectl's options of the same names. Each
+ * member may be zero. */
+struct tt_kubeconfig_options {
+    const char *path, *context, *cluster, *user;
+    const char *server, *server_name, *ca_file;
+    const char *token, *cert_file, *key_file; /* any of these replaces the user's credentials */
+    const char *as, *as_uid;
+    struct tt_option_values as_groups;
+    bool is_insecure;
+};
+/* Loads options->path, or else the files in $KUBECONFIG, or else ~/.kube/config. If that yields no
+ * server and the process runs in a pod, uses the pod's ServiceAccount. Runs no plugin. */
+int tt_kubeconfig_resolve(const struct tt_kubeconfig_options *options,
+                          struct tt_kubeconfig **ret_config, struct tt_err *err) TT_MUST_USE;
+/* Calls tt_kubeconfig_resolve with only a path and a context, each of which may be NULL. */
 int tt_kubeconfig_load(const char *path, const char *context, struct tt_kubeconfig **ret_config,
                        struct tt_err *err) TT_MUST_USE;
 /* Parses kubeconfig text. Relative file names are resolved against `base_dir`, or the working

@@ -238,9 +238,8 @@ static int exec_tuttid(const char *verb, int argc, char **argv, struct tt_err *e
         arguments[2 + i] = argv[i];
     }
     arguments[2 + argc] = NULL;
-    ssize_t size = readlink("/proc/self/exe", path, sizeof path - sizeof name);
-    if (size > 0) {
-        path[size] = '\0';
+    size_t size = sizeof path - sizeof name;
+    if (uv_exepath(path, &size) == 0) {
         char *slash = strrchr(path, '/');
         memcpy(slash != NULL ? slash + 1 : path, name, sizeof name);
         (void)execv(path, arguments); /* on failure, fall back to PATH */

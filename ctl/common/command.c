@@ -5,14 +5,16 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "api/client/credentials.h"
+#include "ctl/common/program.h"
 #include "ctl/common/session.h"
 
-enum { OPTIONS_MAX = 32 };
+enum { OPTIONS_MAX = 48, LISTED_CONNECTION_OPTIONS = 5 /* in the help of each command */ };
 
-static const struct ctl_option connection_options[] = {
-    CTL_OPTION(struct ctl_common, kubeconfig, "kubeconfig", 0, "FILE",
+const struct ctl_option ctl_connection_options[] = {
+    CTL_OPTION(struct ctl_common, kubeconfig.path, "kubeconfig", 0, "FILE",
                "Path to the kubeconfig file (default: $KUBECONFIG, or ~/.kube/config)"),
-    CTL_OPTION(struct ctl_common, context, "context", 0, "NAME",
+    CTL_OPTION(struct ctl_common, kubeconfig.context, "context", 0, "NAME",
                "Kubeconfig context to use (default: the current context)"),
     CTL_OPTION(struct ctl_common, namespace, "namespace", 'n', "NAME",
                "Namespace of the request (default: the context's namespace)"),
@@ -20,6 +22,28 @@ static const struct ctl_option connection_options[] = {
                "Send the request to this site through the hub"),
     CTL_OPTION(struct ctl_common, timeout_s, "request-timeout", 0, "SECONDS",
                "Timeout of a single request (default: 30)"),
+    CTL_OPTION(struct ctl_common, kubeconfig.cluster, "cluster", 0, "NAME",
+               "Kubeconfig cluster to use (default: the context's cluster)"),
+    CTL_OPTION(struct ctl_common, kubeconfig.user, "user", 0, "NAME",
+               "Kubeconfig user to use (default: the context's user)"),
+    CTL_OPTION(struct ctl_common, kubeconfig.server, "server", 's', "URL",
+               "Address of the server, instead of the cluster's"),
+    CTL_OPTION(struct ctl_common, kubeconfig.ca_file, "certificate-authority", 0, "FILE",
+               "CA certificate with which to verify the server"),
+    CTL_OPTION(struct ctl_common, kubeconfig.server_name, "tls-server-name", 0, "NAME",
+               "Name to expect in the server's certificate (default: its host)"),
+    CTL_OPTION(struct ctl_common, kubeconfig.is_insecure, "insecure-skip-tls-verify", 0, NULL,
+               "Do not verify the server, which exposes the credentials to interception"),
+    CTL_OPTION(struct ctl_common, kubeconfig.token, "token", 0, "TOKEN",
+               "Bearer token, instead of the user's credentials"),
+    CTL_OPTION(struct ctl_common, kubeconfig.cert_file, "client-certificate", 0, "FILE",
+               "Client certificate, instead of the user's credentials"),
+    CTL_OPTION(struct ctl_common, kubeconfig.key_file, "client-key", 0, "FILE",
+               "Private key of the client certificate"),
+    CTL_OPTION(struct ctl_common, kubeconfig.as, "as", 0, "USER", "User to impersonate"),
+    CTL_OPTION(struct ctl_common, kubeconfig.as_groups, "as-group", 0, "GROUP",
+               "Group to impersonate (repeatable)"),
+    CTL_OPTION(struct ctl_common, kubeconfig.as_uid, "as-uid", 0, "UID", "UID to impersonate"),
     {.name = NULL},
 };
 
@@ -41,7 +65,10 @@ static void print_help(const struct ctl_command *command, const struct tt_option
         tt_buf_c(&text, "\nOptions:\n");
         tt_options_help(set, &text);
     }
-    ctl_print("%s\n%s\n", text.ptr, command->help);
+    if (command->needs_session || command->has_connection_options) {
+        tt_buf_c(&text, "Run \"tuttictl options\" for more connection options.\n");
+    }
+    ctl_program_print(stdout, "%s\n%s\n", text.ptr, command->help);
 }
 
 /* Appends the options to `table` with their targets in `state`. Returns the new count. */
@@ -54,6 +81,31 @@ static size_t bind_options(const struct ctl_option *options, void *state, struct
             o->name, o->letter, o->kind, (char *)state + o->offset, o->metavar, o->help};
     }
     return count;
+}
+
+void ctl_connection_options_print(void)
+{
+    struct ctl_common unused;
+    struct tt_option table[OPTIONS_MAX];
+    const struct tt_option_set set = {table,
+                                      bind_options(ctl_connection_options, &unused, table, 0)};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 64 << 10);
+    tt_options_help(&set, &text);
+    ctl_print("Options of every command that connects to a cluster:\n%s", text.ptr);
+}
+
+bool ctl_option_match(const struct ctl_option *option, const char *word, const char **ret_value)
+{
+    size_t size = strlen(option->name);
+    const char *rest = NULL;
+    if (strncmp(word, "--", 2) == 0 && strncmp(word + 2, option->name, size) == 0) {
+        rest = word[2 + size] == '\0' || word[2 + size] == '=' ? word + 2 + size : NULL;
+    } else if (word[0] == '-' && option->letter != 0 && word[1] == option->letter) {
+        rest = word + 2;
+    }
+    *ret_value = rest == NULL || rest[0] == '\0' ? NULL : rest + (rest[0] == '=');
+    return rest != NULL;
 }
 
 static int check_word_count(const struct ctl_args *args, struct tt_err *err)
@@ -79,15 +131,17 @@ static int parse(struct ctl_args *args, bool *ret_help, struct tt_err *err)
     }
     struct tt_option table[OPTIONS_MAX + 1];
     size_t count = bind_options(command->options, args->state, table, 0);
+    size_t listed_count = count;
     if (command->needs_session || command->has_connection_options) {
-        count = bind_options(connection_options, &args->common, table, count);
+        count = bind_options(ctl_connection_options, &args->common, table, count);
+        listed_count += LISTED_CONNECTION_OPTIONS;
     }
     table[count] = (struct tt_option){
         .name = "help", .letter = 'h', .kind = TT_OPTION_FLAG, .target = ret_help};
     const struct tt_option_set set = {table, count + 1};
     int r = tt_options_parse(&set, args->argc, args->argv, args->words, &args->word_count, err);
     if (*ret_help) {
-        print_help(command, &(const struct tt_option_set){table, count});
+        print_help(command, &(const struct tt_option_set){table, listed_count});
         return TT_OK;
     }
     if (r != TT_OK) {
@@ -121,7 +175,9 @@ static int parse_and_run(struct ctl_args *args, struct tt_err *err)
 
 int ctl_command_run(const struct ctl_command *command, int argc, char **argv, struct tt_err *err)
 {
-    struct ctl_args args = {.command = command, .argc = argc, .argv = argv};
+    struct tt_credentials *credentials = NULL;
+    struct ctl_args args = {
+        .command = command, .common.credentials = &credentials, .argc = argc, .argv = argv};
     if (command->state.size > 0) {
         args.state = tt_xcalloc(1, command->state.size);
         if (command->state.initial != NULL) {
@@ -130,6 +186,7 @@ int ctl_command_run(const struct ctl_command *command, int argc, char **argv, st
     }
     int r = parse_and_run(&args, err);
     ctl_session_free(args.session);
+    tt_credentials_unref(credentials);
     tt_free(args.state);
     return r < 0 && command->has_detailed_exit_code ? TT_EINTERNAL : r;
 }

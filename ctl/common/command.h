@@ -11,6 +11,7 @@
 
 #include <stddef.h>
 
+#include "api/client/kubeconfig.h"
 #include "base/options.h"
 
 enum { CTL_WORDS_MAX = 256 };
@@ -19,11 +20,13 @@ enum { CTL_IMPOSSIBLE = 1, CTL_CHANGES = 2 };
 
 /* The connection options. A zero value means that the option was not given. */
 struct ctl_common {
-    const char *kubeconfig; /* NULL: $KUBECONFIG, else ~/.kube/config */
-    const char *context;    /* NULL: current-context */
-    const char *namespace;  /* NULL: the namespace of the context */
-    uint64_t timeout_s;     /* per request; 0: 30 */
-    const char *site;       /* NULL: the cluster itself */
+    struct tt_kubeconfig_options kubeconfig;
+    /* Where the sessions of one command share their credentials, so that a plugin runs once; may be
+     * NULL. */
+    struct tt_credentials **credentials;
+    const char *namespace; /* NULL: the namespace of the context */
+    uint64_t timeout_s;    /* per request; 0: 30 */
+    const char *site;      /* NULL: the cluster itself */
 };
 
 /* A tt_option whose target is a member of the command's state. */
@@ -52,6 +55,13 @@ struct ctl_option {
 /* Declares a state whose initial value is zero. */
 #define CTL_ZERO_STATE(type) {NULL, sizeof(type)}
 /* clang-format on */
+
+/* The options that set a struct ctl_common; terminated by a NULL name. */
+extern const struct ctl_option ctl_connection_options[];
+void ctl_connection_options_print(void);
+/* Reports whether the argument `word` is `option`. If so, *ret_value receives the value that is
+ * attached to it, or NULL. */
+bool ctl_option_match(const struct ctl_option *option, const char *word, const char **ret_value);
 
 /* One invocation of a command. Valid until the command returns. */
 struct ctl_args {

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "api/client/credentials.h"
 #include "base/clock.h"
 #include "base/version.h"
 #include "lib/http/uri.h"
@@ -46,11 +47,17 @@ static int route_to_site(struct tt_kubeconfig *kubeconfig, const char *site, str
 
 static int load(const struct ctl_common *common, struct ctl_session *session, struct tt_err *err)
 {
-    int r = tt_kubeconfig_load(common->kubeconfig, common->context, &session->kubeconfig, err);
+    int r = tt_kubeconfig_resolve(&common->kubeconfig, &session->kubeconfig, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r,
                        "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with "
                        "\"tuttictl kubeconfig\")");
+    }
+    if (common->credentials != NULL && *common->credentials == NULL) {
+        *common->credentials = tt_credentials_ref(session->kubeconfig->credentials);
+    } else if (common->credentials != NULL) {
+        tt_credentials_unref(session->kubeconfig->credentials);
+        session->kubeconfig->credentials = tt_credentials_ref(*common->credentials);
     }
     if (common->site != NULL) {
         r = route_to_site(session->kubeconfig, common->site, err);
@@ -167,6 +174,12 @@ static int add_hint(const struct ctl_session *session, int r, struct tt_err *err
             "request to %s:%u timed out; the cluster may have no leader (run \"tuttictl doctor\")",
             first->host, first->port);
     }
+    if (r == TT_EUNAUTHORIZED && session->kubeconfig->cert_pem == NULL) {
+        return TT_WRAP(err, r,
+                       "%s:%u did not accept the credentials: check that the token or credential "
+                       "plugin of the kubeconfig user \"%s\" is current and is for this cluster",
+                       first->host, first->port, session->kubeconfig->user);
+    }
     /* A server that rejects the client certificate sends a TLS alert. Any other TLS failure means
      * that the client could not verify the server. */
     bool is_rejected = r == TT_EUNAUTHORIZED || (err != NULL && strstr(tt_err_cause(err), "alert"));
@@ -224,7 +237,9 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request,
         }
         /* A watch reached its timeout. */
         bool is_watch_end = r == TT_ETIMEOUT && request->data != NULL;
-        bool needs_hint = (result.status == 0 && !is_watch_end) || r == TT_EUNAUTHORIZED;
+        /* Without a response, TT_EUNAUTHORIZED is the failure of a credential plugin. */
+        bool needs_hint =
+            r == TT_EUNAUTHORIZED ? result.status != 0 : result.status == 0 && !is_watch_end;
         return needs_hint ? add_hint(session, r, err) : r;
     }
     if (result.status < 200 || result.status > 299) {

@@ -1,4 +1,5 @@
-/* tuttictl pki token, renew and revoke: manage the identities of a running cluster through its API.
+/* tuttictl pki token, renew, revoke and user invite: manage the identities of a running cluster
+ * through its API.
  *
  * A token lets one new server or agent obtain its first certificate. It is printed once and never
  * stored. Renewal generates a new key locally and sends only a CSR; the old files are replaced once
@@ -10,8 +11,10 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/intmath.h"
 #include "base/json.h"
 #include "ctl/common/output.h"
+#include "ctl/common/program.h"
 #include "ctl/common/session.h"
 #include "ctl/pki/issue_revision.h"
 #include "lib/json/json.h"
@@ -75,6 +78,74 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
                   TT_STR_ARG(tt_json_get_str(root, "expires")));
     return TT_OK;
 }
+
+/* ---- user invite ---- */
+
+struct invite_options {
+    const char *groups;
+    uint64_t ttl_s, hours;
+};
+
+static int run_invite(const struct ctl_args *args, struct tt_err *err)
+{
+    const struct invite_options *options = args->state;
+    const struct tt_endpoint *server = &ctl_session_kubeconfig(args->session)->endpoint[0];
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "name", args->words[0]);
+    tt_json_c(&w, "groups", options->groups);
+    tt_json_u64(&w, "ttlSeconds", tt_u64_min(options->ttl_s, UINT32_MAX));
+    tt_json_u64(&w, "validitySeconds", tt_u64_min(options->hours, UINT32_MAX) * 3600);
+    tt_json_object_end(&w);
+    int r = post(args->session, "/tutti/v1/invitations", tt_buf_view(&body), &response, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
+    bool is_v6 = strchr(server->host, ':') != NULL;
+    ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
+    ctl_program_print(stderr,
+                      "single-use invitation, expires at %.*s\nnext: send it to %s, who runs "
+                      "\"tuttictl user join --server https://%s%s%s:%u\" and pastes it\n",
+                      TT_STR_ARG(tt_json_get_str(root, "expires")), args->words[0],
+                      is_v6 ? "[" : "", server->host, is_v6 ? "]" : "", server->port);
+    return TT_OK;
+}
+
+static const struct ctl_option invite_options[] = {
+    CTL_OPTION(struct invite_options, groups, "groups", 0, "LIST",
+               "Comma-separated groups of the user"),
+    CTL_OPTION(struct invite_options, ttl_s, "ttl", 0, "SECONDS",
+               "Lifetime of the invitation (default: 86400)"),
+    CTL_OPTION(struct invite_options, hours, "hours", 0, "HOURS",
+               "Validity period of the user's certificate (default and maximum: 8760)"),
+    {.name = NULL},
+};
+
+const struct ctl_command ctl_invite_commands[] = {
+    {
+        .name = "user invite",
+        .usage = "NAME [--groups LIST] [OPTIONS]",
+        .summary = "Create a single-use invitation for a user.",
+        .help =
+            "The user redeems the invitation with \"tuttictl user join\", which generates the\n"
+            "private key on their machine. You need the permission to impersonate the user and\n"
+            "each group.\n\n"
+            "Examples:\n"
+            "  tuttictl user invite ann --groups developers",
+        .options = invite_options,
+        .state = CTL_STATE(struct invite_options, .groups = "", .ttl_s = 86400, .hours = 8760),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_invite,
+    },
+    {.name = NULL},
+};
 
 /* ---- renew ---- */
 

@@ -1,12 +1,17 @@
-/* tuttictl pki join and site join: exchange a token for the first certificate of a server, agent or
- * site.
+/* tuttictl pki join, site join and user join: exchange a token for the first certificate of a
+ * server, agent, site or user.
  *
  * The command reads the token, generates a key locally, and connects to a server whose CA matches
  * the fingerprint in the token; nothing else is trusted yet. It sends the token, the name and a
- * CSR, and writes NAME.key, NAME.crt and ca.crt. The token is read from a file or standard input,
- * never from the command line, which other users can see. A rejected request does not consume the
- * token. After a lost response it may be consumed, and a new one is needed. */
+ * CSR, and writes NAME.key, NAME.crt and ca.crt, or a user's kubeconfig.
+ *
+ * The token is read from a file or standard input, never from the command line, which other users
+ * can see. A rejected request does not consume the token. After a lost response it may be consumed,
+ * and a new one is needed. */
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -14,6 +19,7 @@
 #include "base/version.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
+#include "ctl/pki/kubeconfig_out.h"
 #include "ctl/pki/pki_files.h"
 #include "lib/json/json.h"
 #include "lib/tls/context.h"
@@ -21,24 +27,45 @@
 #include "lib/tls/pki.h"
 
 enum { BODY_SIZE_MAX = 128 << 10, KEY_MODE = 0600, CERT_MODE = 0644, PATH_SIZE = 4096 };
+enum { TOKEN_SIZE_MAX = 4096 };
 
 struct joining {
     /* Options. token_file "-" is standard input, hosts may be NULL, and out is a directory. */
     const char *server, *token_file, *name, *hosts, *out;
-    bool is_site;                   /* `site join`: accepts only site tokens */
+    const char *group;              /* the command's first word: "pki", "site" or "user" */
     struct tt_buf token_text;       /* file contents; wiped after use */
     struct tt_join_token token;     /* parsed from token_text; wiped after use */
     struct tt_buf csr_pem, key_pem; /* the new pair; key_pem is wiped after use */
 };
 
+/* Reads one line from the terminal, so that the user need not send end-of-file. */
+static int prompt_for_token(struct tt_buf *text)
+{
+    tt_buf_init(text, TOKEN_SIZE_MAX);
+    (void)fputs("Token: ", stderr);
+    for (int c = getchar(); c != EOF && c != '\n'; c = getchar()) {
+        tt_buf_char(text, (char)c);
+    }
+    return TT_OK;
+}
+
 static int read_token(struct joining *joining, struct tt_err *err)
 {
     bool is_stdin = strcmp(joining->token_file, "-") == 0;
-    int r = tt_file_read(is_stdin ? "/dev/stdin" : joining->token_file, 4096, &joining->token_text,
-                         err);
+    int r = is_stdin && isatty(STDIN_FILENO)
+                ? prompt_for_token(&joining->token_text)
+                : tt_file_read(is_stdin ? "/dev/stdin" : joining->token_file, TOKEN_SIZE_MAX,
+                               &joining->token_text, err);
     if (r == TT_OK) {
         r = tt_join_token_parse(tt_str_trim(tt_buf_view(&joining->token_text)), &joining->token,
                                 err);
+    }
+    enum tt_role role = joining->token.role;
+    const char *group =
+        role == TT_IDENTITY_SITE || role == TT_IDENTITY_USER ? tt_role_name(role) : "pki";
+    if (r == TT_OK && strcmp(group, joining->group) != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the token has the role %s: use \"tuttictl %s join\"",
+                       tt_role_name(role), group);
     }
     return r;
 }
@@ -158,10 +185,6 @@ static int join(struct joining *joining, struct tt_err *err)
 {
     struct tt_api_result result = {.status = 0};
     int r = read_token(joining, err);
-    if (r == TT_OK && joining->is_site != (joining->token.role == TT_IDENTITY_SITE)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "the token has the role %s: use \"tuttictl %s join\"",
-                    tt_role_name(joining->token.role), joining->is_site ? "pki" : "site");
-    }
     if (r == TT_OK && (strcmp(joining->name, "ca") == 0 || strcmp(joining->name, "seal") == 0)) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is reserved for a file of the cluster",
                     joining->name);
@@ -192,12 +215,79 @@ static int join(struct joining *joining, struct tt_err *err)
     return r;
 }
 
+static int save_kubeconfig(const struct joining *joining, const char *path, struct tt_str response,
+                           struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(arena, response, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const char *certificate = yyjson_get_str(tt_json_get(yyjson_doc_get_root(doc), "certificate"));
+    const char *ca = yyjson_get_str(tt_json_get(yyjson_doc_get_root(doc), "ca"));
+    if (certificate == NULL || ca == NULL) {
+        return TT_FAIL(err, TT_EPROTO, "the response contains no certificate");
+    }
+    return ctl_kubeconfig_write(path, joining->server, ca, certificate, joining->key_pem.ptr, err);
+}
+
+/* Creates the empty kubeconfig, so that the invitation is not consumed if the file cannot be
+ * written. Returns its path in *ret_path, which the caller frees even on failure. */
+static int reserve_kubeconfig(const char *out, char **ret_path, struct tt_err *err)
+{
+    const char *home = getenv("HOME");
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s/.kube", home != NULL ? home : ".");
+    *ret_path = out != NULL ? tt_xstrdup(out) : tt_xasprintf("%s/config", dir);
+    int r = out != NULL ? TT_OK : tt_dir_create(dir, 0700, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    int fd = open(*ret_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, KEY_MODE);
+    if (fd < 0) {
+        return errno == EEXIST ? TT_FAIL(err, TT_EEXISTS,
+                                         "%s exists: choose another file with --output", *ret_path)
+                               : TT_FAIL_ERRNO(err, errno, "create %s", *ret_path);
+    }
+    (void)close(fd); /* nothing was written */
+    return TT_OK;
+}
+
+static int join_as_user(struct joining *joining, struct tt_err *err)
+{
+    struct tt_api_result result = {.status = 0};
+    TT_AUTO_FREE char *path = NULL;
+    int r = read_token(joining, err);
+    if (r == TT_OK) {
+        r = reserve_kubeconfig(joining->out, &path, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_pki_csr_new(&joining->csr_pem, &joining->key_pem, err);
+    if (r == TT_OK) {
+        r = send_request(joining, &result, err);
+    }
+    if (r == TT_OK) {
+        r = save_kubeconfig(joining, path, tt_buf_view(&result.body), err);
+    }
+    tt_buf_fini(&result.body);
+    if (r != TT_OK) {
+        (void)unlink(path); /* it is still empty */
+        return r;
+    }
+    ctl_print("wrote %s\n", path);
+    return TT_OK;
+}
+
 static int run_joining(struct joining *joining, struct tt_err *err)
 {
+    bool is_user = strcmp(joining->group, "user") == 0;
     if (joining->server == NULL || joining->name == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--server and --name are required");
+        return TT_FAIL(err, TT_EBADREQUEST, "--server %s required",
+                       is_user ? "is" : "and --name are");
     }
-    int r = join(joining, err);
+    int r = is_user ? join_as_user(joining, err) : join(joining, err);
     tt_join_token_wipe(&joining->token);
     tt_pki_buf_wipe(&joining->token_text);
     tt_pki_buf_wipe(&joining->key_pem);
@@ -232,7 +322,7 @@ const struct ctl_command ctl_join_commands[] = {
                 "  tuttictl pki token agent | ssh node-7 tuttictl pki join \\\n"
                 "    -s https://10.0.0.1:6443 --name node-7 --out /etc/tutti/pki",
         .options = join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .out = "pki"),
+        .state = CTL_STATE(struct joining, .token_file = "-", .out = "pki", .group = "pki"),
         .run = run_join,
     },
     {.name = NULL},
@@ -259,7 +349,34 @@ const struct ctl_command ctl_site_join_commands[] = {
                 "  tuttictl site join -s https://hq.example.com:6443 --name shop-7 \\\n"
                 "    --token-file token --out /etc/tutti/hub",
         .options = site_join_options,
-        .state = CTL_STATE(struct joining, .token_file = "-", .out = "hub", .is_site = true),
+        .state = CTL_STATE(struct joining, .token_file = "-", .out = "hub", .group = "site"),
+        .run = run_join,
+    },
+    {.name = NULL},
+};
+
+static const struct ctl_option user_join_options[] = {
+    CTL_OPTION(struct joining, server, "server", 's', "URL",
+               "URL of a server, as https://HOST:PORT (required)"),
+    CTL_OPTION(struct joining, token_file, "token-file", 0, "FILE",
+               "File with the output of \"user invite\" (default: - for standard input)"),
+    CTL_OPTION(struct joining, out, "output", 'o', "FILE",
+               "Kubeconfig to create, which must not exist (default: ~/.kube/config)"),
+    {.name = NULL},
+};
+
+const struct ctl_command ctl_user_join_commands[] = {
+    {
+        .name = "user join",
+        .usage = "--server URL [--token-file FILE] [-o FILE]",
+        .summary = "Exchange an invitation for a kubeconfig.",
+        .help =
+            "The private key is generated locally and is never sent. The invitation identifies\n"
+            "the cluster's CA, so no other file is required.\n\n"
+            "Examples:\n"
+            "  tuttictl user join --server https://10.0.0.1:6443 -o ann.kubeconfig",
+        .options = user_join_options,
+        .state = CTL_STATE(struct joining, .token_file = "-", .name = "", .group = "user"),
         .run = run_join,
     },
     {.name = NULL},

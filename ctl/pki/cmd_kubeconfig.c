@@ -12,19 +12,21 @@
 #include "base/version.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
+#include "ctl/pki/kubeconfig_out.h"
 #include "lib/tls/pki.h"
 
 enum { FILE_MODE = 0600, CONFIG_SIZE_MAX = 1 << 20 };
 
 struct kubeconfig {
     struct tt_option_values servers; /* https URLs once normalised; at least one */
-    const char *ca, *cert, *key;     /* paths; PEM contents if `source` is set */
+    const char *ca, *cert, *key;     /* paths; PEM text if is_pem is set */
     const char *site;                /* NULL: the cluster itself */
     const char *from, *context;      /* source kubeconfig and context; may be NULL */
     struct tt_kubeconfig *source;    /* owned; the loaded kubeconfig with --site, or NULL */
     const char *namespace;           /* namespace of the context */
     const char *out;                 /* NULL: standard output */
-    bool embed;                      /* embed file contents instead of paths */
+    bool is_pem;
+    bool embed; /* embed file contents instead of paths */
 };
 
 static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
@@ -42,7 +44,7 @@ static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
 static int write_credential(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
                             const char *path, struct tt_err *err)
 {
-    if (config->source != NULL) {
+    if (config->is_pem) {
         write_data(buf, field, tt_str_c(path));
         return TT_OK;
     }
@@ -83,10 +85,9 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
 {
     struct tt_buf pem = {.ptr = NULL};
     struct tt_pki_info info;
-    int r =
-        config->source != NULL ? TT_OK : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    int r = config->is_pem ? TT_OK : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
     if (r == TT_OK) {
-        struct tt_str cert = config->source != NULL ? tt_str_c(config->cert) : tt_buf_view(&pem);
+        struct tt_str cert = config->is_pem ? tt_str_c(config->cert) : tt_buf_view(&pem);
         r = tt_pki_cert_info(cert, &info, err);
     }
     tt_buf_fini(&pem);
@@ -112,6 +113,25 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
     if (r == TT_OK && !tt_buf_ok(buf)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig is too large");
     }
+    return r;
+}
+
+int ctl_kubeconfig_write(const char *path, const char *server, const char *ca_pem,
+                         const char *cert_pem, const char *key_pem, struct tt_err *err)
+{
+    const struct kubeconfig config = {.servers = {{server}, 1},
+                                      .ca = ca_pem,
+                                      .cert = cert_pem,
+                                      .key = key_pem,
+                                      .namespace = "default",
+                                      .is_pem = true};
+    struct tt_buf text;
+    tt_buf_init(&text, CONFIG_SIZE_MAX);
+    int r = write_config(&text, &config, err);
+    if (r == TT_OK) {
+        r = tt_file_write_atomic(path, tt_buf_view(&text), FILE_MODE, err);
+    }
+    tt_pki_buf_wipe(&text);
     return r;
 }
 
@@ -184,6 +204,7 @@ static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, stru
                        "the current kubeconfig must point to the site's hub and contain a "
                        "certificate and a key");
     }
+    config->is_pem = true;
     config->ca = source->ca_pem;
     config->cert = source->cert_pem;
     config->key = source->key_pem;

@@ -53,7 +53,7 @@ int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revisio
 int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca,
                              struct ctl_issue_revision *ret, struct tt_err *err)
 {
-    const struct ctl_common common = {.kubeconfig = kubeconfig, .timeout_s = QUERY_TIMEOUT_S};
+    const struct ctl_common common = {.kubeconfig.path = kubeconfig, .timeout_s = QUERY_TIMEOUT_S};
     TT_AUTO(tt_kubeconfig) config = NULL;
     TT_AUTO(ctl_session) session = NULL;
     *ret = (struct ctl_issue_revision){.wall_ms = tt_clock_wall_ms(tt_clock_real())};

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/mem.h"
 
@@ -33,7 +34,7 @@ int ctl_companion_start(struct ctl_companion *companion, const char *const *word
     TT_ASSERT(fd == STDIN_FILENO || fd == STDOUT_FILENO);
     *companion = (struct ctl_companion){.name = words[0], .fd = fd};
     companion->saved = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-    if (companion->saved < 0 || pipe2(ends, O_CLOEXEC) != 0) {
+    if (companion->saved < 0 || uv_pipe(ends, 0, 0) != 0) {
         return TT_FAIL_ERRNO(err, errno, "create a pipe for %s", words[0]);
     }
     int r = spawn(companion, words, ends);

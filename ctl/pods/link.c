@@ -1,8 +1,6 @@
 /* A link has one tunnel at a time. It tries the next endpoint only if it has never been open. */
 #include "ctl/pods/link.h"
 
-#include "lib/tls/context.h"
-
 enum { OUT_MAX = 128 << 10 /* the largest data frame plus control frames */ };
 
 static int connect_next(struct ctl_link *link, struct tt_err *err);
@@ -53,6 +51,17 @@ static void tunnel_writable(void *ctx)
     }
 }
 
+/* Reports whether a server rejected the credential for the first time and a new one may exist. */
+static bool can_refresh(struct ctl_link *link, int status, const struct tt_err *cause)
+{
+    bool is_rejected = status == 401 || (cause != NULL && cause->code == TT_ETLS);
+    if (link->is_open || link->was_rejected || !is_rejected) {
+        return false;
+    }
+    link->was_rejected = true;
+    return tt_credentials_reject(link->kubeconfig->credentials, &link->credential);
+}
+
 static void tunnel_closed(void *ctx, const struct tt_err *cause)
 {
     struct ctl_link *link = ctx;
@@ -61,7 +70,12 @@ static void tunnel_closed(void *ctx, const struct tt_err *cause)
     tt_err_init(&err);
     int status = tt_http_tunnel_rejection(link->tunnel, &body);
     link->tunnel = NULL;
-    if (status >= 300) {
+    if (can_refresh(link, status, cause)) {
+        if (connect_next(link, &err) == TT_OK) {
+            return;
+        }
+        cause = &err;
+    } else if (status >= 300) {
         (void)tt_api_status_error(status, body, &err);
         cause = &err;
     } else if (!link->is_open && cause != NULL &&
@@ -82,18 +96,29 @@ static int connect_next(struct ctl_link *link, struct tt_err *err)
     const char *prefix = link->kubeconfig->path;
     TT_AUTO_FREE char *path =
         tt_xasprintf("%s%.*s", prefix != NULL ? prefix : "", TT_STR_ARG(link->path));
-    const struct tt_http_repeated protocol = {
+    struct tt_credentials *credentials = link->kubeconfig->credentials;
+    int r = tt_credentials_get(credentials, &link->credential, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_http_header headers[1 + TT_IMPERSONATION_HEADERS_MAX];
+    struct tt_http_repeated list[2 + TT_IMPERSONATION_HEADERS_MAX];
+    size_t count = tt_credentials_headers(credentials, &link->credential, headers);
+    for (size_t i = 0; i < count; i++) {
+        list[i] = (struct tt_http_repeated){headers[i], &list[i + 1]};
+    }
+    list[count] = (struct tt_http_repeated){
         {TT_STR("x-stream-protocol-version"), tt_str_c(link->protocol)}, NULL};
     const struct tt_http_tunnel_config config = {
         .loop = link->loop,
-        .tls = link->tls,
+        .tls = link->credential.tls,
         .host = endpoint->host,
         .port = endpoint->port,
         .server_name = name != NULL ? name : endpoint->host,
         .method = "POST",
         .path = tt_str_c(path),
         .upgrade = TT_STR("SPDY/3.1"),
-        .handshake = &protocol,
+        .handshake = list,
         .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
         .ctx = link};
     return tt_http_tunnel_open(&config, &link->tunnel, err);
@@ -103,15 +128,14 @@ int ctl_link_open(struct ctl_link *link, struct tt_err *err)
 {
     tt_spdy_init(&link->spdy);
     tt_buf_init(&link->out, OUT_MAX);
-    int r = tt_api_client_tls(link->kubeconfig, &link->tls, err);
-    return r == TT_OK ? connect_next(link, err) : r;
+    return connect_next(link, err);
 }
 
 void ctl_link_fini(struct ctl_link *link)
 {
     tt_spdy_fini(&link->spdy);
     tt_buf_fini(&link->out);
-    tt_tls_context_unref(link->tls);
+    tt_credential_fini(&link->credential);
 }
 
 void ctl_link_stream(struct ctl_link *link, uint32_t id, const struct tt_http_header *headers,

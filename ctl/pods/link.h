@@ -12,6 +12,7 @@
 #define CTL_PODS_LINK_H
 
 #include "api/client/api_client.h"
+#include "api/client/credentials.h"
 #include "lib/http/spdy.h"
 #include "lib/http/tunnel.h"
 
@@ -28,12 +29,13 @@ struct ctl_link {
     /* The last callback; `err` is NULL for a clean close. */
     void (*closed)(struct ctl_link *link, const struct tt_err *err);
     /* Internal state. */
-    struct tt_tls_context *tls;    /* owned */
-    struct tt_http_tunnel *tunnel; /* frees itself; NULL if none is open */
-    struct tt_spdy spdy;           /* codec of the open connection */
-    struct tt_buf out;             /* frames not yet written */
-    uint32_t endpoint;             /* index of the kubeconfig endpoint in use */
-    bool is_open;                  /* the server accepted the upgrade */
+    struct tt_credential credential; /* of the current attempt */
+    struct tt_http_tunnel *tunnel;   /* frees itself; NULL if none is open */
+    struct tt_spdy spdy;             /* codec of the open connection */
+    struct tt_buf out;               /* frames not yet written */
+    uint32_t endpoint;               /* index of the kubeconfig endpoint in use */
+    bool was_rejected;               /* an attempt has been repeated with a new credential */
+    bool is_open;                    /* the server accepted the upgrade */
 };
 /* Starts connecting; `opened` or `closed` reports the result later. If it returns an error, no
  * callback runs, but ctl_link_fini is still required. */

@@ -5,6 +5,7 @@
  * It accepts only one address, so the first server that responds is used. */
 #include <unistd.h>
 
+#include "api/client/credentials.h"
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
@@ -73,6 +74,35 @@ static int find_server(const struct terraform *terraform, const struct tt_kubeco
     return r;
 }
 
+/* Writes the current credential. The backend sends a token as the password of basic
+ * authentication. */
+static int write_credentials(struct tt_buf *out, const struct tt_kubeconfig *config,
+                             struct tt_err *err)
+{
+    struct tt_credential credential = {.tls = NULL};
+    if (config->credentials->impersonation_count > 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "Terraform's http backend cannot impersonate a user");
+    }
+    int r = tt_credentials_get(config->credentials, &credential, err);
+    const char *header = credential.authorization;
+    const char *token =
+        tt_str_starts(tt_str_c(header), TT_STR("Bearer ")) ? strchr(header, ' ') + 1 : NULL;
+    const struct {
+        const char *name, *value; /* the value may be NULL */
+    } settings[] = {{"CLIENT_CA_CERTIFICATE_PEM", config->ca_pem},
+                    {"CLIENT_CERTIFICATE_PEM", credential.cert_pem},
+                    {"CLIENT_PRIVATE_KEY_PEM", credential.key_pem},
+                    {"USERNAME", token ? "token" : NULL},
+                    {"PASSWORD", token}};
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        if (settings[i].value) {
+            write_setting(out, settings[i].name, tt_str_c(settings[i].value));
+        }
+    }
+    tt_credential_fini(&credential);
+    return r;
+}
+
 static int print_env(struct terraform *terraform, struct tt_err *err)
 {
     static const char *const addresses[] = {"ADDRESS", "LOCK_ADDRESS", "UNLOCK_ADDRESS"};
@@ -93,15 +123,9 @@ static int print_env(struct terraform *terraform, struct tt_err *err)
     for (size_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
         write_setting(&out, addresses[i], tt_buf_view(&url));
     }
-    const struct {
-        const char *name, *pem; /* variable name; its value, or NULL */
-    } files[] = {{"CLIENT_CA_CERTIFICATE_PEM", config->ca_pem},
-                 {"CLIENT_CERTIFICATE_PEM", config->cert_pem},
-                 {"CLIENT_PRIVATE_KEY_PEM", config->key_pem}};
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        if (files[i].pem) {
-            write_setting(&out, files[i].name, tt_str_c(files[i].pem));
-        }
+    r = write_credentials(&out, config, err);
+    if (r) {
+        return r;
     }
     if (!tt_buf_ok(&out)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the certificates are too large");

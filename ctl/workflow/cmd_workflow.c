@@ -1,32 +1,90 @@
-/* tuttictl workflow validate and test: validate and run Amazon States Language definitions locally,
- * without a cluster.
+/* tuttictl workflow validate, test and create: read Amazon States Language definitions in JSON or
+ * YAML. Only `create` needs a cluster.
  *
  * `test` steps through an execution as a server would. Task results are mocked on the command line,
  * and the clock jumps to the next deadline. */
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/rng.h"
 #include "ctl/common/command.h"
 #include "ctl/common/output.h"
 #include "ctl/workflow/workflow.h"
 #include "lib/asl/asl.h"
 #include "lib/json/json.h"
+#include "lib/yaml/yaml.h"
 
 enum { ARENA_SIZE_MAX = 256 << 20, STEPS_MAX = 100000 };
 
-static int read_definition(const char *path, struct tt_arena *arena, struct tt_asl_machine **ret,
-                           struct tt_err *err)
+/* Returns the line of the YAML value at `path`, such as "/States/Pay/Next", or of its nearest
+ * ancestor. */
+static size_t yaml_line(const struct tt_yaml_document *document, struct tt_str path)
 {
-    TT_AUTO_BUF struct tt_buf text;
-    struct tt_asl_diagnostics diagnostics = {.arena = arena};
-    int r = tt_file_read(path, TT_ASL_DEFINITION_SIZE_MAX, &text, err);
+    yyjson_mut_val *val = NULL;
+    for (size_t size = path.len; size > 0 && val == NULL; size--) {
+        if (size == path.len || path.ptr[size] == '/') {
+            val = yyjson_mut_ptr_getn(document->root, path.ptr, size);
+        }
+    }
+    for (size_t i = 0; i < document->mark_count; i++) {
+        if (document->marks[i].val == val) {
+            return document->marks[i].line;
+        }
+    }
+    return document->line;
+}
+
+/* Replaces the YAML in `text` with the equivalent JSON. */
+static int convert_yaml(struct tt_arena *arena, struct tt_buf *text, struct tt_yaml_document *ret,
+                        struct tt_err *err)
+{
+    const char *copy = tt_arena_printf(arena, "%.*s", TT_STR_ARG(tt_buf_view(text)));
+    TT_AUTO(tt_yaml) yaml = tt_yaml_new(arena, tt_str_c(copy));
+    struct tt_yaml_document next = {.root = NULL};
+    int r = tt_yaml_next(yaml, ret, err);
+    if (r == TT_OK && ret->root != NULL) {
+        r = tt_yaml_next(yaml, &next, err);
+    }
     if (r != TT_OK) {
         return r;
     }
-    r = tt_asl_machine_new(tt_buf_view(&text), &diagnostics, ret, err);
+    if (ret->root == NULL || (next.root != NULL && !yyjson_mut_is_null(next.root))) {
+        return TT_FAIL(err, TT_EINVALID, "%u: the file must contain exactly one definition",
+                       next.root != NULL ? next.line : 1);
+    }
+    if (tt_json_mut_get(ret->root, "apiVersion") != NULL) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "%u: this is a manifest, not a definition; use \"tuttictl apply -f\"",
+                       ret->line);
+    }
+    tt_buf_reset(text);
+    tt_json_mut_write(text, ret->root);
+    return tt_buf_ok(text) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "1: the definition is too large");
+}
+
+/* Reads a definition in JSON or YAML, and prints its errors. Initializes `text` with the JSON; the
+ * caller releases it even on failure. */
+static int read_definition(const char *path, struct tt_arena *arena, struct tt_buf *text,
+                           struct tt_asl_machine **ret, struct tt_err *err)
+{
+    struct tt_asl_diagnostics diagnostics = {.arena = arena};
+    struct tt_yaml_document yaml = {.root = NULL};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = tt_file_read(strcmp(path, "-") == 0 ? "/dev/stdin" : path, TT_ASL_DEFINITION_SIZE_MAX,
+                         text, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!tt_str_starts(tt_str_trim(tt_buf_view(text)), TT_STR("{")) &&
+        convert_yaml(arena, text, &yaml, &cause) != TT_OK) {
+        return TT_FAIL(err, TT_EINVALID, "%s:%s", path, tt_err_cause(&cause));
+    }
+    r = tt_asl_machine_new(tt_buf_view(text), &diagnostics, ret, err);
     for (size_t i = 0; i < diagnostics.count; i++) {
         const struct tt_asl_diagnostic *diagnostic = &diagnostics.items[i];
-        ctl_print("%s:%zu: %.*s: %.*s\n", path, diagnostic->line, TT_STR_ARG(diagnostic->path),
+        size_t line = yaml.root != NULL ? yaml_line(&yaml, diagnostic->path) : diagnostic->line;
+        ctl_print("%s:%zu: %.*s: %.*s\n", path, line, TT_STR_ARG(diagnostic->path),
                   TT_STR_ARG(diagnostic->message));
     }
     size_t count = diagnostics.count + diagnostics.dropped;
@@ -41,9 +99,10 @@ static int run_validate(const struct ctl_args *args, struct tt_err *err)
     for (size_t i = 0; i < args->word_count; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
         TT_AUTO(tt_asl_machine) machine = NULL;
+        TT_AUTO_BUF struct tt_buf text = {0};
         struct tt_err cause;
         tt_err_init(&cause);
-        int one = read_definition(args->words[i], arena, &machine, &cause);
+        int one = read_definition(args->words[i], arena, &text, &machine, &cause);
         if (one == TT_OK) {
             ctl_print("%s: valid\n", args->words[i]);
         } else if (r == TT_OK) {
@@ -53,6 +112,102 @@ static int run_validate(const struct ctl_args *args, struct tt_err *err)
     }
     return r;
 }
+
+/* ---- workflow create ---- */
+
+struct create_options {
+    const char *name, *type;
+    bool may_update;
+};
+
+/* Returns the base name without extensions: "order" for "flows/order.asl.yaml". */
+static char *name_of_file(const char *path)
+{
+    const char *base = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+    return tt_xstrndup(base, strcspn(base, "."));
+}
+
+static int store_machine(struct ctl_call *call, const struct create_options *options,
+                         struct tt_str definition, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_json_writer w;
+    ctl_call_path(call, "statemachines", &path);
+    tt_buf_init(&body, 8 * (size_t)TT_ASL_DEFINITION_SIZE_MAX);
+    tt_json_begin(&w, &body);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "metadata");
+    tt_json_c(&w, "name", call->name);
+    tt_json_object_end(&w);
+    tt_json_object(&w, "spec");
+    tt_json_str(&w, "definition", definition);
+    if (options->type != NULL) {
+        tt_json_c(&w, "type", options->type);
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+    const struct ctl_request request = {
+        .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
+    int r = ctl_send(call->session, &request, &response, err);
+    bool exists = r == TT_EEXISTS;
+    if (exists && !options->may_update) {
+        return TT_WRAP(err, r, "use --update to replace the definition");
+    }
+    if (exists) {
+        tt_err_init(err);
+        r = ctl_call_patch(call, "statemachines", "", tt_buf_view(&body), err);
+    }
+    if (r == TT_OK) {
+        ctl_print("statemachine.workflow.tutti.dev/%s %s\n", call->name,
+                  exists ? "configured" : "created");
+    }
+    return r;
+}
+
+static int run_create(const struct ctl_args *args, struct tt_err *err)
+{
+    const struct create_options *options = args->state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_SIZE_MAX);
+    TT_AUTO(tt_asl_machine) machine = NULL;
+    TT_AUTO_BUF struct tt_buf text = {0};
+    TT_AUTO_FREE char *name = name_of_file(args->words[0]);
+    struct ctl_call call = {args->session, options->name != NULL ? options->name : name};
+    if (strcmp(call.name, "-") == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--name is required with standard input");
+    }
+    int r = read_definition(args->words[0], arena, &text, &machine, err);
+    return r != TT_OK ? r : store_machine(&call, options, tt_buf_view(&text), err);
+}
+
+static const struct ctl_option create_options[] = {
+    CTL_OPTION(struct create_options, name, "name", 0, "NAME",
+               "Name of the state machine (default: the file name without its extensions)"),
+    CTL_OPTION(struct create_options, type, "type", 0, "TYPE", "Standard (default) or Express"),
+    CTL_OPTION(struct create_options, may_update, "update", 0, NULL,
+               "Replace the definition if the state machine exists"),
+    {.name = NULL},
+};
+
+const struct ctl_command ctl_workflow_create_commands[] = {
+    {
+        .name = "workflow create",
+        .usage = "FILE [OPTIONS]",
+        .summary = "Create a state machine from a definition in JSON or YAML.",
+        .help = "The definition is validated first. Use - to read it from standard input.\n\n"
+                "Examples:\n"
+                "  tuttictl workflow create order.yaml\n"
+                "  tuttictl workflow create order-v2.json --name order --update",
+        .options = create_options,
+        .state = CTL_ZERO_STATE(struct create_options),
+        .args_min = 1,
+        .args_max = 1,
+        .needs_session = true,
+        .run = run_create,
+    },
+    {.name = NULL},
+};
 
 /* ---- workflow test ---- */
 
@@ -190,7 +345,8 @@ static int test_definition(const char *path, const char *input,
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO(tt_asl_machine) machine = NULL;
-    int r = read_definition(path, arena, &machine, err);
+    TT_AUTO_BUF struct tt_buf text = {0};
+    int r = read_definition(path, arena, &text, &machine, err);
     if (r != TT_OK) {
         return r;
     }
@@ -251,7 +407,9 @@ const struct ctl_command ctl_workflow_commands[] = {
         .alias = "workflow check",
         .usage = "FILE…",
         .summary = "Validate Amazon States Language definitions.",
-        .help = "Each error is reported with its line number. No cluster is required.\n\n"
+        .help = "A definition is JSON or YAML. Each error is reported with its line number. No "
+                "cluster\n"
+                "is required.\n\n"
                 "Examples:\n"
                 "  tuttictl workflow validate order.json",
         .args_min = 1,

@@ -43,7 +43,7 @@ struct tt_http_call {
     const char *method;                   /* static, such as "GET" */
     struct tt_str path;                   /* encoded, including the query */
     const struct tt_http_header *headers; /* excluding pseudo-headers and content-length */
-    size_t header_count;                  /* at most 16; more: TT_EBADREQUEST */
+    size_t header_count;                  /* at most 64; more: TT_EBADREQUEST */
     struct tt_str body;                   /* borrowed until done; empty: none */
     uint64_t timeout_ms;                  /* from start to done; 0 = none */
     size_t response_size_max;             /* limit of a collected body; 0 = 64 MiB */

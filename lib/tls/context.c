@@ -4,6 +4,7 @@
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <time.h>
 
 #include "base/log.h"
+#include "lib/tls/client_context.h"
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/socket_bio.h"
@@ -30,6 +32,7 @@
 enum {
     PIN_SIZE = 32,
     VERIFY_DEPTH_MAX = 2,
+    FOREIGN_DEPTH_MAX = 10,
     ALPN_SIZE = 256,
     FILE_COUNT = 3,
     READ_BUFFER_SIZE = 36864 /* two full records per recv */
@@ -59,6 +62,9 @@ struct tt_tls_context {
     bool server;                         /* fixed */
     enum tt_tls_client_auth client_auth; /* fixed */
     bool pinned;                         /* fixed: trust only the CA that matches `pin` */
+    bool accepts_foreign;                /* fixed: trusted CAs need not belong to a cluster */
+    bool is_insecure;                    /* fixed: servers are not verified */
+    struct tls_proxy proxy;              /* fixed; the host is "" for direct connections */
     uint8_t pin[PIN_SIZE];               /* fixed: SHA-256 of the CA's DER */
     char domain[TT_CLUSTER_NAME_SIZE];   /* fixed: accepted trust domain; "" if pinned */
     uint8_t alpn[ALPN_SIZE];             /* fixed: wire format, in order of preference */
@@ -155,6 +161,14 @@ static bool has_revocations(struct tt_tls_context *context)
     return known;
 }
 
+/* Reports whether a verified chain ends at a CA that is trusted but belongs to no cluster. */
+static bool is_foreign(const struct tt_tls_context *context, const STACK_OF(X509) * chain)
+{
+    char domain[TT_CLUSTER_NAME_SIZE];
+    X509 *ca = context->accepts_foreign ? sk_X509_value(chain, sk_X509_num(chain) - 1) : NULL;
+    return ca != NULL && tt_identity_domain_of_ca(ca, domain, NULL) != TT_OK;
+}
+
 /* Implements the callback of SSL_CTX_set_cert_verify_callback. Returns 1 to accept the peer. */
 static int verify_peer(X509_STORE_CTX *store, void *arg)
 {
@@ -162,12 +176,18 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     struct tt_peer_identity identity;
     struct tt_err err;
     tt_err_init(&err);
+    if (context->is_insecure) {
+        return 1;
+    }
     if (context->pinned ? !pin_apply(context, store) : X509_verify_cert(store) != 1) {
         int error = X509_STORE_CTX_get_error(store);
         TT_IGNORE(tls_verify_explain(store, context->pinned, &err));
         return reject_peer(store, &err, /* OpenSSL checks times after signatures */
                            error == X509_V_ERR_CERT_HAS_EXPIRED ||
                                error == X509_V_ERR_CERT_NOT_YET_VALID);
+    }
+    if (is_foreign(context, X509_STORE_CTX_get0_chain(store))) {
+        return 1;
     }
     if (tls_verify_identity(store, context->domain, &identity, &err) != TT_OK) {
         return reject_peer(store, &err, true);
@@ -447,6 +467,15 @@ static void context_free(struct tt_tls_context *context)
     tt_free(context);
 }
 
+static struct tt_tls_context *context_new(void)
+{
+    struct tt_tls_context *context = TT_NEW(struct tt_tls_context);
+    context->ref_count = 1;
+    context->lock = CRYPTO_THREAD_lock_new();
+    context->bio_method = tt_socket_bio_method_new();
+    return context;
+}
+
 int tt_tls_context_new(const struct tt_tls_config *config, struct tt_tls_context **ret_context,
                        struct tt_err *err)
 {
@@ -454,10 +483,7 @@ int tt_tls_context_new(const struct tt_tls_config *config, struct tt_tls_context
     if (r != 0) {
         return r;
     }
-    struct tt_tls_context *context = TT_NEW(struct tt_tls_context);
-    context->ref_count = 1;
-    context->lock = CRYPTO_THREAD_lock_new();
-    context->bio_method = tt_socket_bio_method_new();
+    struct tt_tls_context *context = context_new();
     r = context_setup(context, config, err);
     if (r != 0) {
         context_free(context);
@@ -465,6 +491,95 @@ int tt_tls_context_new(const struct tt_tls_config *config, struct tt_tls_context
     }
     *ret_context = context;
     return 0;
+}
+
+/* Trusts the certificates in `pem`, or presents them as the client's chain. Returns false unless
+ * there is at least one. */
+static bool ctx_add_pem(SSL_CTX *ctx, const char *pem, bool is_trusted)
+{
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    X509 *cert = NULL;
+    int count = 0;
+    bool ok = bio != NULL;
+    while (ok && (cert = PEM_read_bio_X509(bio, NULL, passphrase_none, NULL)) != NULL) {
+        ok = is_trusted   ? X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert) == 1
+             : count == 0 ? SSL_CTX_use_certificate(ctx, cert) == 1
+                          : SSL_CTX_add1_chain_cert(ctx, cert) == 1;
+        count++;
+        X509_free(cert);
+    }
+    BIO_free(bio);
+    ERR_clear_error(); /* the end of the text is reported as an error */
+    return ok && count > 0;
+}
+
+static int ctx_load_pair(struct tt_tls_context *context, const struct tt_tls_client_config *config,
+                         struct tt_err *err)
+{
+    SSL_CTX *ctx = context->material.ctx;
+    struct tt_peer_identity own;
+    if (config->cert_pem == NULL || config->key_pem == NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "client-certificate and client-key require each other");
+    }
+    if (!ctx_add_pem(ctx, config->cert_pem, false)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "client-certificate is not a PEM certificate");
+    }
+    BIO *bio = BIO_new_mem_buf(config->key_pem, -1);
+    EVP_PKEY *key = bio ? PEM_read_bio_PrivateKey(bio, NULL, passphrase_none, NULL) : NULL;
+    bool ok = key && SSL_CTX_use_PrivateKey(ctx, key) == 1 && SSL_CTX_check_private_key(ctx) == 1;
+    EVP_PKEY_free(key);
+    BIO_free(bio);
+    if (!ok) {
+        return TT_FAIL_SSL(err, TT_EBADREQUEST, "client-key is not the key of client-certificate");
+    }
+    if (tt_identity_from_cert(SSL_CTX_get0_certificate(ctx), &own, NULL) == TT_OK) {
+        memcpy(context->domain, own.cluster, sizeof context->domain);
+    }
+    ERR_clear_error(); /* the server decides whether it accepts the certificate */
+    return TT_OK;
+}
+
+static int client_setup(struct tt_tls_context *context, const struct tt_tls_client_config *config,
+                        struct tt_err *err)
+{
+    SSL_CTX *ctx = context->material.ctx = SSL_CTX_new(TLS_client_method());
+    if (ctx == NULL || context->lock == NULL || context->bio_method == NULL) {
+        return TT_FAIL_SSL(err, TT_ENOMEM, "create a TLS context");
+    }
+    int r = alpn_encode(context, "h2", err);
+    if (r == TT_OK) {
+        r = ctx_set_protocol(context, ctx, err);
+    }
+    if (r == TT_OK && config->proxy_url != NULL) {
+        r = tls_proxy_parse(tt_str_c(config->proxy_url), &context->proxy, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    SSL_CTX_set_verify_depth(ctx, FOREIGN_DEPTH_MAX);
+    (void)SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION); /* a valid version */
+    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+    if (config->ca_pem != NULL ? !ctx_add_pem(ctx, config->ca_pem, true)
+                               : SSL_CTX_set_default_verify_paths(ctx) != 1) {
+        return TT_FAIL(err, TT_EBADREQUEST, "certificate-authority is not a PEM certificate");
+    }
+    return config->cert_pem || config->key_pem ? ctx_load_pair(context, config, err) : TT_OK;
+}
+
+int tt_tls_client_context_new(const struct tt_tls_client_config *config,
+                              struct tt_tls_context **ret_context, struct tt_err *err)
+{
+    struct tt_tls_context *context = context_new();
+    context->has_revocations = true;
+    context->accepts_foreign = true;
+    context->is_insecure = config->is_insecure;
+    int r = client_setup(context, config, err);
+    if (r != TT_OK) {
+        context_free(context);
+        return r;
+    }
+    *ret_context = context;
+    return TT_OK;
 }
 
 struct tt_tls_context *tt_tls_context_ref(struct tt_tls_context *context)
@@ -626,6 +741,16 @@ int tt_tls_context_attach(struct tt_tls_context *context, SSL *ssl, int fd, stru
     }
     SSL_set_bio(ssl, bio, bio);
     return 0;
+}
+
+const struct tls_proxy *tt_tls_context_proxy(const struct tt_tls_context *context)
+{
+    return context->proxy.host[0] != '\0' ? &context->proxy : NULL;
+}
+
+bool tt_tls_context_needs_identity(const struct tt_tls_context *context, const SSL *ssl)
+{
+    return !context->is_insecure && !is_foreign(context, SSL_get0_verified_chain(ssl));
 }
 
 bool tt_tls_context_is_server(const struct tt_tls_context *context)

@@ -7,11 +7,16 @@
 #define LIB_TLS_INTERNAL_H
 
 #include "lib/tls/context.h"
+#include "lib/tls/proxy.h"
 
 /* Makes `ssl` read and write the non-blocking socket `fd` without raising SIGPIPE. Borrows `fd`,
  * which the caller closes. */
 int tt_tls_context_attach(struct tt_tls_context *context, SSL *ssl, int fd,
                           struct tt_err *err) TT_MUST_USE;
 bool tt_tls_context_is_server(const struct tt_tls_context *context);
+/* Returns the proxy through which the context's clients connect, or NULL. */
+const struct tls_proxy *tt_tls_context_proxy(const struct tt_tls_context *context);
+/* Reports whether the verified peer of `ssl` must have a tutti identity (client_context.h). */
+bool tt_tls_context_needs_identity(const struct tt_tls_context *context, const SSL *ssl);
 
 #endif

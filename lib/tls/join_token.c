@@ -56,7 +56,8 @@ static void secret_hash(const struct tt_join_token *token, char out[TT_JOIN_HASH
 
 static bool role_may_join(enum tt_role role)
 {
-    return role == TT_IDENTITY_SERVER || role == TT_IDENTITY_AGENT || role == TT_IDENTITY_SITE;
+    return role == TT_IDENTITY_SERVER || role == TT_IDENTITY_AGENT || role == TT_IDENTITY_SITE ||
+           role == TT_IDENTITY_USER;
 }
 
 static bool role_parse(struct tt_str text, enum tt_role *ret_role)
@@ -75,9 +76,7 @@ int tt_join_token_new(enum tt_role role, const char *ca_sha256, struct tt_join_t
 {
     uint8_t id[ID_BYTES];
     if (!role_may_join(role) || !is_hex(tt_str_c(ca_sha256), TT_JOIN_HASH_SIZE - 1)) {
-        return TT_FAIL(
-            err, TT_EINVALID,
-            "a join token requires the role server, agent or site, and a CA fingerprint");
+        return TT_FAIL(err, TT_EINVALID, "a join token requires a role and a CA fingerprint");
     }
     memset(ret_token, 0, sizeof *ret_token);
     ret_token->role = role;
@@ -159,12 +158,43 @@ int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, 
     return 0;
 }
 
+bool tt_join_groups_valid(struct tt_str groups)
+{
+    struct tt_str rest = groups.len > 0 ? groups : TT_STR_NONE;
+    struct tt_str group = TT_STR_NONE;
+    bool ok = true;
+    for (size_t i = 0; i < groups.len; i++) {
+        ok &= groups.ptr[i] > ' ' && groups.ptr[i] <= '~';
+    }
+    for (int count = 0; ok && tt_str_cut(&rest, ',', &group); count++) {
+        ok = count < TT_GROUPS_MAX && group.len > 0 && group.len < TT_GROUP_SIZE;
+    }
+    return ok;
+}
+
+/* Parses what follows an invitation's name, and leaves only the name in *text. */
+static bool invitation_parse(struct tt_str *text, struct tt_join_token_stored *stored)
+{
+    struct tt_str rest = *text;
+    struct tt_str validity = TT_STR_NONE;
+    if (!tt_str_cut(&rest, ' ', text) || text->len == 0 || !tt_str_cut(&rest, ' ', &validity) ||
+        !tt_str_to_u64(validity, &stored->validity_s) || !tt_join_groups_valid(rest)) {
+        return false;
+    }
+    copy_text(rest, stored->groups);
+    return true;
+}
+
 void tt_join_stored_format(const struct tt_join_token_stored *stored, char out[TT_JOIN_STORED_SIZE])
 {
     int size = snprintf(out, TT_JOIN_STORED_SIZE, "%s%s.%s.%s.%s.%llu%s%s",
                         stored->with_keys ? WITH_KEYS.ptr : "", PREFIX, tt_role_name(stored->role),
                         stored->id, stored->secret_hash, (unsigned long long)stored->expires_ms,
                         stored->name[0] != '\0' ? "." : "", stored->name);
+    if (size > 0 && stored->role == TT_IDENTITY_USER) {
+        size += snprintf(out + size, TT_JOIN_STORED_SIZE - (size_t)size, " %llu %s",
+                         (unsigned long long)stored->validity_s, stored->groups);
+    }
     TT_ASSERT(size > 0 && size < TT_JOIN_STORED_SIZE);
 }
 
@@ -180,7 +210,9 @@ int tt_join_stored_parse(struct tt_str text, struct tt_join_token_stored *ret_st
     rest = stored.with_keys ? tt_str_skip(rest, WITH_KEYS.len) : rest;
     if (!head_parse(&rest, &stored.role, stored.id) || !tt_str_cut(&rest, '.', &hash) ||
         !is_hex(hash, TT_JOIN_HASH_SIZE - 1) || !tt_str_cut(&rest, '.', &expires) ||
-        !tt_str_to_u64(expires, &stored.expires_ms) || (rest.len > 0 && !name_is_valid(rest)) ||
+        !tt_str_to_u64(expires, &stored.expires_ms) ||
+        (stored.role == TT_IDENTITY_USER && !invitation_parse(&rest, &stored)) ||
+        (rest.len > 0 && !name_is_valid(rest)) ||
         (stored.with_keys && (stored.role != TT_IDENTITY_SERVER || rest.len == 0))) {
         return TT_FAIL(err, TT_ECORRUPT, "a stored join token is malformed");
     }

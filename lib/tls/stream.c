@@ -109,6 +109,7 @@ static void stream_free(struct tt_tls_stream *stream)
     tt_ring_fini(&stream->ring);
     uv_freeaddrinfo(stream->addresses);
     tt_free(stream->server_name);
+    tt_free(stream->dial);
     tt_free(stream);
 }
 
@@ -336,6 +337,9 @@ static int peer_check(struct tt_tls_stream *stream, struct tt_err *err)
     X509 *cert = SSL_get0_peer_certificate(stream->ssl);
     if (cert == NULL) {
         return 0; /* allowed by the context, or the handshake would have failed */
+    }
+    if (!tt_tls_context_needs_identity(stream->tls, stream->ssl)) {
+        return 0;
     }
     int r = tt_identity_from_cert(cert, &stream->peer, err);
     if (r != 0) {

@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <openssl/x509v3.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "lib/tls/internal.h"
@@ -11,7 +12,7 @@
  *   RESOLVING → CONNECTING ⇄ (next address) → HANDSHAKING
  * A failed attempt first closes its poll handle. Only the handle's close callback may start the
  * next attempt, because the handle's memory is reused. The handshake timeout covers all of these
- * steps. */
+ * steps. With a proxy, CONNECTING goes to the proxy and includes the negotiation of the tunnel. */
 
 static void connect_next(struct tt_tls_stream *stream);
 
@@ -44,6 +45,50 @@ static void attempt_drop(struct tt_tls_stream *stream)
     stream->fd = -1;
 }
 
+/* Sends the next request to the proxy, or starts the handshake once the tunnel is open. */
+static int dial_advance(struct tt_tls_stream *stream)
+{
+    TT_AUTO_BUF struct tt_buf out;
+    tt_buf_init(&out, TLS_PROXY_MESSAGE_MAX);
+    int r = tls_dial_advance(stream->dial, &out, &stream->err);
+    /* A request is far smaller than the socket's empty buffer. */
+    if (out.len > 0 && send(stream->fd, out.ptr, out.len, MSG_NOSIGNAL) != (ssize_t)out.len) {
+        return TT_FAIL(&stream->err, TT_EUNAVAILABLE, "cannot send to proxy %s", stream->remote);
+    }
+    if (stream->dial->step == TLS_DIAL_OPEN) {
+        tt_stream_begin_handshake(stream);
+    }
+    return r;
+}
+
+static void on_proxy_event(uv_poll_t *poll, int status, int events)
+{
+    struct tt_tls_stream *stream = poll->data;
+    struct tls_dial *dial = stream->dial;
+    int r = TT_OK;
+    (void)status; /* recv reports the error */
+    (void)events;
+    if (tt_sm_state(&stream->sm) != STREAM_CONNECTING) {
+        return;
+    }
+    if (dial->step != TLS_DIAL_START) {
+        ssize_t size = recv(stream->fd, dial->input + dial->input_size,
+                            sizeof dial->input - dial->input_size, 0);
+        if (size < 0 && (errno == EAGAIN || errno == EINTR)) {
+            return;
+        }
+        if (size <= 0) {
+            r = TT_FAIL(&stream->err, TT_EUNAVAILABLE, "proxy %s sent no valid response",
+                        stream->remote);
+        }
+        dial->input_size += size > 0 ? (size_t)size : 0;
+    }
+    if (r != TT_OK || dial_advance(stream) != TT_OK) {
+        stream->failed = true;
+        tt_stream_finish(stream);
+    }
+}
+
 static void on_connect_event(uv_poll_t *poll, int status, int events)
 {
     struct tt_tls_stream *stream = poll->data;
@@ -64,7 +109,14 @@ static void on_connect_event(uv_poll_t *poll, int status, int events)
     }
     stream->failed = false;
     stream->refused = false;
-    tt_stream_begin_handshake(stream);
+    if (stream->dial == NULL) {
+        tt_stream_begin_handshake(stream);
+        return;
+    }
+    tt_err_init(&stream->err); /* clear errors from earlier addresses */
+    int r = uv_poll_start(poll, UV_READABLE, on_proxy_event);
+    TT_ASSERT(r == 0); /* fails only on a closing handle */
+    on_proxy_event(poll, 0, 0);
 }
 
 /* Starts connecting to `address`. Returns true if the attempt is in progress. */
@@ -174,6 +226,15 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
     TT_ASSERT(!tt_tls_context_is_server(config->tls));
     struct sockaddr_storage address;
     struct tt_tls_stream *stream = tt_stream_new(config, STREAM_RESOLVING);
+    const struct tls_proxy *proxy = tt_tls_context_proxy(config->tls);
+    if (proxy != NULL) {
+        stream->dial = TT_NEW(struct tls_dial);
+        stream->dial->proxy = proxy;
+        stream->dial->port = port;
+        (void)snprintf(stream->dial->host, sizeof stream->dial->host, "%s", host);
+        host = proxy->host;
+        port = proxy->port;
+    }
     stream->port = port;
     if (tt_address_parse(host, port, &address)) {
         tt_sm_move(&stream->sm, STREAM_CONNECTING);

@@ -11,6 +11,7 @@
 
 #include "base/sm.h"
 #include "lib/tls/address.h"
+#include "lib/tls/proxy.h"
 #include "lib/tls/ring.h"
 #include "lib/tls/stream.h"
 
@@ -55,6 +56,7 @@ struct tt_tls_stream {
     uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */
     struct addrinfo *addresses;    /* owned, allocated by libuv; NULL for numeric hosts */
     struct addrinfo *address_next; /* next address to try; points into `addresses` */
+    struct tls_dial *dial;         /* owned; NULL without a proxy */
     uint16_t port;                 /* clients: destination port */
     struct tt_err err;             /* valid when failed */
 };

@@ -12,20 +12,23 @@ LINES = {
     "tuttictl clust": "cluster",
     "tuttictl cluster ba": "backup",
     "tuttictl get --out": "--output",
+    "tuttictl -n shop --context=a workflow val": "validate",
+    "tuttictl get pods --as-g": "--as-group",
 }
 BASH = """
 source "$1/bash-completion/completions/tuttictl"
-COMP_WORDS=($2); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _tuttictl; echo "${COMPREPLY[@]}"
+COMP_LINE=$2; COMP_POINT=${#2}; _tuttictl; echo "${COMPREPLY[@]}"
 """
 # Stubs for zsh's _describe and _files, so that the candidates are printed.
 ZSH = """
 _describe() { for word in $list; do [[ $word = $words[-1]* ]] && print -r -- ${word%%:*}; done }
 _files() { }
-words=(${=2}); CURRENT=$#words; source "$1/zsh/vendor-completions/_tuttictl"
+compdef() { }
+words=(${=2}); CURRENT=$#words; source "$1/zsh/vendor-completions/_tuttictl"; _tuttictl
 """
 FISH = """
 source $argv[1]/fish/vendor_completions.d/tuttictl.fish
-complete -C $argv[2] | string replace -r '\\t.*' ''
+complete -C $argv[2] | cut -f 1
 """
 
 
@@ -40,9 +43,10 @@ class ReferenceTest(unittest.TestCase):
     def check_completions(self, *shell):
         if not shutil.which(shell[0]):
             self.skipTest(f"{shell[0]} is not installed")
+        environment = dict(os.environ, PATH=f"{programs()}:{os.environ['PATH']}")
         for line, word in LINES.items():
             done = subprocess.run([*shell, self.dir.name, line], capture_output=True, text=True,
-                                  check=True, timeout=HANG_S)  # fmt: skip
+                                  check=True, timeout=HANG_S, env=environment)  # fmt: skip
             self.assertEqual((done.stdout.split(), done.stderr), ([word], ""), line)
 
     def test_markdown_describes_kinds_and_commands(self):

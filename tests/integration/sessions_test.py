@@ -103,6 +103,15 @@ class SessionsTest(unittest.TestCase):
         return subprocess.run(self.command(*args, ctl=ctl), input=stdin, capture_output=True,
                               timeout=HANG_S, check=False)  # fmt: skip
 
+    def test_tuttictl_sends_a_token(self):
+        account = {"kind": "ServiceAccount", "name": "robot", "namespace": "default"}
+        self.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "robot"}},
+                   {**BINDING, "metadata": {"name": "robot"}, "subjects": [account],
+                    "roleRef": {**BINDING["roleRef"], "kind": "ClusterRole", "name": "edit"}})
+        token = "--token=" + self.kubectl("create", "token", "robot").stdout.decode().strip()
+        self.assertEqual(self.eve.ok(token, "exec", "shell", "--", "echo", "hi"), "hi\n")
+        self.assertIn("ready", self.eve.ok(token, "logs", "shell"))
+
     def fetch(self, port):
         with socket.create_connection(("127.0.0.1", port), 10) as connection:
             connection.sendall(b"GET / HTTP/1.0\r\n\r\n")

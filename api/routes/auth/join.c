@@ -15,10 +15,14 @@
  * cannot be undone, so an administrator grants it to one named server, for that one response. No
  * request authenticated by a certificate gets the keys (docs/adr/0150).
  *
+ * An invitation is a token for one user. It fixes the name, the groups and the validity of the
+ * certificate, and requires the permission to impersonate that identity (docs/adr/0308).
+ *
  * Failure: every invalid token gets the same message. A name conflict is reported only to the
  * holder of a valid token. */
 #include "api/routes/features.h"
 #include "api/serve/names.h"
+#include "api/serve/rbac_cache.h"
 #include "api/serve/worker.h"
 #include "base/file.h"
 #include "base/json.h"
@@ -30,6 +34,8 @@
 enum {
     TOKEN_TTL_S_DEFAULT = 3600,
     TOKEN_TTL_S_MAX = 7 * 86400,
+    INVITATION_TTL_S_DEFAULT = 86400,
+    INVITATION_VALIDITY_S_MAX = 365 * 86400,
     NAME_SIZE = 128,
     HOSTS_SIZE = 1024,
     GROUPS_SIZE = TT_GROUPS_MAX * (TT_GROUP_SIZE + 1),
@@ -42,7 +48,7 @@ struct join_op {
     bool is_any_name;           /* the token is valid for any unused name */
     bool with_keys;             /* the token grants the cluster's keys */
     bool is_retry;              /* second attempt, to diagnose a failed compare */
-    char name[NAME_SIZE];       /* requested; not empty */
+    char name[NAME_SIZE];       /* requested, or the invited user's */
     char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
 };
@@ -93,6 +99,10 @@ struct token_op {
     char text[TT_JOIN_TEXT_SIZE]; /* the secret token; wiped at the end */
     char id[TT_JOIN_ID_SIZE];     /* row ID; not secret */
     uint64_t expires_ms;          /* Unix time */
+    int64_t ttl_s;
+    bool with_keys;
+    int64_t validity_s;               /* of an invited user's certificate; 0: the default */
+    char groups[TT_JOIN_GROUPS_SIZE]; /* of an invited user */
 };
 
 static void token_cleanup(struct api_request *rq)
@@ -132,12 +142,16 @@ static enum tt_role role_of(struct tt_str text)
                                         : TT_IDENTITY_NONE;
 }
 
-static int create_token(struct api_request *rq, yyjson_mut_val *root, struct token_op *op,
-                        char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
+static bool read_ttl(yyjson_mut_val *root, int64_t fallback_s, struct token_op *op)
+{
+    op->ttl_s = tt_json_mut_get_i64(root, "ttlSeconds", fallback_s);
+    return op->ttl_s > 0 && op->ttl_s <= TOKEN_TTL_S_MAX;
+}
+
+static int read_token_request(yyjson_mut_val *root, struct token_op *op, struct tt_err *err)
 {
     op->role = role_of(tt_json_mut_get_str(root, "role"));
-    int64_t ttl_s = tt_json_mut_get_i64(root, "ttlSeconds", TOKEN_TTL_S_DEFAULT);
-    if (op->role == TT_IDENTITY_NONE || ttl_s <= 0 || ttl_s > TOKEN_TTL_S_MAX ||
+    if (op->role == TT_IDENTITY_NONE || !read_ttl(root, TOKEN_TTL_S_DEFAULT, op) ||
         !copy_text(tt_json_mut_get_str(root, "name"), op->name, sizeof op->name) ||
         (op->role == TT_IDENTITY_SITE && op->name[0] == '\0')) {
         return TT_FAIL(err, TT_EBADREQUEST,
@@ -146,12 +160,18 @@ static int create_token(struct api_request *rq, yyjson_mut_val *root, struct tok
                        TOKEN_TTL_S_MAX);
     }
     yyjson_mut_val *keys = yyjson_mut_obj_get(root, "withKeys");
-    bool with_keys = yyjson_mut_is_true(keys);
+    op->with_keys = yyjson_mut_is_true(keys);
     if ((keys != NULL && !yyjson_mut_is_bool(keys)) ||
-        (with_keys && (op->role != TT_IDENTITY_SERVER || op->name[0] == '\0'))) {
+        (op->with_keys && (op->role != TT_IDENTITY_SERVER || op->name[0] == '\0'))) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "withKeys must be a boolean, and true requires role server and a name");
     }
+    return TT_OK;
+}
+
+static int create_token(struct api_request *rq, struct token_op *op,
+                        char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
+{
     char fingerprint[TT_PKI_FINGERPRINT_SIZE];
     struct tt_join_token token;
     struct tt_join_token_stored stored;
@@ -162,10 +182,12 @@ static int create_token(struct api_request *rq, yyjson_mut_val *root, struct tok
     if (r) {
         return r;
     }
-    op->expires_ms = tt_clock_wall_ms(rq->worker->api->config.clock) + (uint64_t)ttl_s * 1000;
+    op->expires_ms = tt_clock_wall_ms(rq->worker->api->config.clock) + (uint64_t)op->ttl_s * 1000;
     r = tt_join_token_store(&token, op->expires_ms, op->name, &stored, err);
     if (r == TT_OK) {
-        stored.with_keys = with_keys;
+        stored.with_keys = op->with_keys;
+        stored.validity_s = (uint64_t)op->validity_s;
+        memcpy(stored.groups, op->groups, sizeof stored.groups);
         tt_join_stored_format(&stored, stored_text);
         tt_join_token_format(&token, op->text);
         memcpy(op->id, token.id, sizeof op->id);
@@ -210,25 +232,102 @@ static int propose_token(struct api_request *rq, const struct token_op *op,
     return r;
 }
 
-static int handle_tokens(struct api_request *rq, struct tt_err *err)
+static int issue_token(struct api_request *rq, struct tt_err *err)
+{
+    char stored_text[TT_JOIN_STORED_SIZE];
+    int r = create_token(rq, rq->op, stored_text, err);
+    return r ? r : propose_token(rq, rq->op, tt_str_c(stored_text), err);
+}
+
+/* Parses the body, and sets rq->op to an empty token_op. */
+static int begin_token(struct api_request *rq, yyjson_mut_val **ret_root, struct tt_err *err)
 {
     if (!ca_of(rq)) {
         return no_signer(err);
     }
-    yyjson_mut_val *root = NULL;
     struct token_op *op = tt_arena_alloc(rq->arena, sizeof *op);
     if (!op) {
         return api_no_memory(err);
     }
-    int r = parse_body(rq, &root, err);
+    memset(op, 0, sizeof *op);
+    rq->op = op;
+    rq->cleanup = token_cleanup;
+    return parse_body(rq, ret_root, err);
+}
+
+static int handle_tokens(struct api_request *rq, struct tt_err *err)
+{
+    yyjson_mut_val *root = NULL;
+    int r = begin_token(rq, &root, err);
+    if (r == TT_OK) {
+        r = read_token_request(root, rq->op, err);
+    }
+    return r ? r : issue_token(rq, err);
+}
+
+/* ---- invitations ---- */
+
+static int check_impersonation(struct api_request *rq, struct tt_version *version,
+                               const char *resource, struct tt_str name, struct tt_err *err)
+{
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
+    const struct tt_rbac_request request = {.verb = TT_STR("impersonate"),
+                                            .group = TT_STR(""),
+                                            .resource = tt_str_c(resource),
+                                            .subresource = TT_STR(""),
+                                            .ns = TT_STR(""),
+                                            .name = name};
+    struct tt_rbac_grant rows = {0};
+    if (tt_auth_allows(&rq->subject, &request, &basis, &rows)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "the invitation is forbidden: User \"%.*s\" cannot impersonate %s \"%.*s\"",
+                   TT_STR_ARG(rq->subject.user), resource, TT_STR_ARG(name));
+}
+
+/* Issues the invitation if the inviter, who could redeem it, may already act as that identity. */
+static int invite_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct token_op *op = rq->op;
+    struct tt_str rest = tt_str_c(op->groups);
+    struct tt_str group;
+    int r = check_impersonation(rq, version, "users", tt_str_c(op->name), err);
+    while (r == TT_OK && rest.len > 0 && tt_str_cut(&rest, ',', &group)) {
+        r = check_impersonation(rq, version, "groups", group, err);
+    }
+    return r ? r : issue_token(rq, err);
+}
+
+static int handle_invitations(struct api_request *rq, struct tt_err *err)
+{
+    yyjson_mut_val *root = NULL;
+    int r = begin_token(rq, &root, err);
     if (r) {
         return r;
     }
-    rq->op = op;
-    rq->cleanup = token_cleanup;
-    char stored_text[TT_JOIN_STORED_SIZE];
-    r = create_token(rq, root, op, stored_text, err);
-    return r ? r : propose_token(rq, op, tt_str_c(stored_text), err);
+    struct token_op *op = rq->op;
+    yyjson_mut_val *groups = yyjson_mut_obj_get(root, "groups");
+    op->role = TT_IDENTITY_USER;
+    op->validity_s = tt_json_mut_get_i64(root, "validitySeconds", 0);
+    if (!copy_text(tt_json_mut_get_str(root, "name"), op->name, sizeof op->name) ||
+        op->name[0] == '\0' || !read_ttl(root, INVITATION_TTL_S_DEFAULT, op) ||
+        op->validity_s < 0 || op->validity_s > INVITATION_VALIDITY_S_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "an invitation requires a name, ttlSeconds between 1 and %d, and "
+                       "validitySeconds of at most %d",
+                       TOKEN_TTL_S_MAX, INVITATION_VALIDITY_S_MAX);
+    }
+    if ((groups && !yyjson_mut_is_str(groups)) ||
+        !copy_text(tt_json_mut_str_of(groups), op->groups, sizeof op->groups) ||
+        !tt_join_groups_valid(tt_str_c(op->groups))) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "groups must be at most %d comma-separated names of 1 to %d ASCII "
+                       "characters, without spaces",
+                       TT_GROUPS_MAX, TT_GROUP_SIZE - 1);
+    }
+    api_barrier(rq, invite_with);
+    return TT_OK;
 }
 
 /* ---- signing ---- */
@@ -352,7 +451,7 @@ static int reject_token(struct tt_err *err)
     return TT_FAIL(err, TT_EUNAUTHORIZED,
                    "invalid token: unknown, expired, already used, or for another name. An "
                    "administrator can create a new one: tuttictl pki token agent|server --name "
-                   "NAME, or tuttictl site invite NAME");
+                   "NAME, or tuttictl site|user invite NAME");
 }
 
 static void join_cleanup(struct api_request *rq)
@@ -430,8 +529,13 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
     struct join_op *op = rq->op;
     const struct tt_item *item = tt_version_get(version, op->token_key);
     struct tt_join_token_stored stored;
-    if (!item || tt_join_stored_parse(item->value.bytes, &stored, err) ||
-        tt_join_token_verify(&op->token, &stored, tt_str_c(op->name),
+    if (!item || tt_join_stored_parse(item->value.bytes, &stored, err)) {
+        return reject_token(err);
+    }
+    if (op->name[0] == '\0') {
+        memcpy(op->name, stored.name, sizeof op->name);
+    }
+    if (tt_join_token_verify(&op->token, &stored, tt_str_c(op->name),
                              tt_clock_wall_ms(rq->worker->api->config.clock), err)) {
         return reject_token(err);
     }
@@ -447,6 +551,8 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
     }
     struct tt_pki_subject subject = {.role = op->token.role,
                                      .name = op->name,
+                                     .groups = stored.groups,
+                                     .validity_s = stored.validity_s,
                                      .hosts =
                                          op->token.role == TT_IDENTITY_SERVER ? op->hosts : NULL};
     r = sign(rq, version, op->csr, &subject, &op->certificate, err);
@@ -475,7 +581,8 @@ static int handle_join(struct api_request *rq, struct tt_err *err)
     rq->cleanup = join_cleanup;
     op->csr = tt_json_mut_get_str(root, "csr");
     struct tt_str name = tt_json_mut_get_str(root, "name");
-    if (op->csr.len == 0 || name.len == 0 || !copy_text(name, op->name, sizeof op->name) ||
+    if (op->csr.len == 0 || (name.len == 0 && op->token.role != TT_IDENTITY_USER) ||
+        !copy_text(name, op->name, sizeof op->name) ||
         !copy_text(tt_json_mut_get_str(root, "hosts"), op->hosts, sizeof op->hosts)) {
         return TT_FAIL(err, TT_EBADREQUEST, "joining requires token, name and csr");
     }
@@ -588,6 +695,7 @@ static void free_ca(void *state)
 static const struct api_route routes[] = {
     {"/tutti/v1/join", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_join},
     {"/tutti/v1/tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_tokens},
+    {"/tutti/v1/invitations", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_invitations},
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_renew},
 };
 const struct api_feature api_join_feature = {

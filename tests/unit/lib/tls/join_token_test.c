@@ -156,11 +156,11 @@ static void malformed_tokens_are_rejected_and_never_quoted(void **state)
     }
 }
 
-static void users_cannot_join(void **state)
+static void a_token_requires_a_role_and_a_ca(void **state)
 {
     (void)state;
     struct tt_join_token token;
-    assert_int_equal(tt_join_token_new(TT_IDENTITY_USER, PIN, &token, NULL), TT_EINVALID);
+    assert_int_equal(tt_join_token_new(TT_IDENTITY_NONE, PIN, &token, NULL), TT_EINVALID);
     assert_int_equal(tt_join_token_new(TT_IDENTITY_AGENT, "abc", &token, NULL), TT_EINVALID);
 }
 
@@ -174,7 +174,7 @@ int main(void)
         cmocka_unit_test(expired_token_is_rejected),
         cmocka_unit_test(a_bound_token_is_for_its_name_only),
         cmocka_unit_test(malformed_tokens_are_rejected_and_never_quoted),
-        cmocka_unit_test(users_cannot_join),
+        cmocka_unit_test(a_token_requires_a_role_and_a_ca),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

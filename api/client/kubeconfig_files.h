@@ -1,0 +1,61 @@
+/* Reads the files of a kubeconfig and looks up their fields. Private to api/client.
+ *
+ * Ownership: nodes and text are borrowed from the files.
+ * Thread: one at a time.
+ * Errors: as in kubeconfig.h. */
+#ifndef API_CLIENT_KUBECONFIG_FILES_H
+#define API_CLIENT_KUBECONFIG_FILES_H
+
+#include <libfyaml.h>
+
+#include "api/client/kubeconfig.h"
+
+enum { KUBECONFIG_FILES_MAX = 256 };
+struct kubeconfig_file {
+    struct tt_buf text; /* the document refers to it */
+    struct fy_document *document;
+    char *dir; /* base of relative paths; NULL: the working directory */
+};
+struct kubeconfig_files {
+    struct kubeconfig_file items[KUBECONFIG_FILES_MAX]; /* in order of precedence */
+    size_t count;
+};
+/* A cluster, user or context. All lookups accept a NULL node. */
+struct kubeconfig_entry {
+    struct fy_node *node;
+    const char *dir; /* of its file */
+    bool exists;
+};
+
+int kubeconfig_files_add(struct kubeconfig_files *files, struct tt_str text, const char *dir,
+                         struct tt_err *err) TT_MUST_USE;
+/* Adds the file `path`, or if that is NULL, the default files that exist. */
+int kubeconfig_files_load(struct kubeconfig_files *files, const char *path,
+                          struct tt_err *err) TT_MUST_USE;
+void kubeconfig_files_fini(struct kubeconfig_files *files);
+struct tt_str kubeconfig_current_context(const struct kubeconfig_files *files);
+/* Finds the first entry called `name` of a `kind`: "cluster", "user" or "context". */
+struct kubeconfig_entry kubeconfig_find(const struct kubeconfig_files *files, const char *kind,
+                                        struct tt_str name);
+
+/* Returns a member of a mapping, following aliases and merge keys, or NULL. */
+struct fy_node *kubeconfig_get(struct fy_node *map, const char *key);
+/* Returns the text of a scalar, or an empty string for null and any other node. */
+struct tt_str kubeconfig_scalar(struct fy_node *node);
+struct tt_str kubeconfig_text(struct fy_node *map, const char *key);
+bool kubeconfig_flag(struct fy_node *map, const char *key);
+/* Returns the next item of a sequence, or NULL. *cursor starts as NULL. */
+struct fy_node *kubeconfig_next(struct fy_node *list, void **cursor);
+/* Returns the content of the cluster's extension called `name`, or NULL. */
+struct fy_node *kubeconfig_extension(struct fy_node *cluster, const char *name);
+/* Returns `path` resolved against `dir`, which may be NULL. The caller frees it. */
+char *kubeconfig_path(const char *dir, struct tt_str path);
+
+/* Creates config->credentials. The other members of `config` must be set (kubeconfig_user.c). */
+int kubeconfig_read_credentials(struct tt_kubeconfig *config,
+                                const struct kubeconfig_entry *cluster,
+                                const struct kubeconfig_entry *user,
+                                const struct tt_kubeconfig_options *options,
+                                struct tt_err *err) TT_MUST_USE;
+
+#endif
