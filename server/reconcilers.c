@@ -1,5 +1,6 @@
 #include "server/reconcilers.h"
 
+#include "base/log.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/core/core.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -72,6 +73,71 @@ static void create_controllers(struct server_reconcilers *reconcilers,
     }
 }
 
+const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
+                                                    struct tt_str name)
+{
+    for (size_t id = 0; id < TT_ENGINE_COUNT; id++) {
+        const struct server_engine *engine = &reconcilers->engines[id];
+        for (size_t i = 0; i < engine->controller_count; i++) {
+            if (tt_str_eq_c(name, engine->controllers[i]->name)) {
+                return engine->controllers[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Checks that every item of --controllers is "*", "none" or names a controller. */
+static int check_selection(const struct server_reconcilers *reconcilers, struct tt_err *err)
+{
+    struct tt_str rest = tt_str_c(reconcilers->selection);
+    struct tt_str item;
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &item)) {
+        struct tt_str name = tt_str_skip(item, tt_str_starts(item, TT_STR("-")) ? 1 : 0);
+        if (!tt_str_eq_c(item, "*") && !tt_str_eq_c(item, "none") &&
+            server_reconcilers_find(reconcilers, name) == NULL) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "--controllers: unknown controller \"%.*s\"; docs/ops/quarantine.md "
+                           "lists the names",
+                           TT_STR_ARG(name));
+        }
+    }
+    return TT_OK;
+}
+
+/* Reports whether --controllers enables `name`. The first item that names it decides, and "*"
+ * enables the rest, as in kube-controller-manager. */
+static bool is_enabled(const char *selection, const char *name)
+{
+    struct tt_str rest = tt_str_c(selection);
+    struct tt_str item;
+    bool has_star = false;
+    while (rest.len > 0 && tt_str_cut(&rest, ',', &item)) {
+        bool is_negated = tt_str_starts(item, TT_STR("-"));
+        if (tt_str_eq_c(tt_str_skip(item, is_negated ? 1 : 0), name)) {
+            return !is_negated;
+        }
+        has_star = has_star || tt_str_eq_c(item, "*");
+    }
+    return has_star;
+}
+
+/* Moves the enabled controllers to the front, keeping their order, and returns their number. */
+static size_t select_controllers(struct server_reconcilers *reconcilers,
+                                 struct server_engine *engine)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < engine->controller_count; i++) {
+        struct tt_controller *controller = engine->controllers[i];
+        if (is_enabled(reconcilers->selection, controller->name)) {
+            engine->controllers[i] = engine->controllers[count];
+            engine->controllers[count++] = controller;
+        }
+    }
+    reconcilers->disabled_count += engine->controller_count - count;
+    return count;
+}
+
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err)
@@ -81,6 +147,10 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
         return r;
     }
     create_controllers(reconcilers, env);
+    r = check_selection(reconcilers, err);
+    if (r != TT_OK) {
+        return r;
+    }
     for (size_t id = 0; id < TT_ENGINE_COUNT; id++) {
         struct server_engine *engine = &reconcilers->engines[id];
         struct tt_engine_config config = *common;
@@ -88,11 +158,19 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
         config.sync_interval_ms = settings[id].sync_interval_ms;
         config.effects = settings[id].has_effects ? reconcilers->effects : NULL;
         config.controllers = engine->controllers;
-        config.controller_count = engine->controller_count;
+        config.controller_count = select_controllers(reconcilers, engine);
+        if (config.controller_count == 0) {
+            config.effects = NULL; /* open effects wait too */
+        }
         r = tt_engine_new(&config, &engine->engine, err);
         if (r != TT_OK) {
             return r;
         }
+    }
+    if (reconcilers->disabled_count > 0) {
+        TT_LOG(TT_LOG_WARN, "server", "--controllers disables controllers while this server leads",
+               TT_F_C("controllers", reconcilers->selection),
+               TT_F_U64("disabled", reconcilers->disabled_count));
     }
     return TT_OK;
 }

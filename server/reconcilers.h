@@ -20,15 +20,21 @@ struct server_engine {
 struct server_reconcilers {
     struct server_engine engines[TT_ENGINE_COUNT];
     struct tt_effects *effects;
+    const char *selection; /* borrowed; the value of --controllers */
+    size_t disabled_count; /* controllers that `selection` leaves out */
 };
 
-/* Starts the threads that run the controllers and effectors. `reconcilers` must be zeroed. `common`
- * holds the settings that all engines share; its name, effects, controllers and sync_interval_ms
- * are ignored. `sealer` is the effect dispatcher's encryption interface, or NULL without a root
- * key. It and the pointers in `common` and `env` are borrowed until server_reconcilers_fini. */
+/* Starts the threads that run the controllers and effectors. `reconcilers` must be zeroed except
+ * for `selection`. `common` holds the settings that all engines share; its name, effects,
+ * controllers and sync_interval_ms are ignored. `sealer` is the effect dispatcher's encryption
+ * interface, or NULL without a root key. It and the pointers in `common` and `env` are borrowed
+ * until server_reconcilers_fini. */
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err) TT_MUST_USE;
+/* Returns the controller with this name, even if it is disabled, or NULL. */
+const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
+                                                    struct tt_str name);
 /* Stops the threads and frees the engines, controllers and effectors. Call it also if
  * server_reconcilers_start failed. Accepts a zeroed struct. */
 void server_reconcilers_fini(struct server_reconcilers *reconcilers);

@@ -26,6 +26,7 @@
 #include "lib/tls/stream.h"
 #include "raft/replica.h"
 #include "server/ca.h"
+#include "server/crash.h"
 #include "server/introduce.h"
 #include "server/join.h"
 #include "server/keys.h"
@@ -72,15 +73,16 @@ struct server {
     size_t threads_closed;                         /* main loop only; it ends at thread_count */
     struct tt_cell *ca_bundle; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
-    char actor[256];           /* this server's SPIFFE URI; author of its own writes */
-    char cluster[64];          /* SPIFFE trust domain, from the certificate */
-    char cluster_id[40];       /* derived from the CA; used at the first start */
-    struct tt_loop *loop;      /* the main loop */
-    uv_signal_t signals[3];    /* SIGTERM, SIGINT, SIGHUP */
-    struct tt_timer tick;      /* periodic checks; every second, faster at startup */
-    struct tt_propose_op seed; /* proposal of the bootstrap objects */
-    bool is_seeding;           /* `seed` is in flight */
-    bool keys_checked;         /* the root key was checked against the store */
+    struct server_crashes *crashes; /* owned */
+    char actor[256];                /* this server's SPIFFE URI; author of its own writes */
+    char cluster[64];               /* SPIFFE trust domain, from the certificate */
+    char cluster_id[40];            /* derived from the CA; used at the first start */
+    struct tt_loop *loop;           /* the main loop */
+    uv_signal_t signals[3];         /* SIGTERM, SIGINT, SIGHUP */
+    struct tt_timer tick;           /* periodic checks; every second, faster at startup */
+    struct tt_propose_op seed;      /* proposal of the bootstrap objects */
+    bool is_seeding;                /* `seed` is in flight */
+    bool keys_checked;              /* the root key was checked against the store */
 };
 
 static void fatal(void *ctx, const struct tt_err *err)
@@ -268,6 +270,11 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                       counters[i].name, counters[i].help, counters[i].name, counters[i].name,
                       counters[i].value);
     }
+    server_crashes_write_metrics(server->crashes, buf);
+    tt_buf_printf(buf,
+                  "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
+                  "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
+                  server->reconcilers.disabled_count);
     uint64_t end_s = 0;
     uint64_t ca_end_s = 0;
     tt_tls_context_expiry(server->api_tls, &end_s, &ca_end_s);
@@ -370,20 +377,25 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
 {
     server->ca_bundle = server_ca_new();
     server_ca_read(server->ca_bundle, server->options.ca);
-    const struct tt_engine_config common = {.store = tt_replica_store(server->replica),
-                                            .proposer = tt_replica_proposer(server->replica),
-                                            .cluster = tt_replica_cluster(server->replica),
-                                            .registry = server->registry,
-                                            .clock = tt_clock_real(),
-                                            .actor = tt_str_c(server->actor),
-                                            .seal = server_keys_pass_seal(server->keys),
-                                            .webhooks = server->webhooks};
+    struct tt_engine_config common = {.store = tt_replica_store(server->replica),
+                                      .proposer = tt_replica_proposer(server->replica),
+                                      .cluster = tt_replica_cluster(server->replica),
+                                      .registry = server->registry,
+                                      .clock = tt_clock_real(),
+                                      .actor = tt_str_c(server->actor),
+                                      .seal = server_keys_pass_seal(server->keys),
+                                      .webhooks = server->webhooks};
     const struct tt_domain_env env = {.cluster = common.cluster,
                                       .ca_bundle = server->ca_bundle,
                                       .pod_cidr = server->options.pods,
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
                                       .egress_hosts = server->options.egress};
+    const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
+                                                  common, &server->reconcilers};
+    server->crashes = server_crashes_new(&crashes);
+    common.crash_guard = server_crashes_guard(server->crashes);
+    server->reconcilers.selection = server->options.controllers;
     return server_reconcilers_start(&server->reconcilers, &common, server_keys_sealer(server->keys),
                                     &env, err);
 }
@@ -541,6 +553,7 @@ static void main_started(void *ctx)
                         tt_loop_mailbox(server->loop));
     server_introduction_init(&server->introduction, &server->options, server->pool, server->replica,
                              tt_loop_mailbox(server->loop));
+    server_crashes_start(server->crashes, server->loop);
     tt_timer_init(&server->tick, server->loop, tick_fired);
     tt_timer_start(&server->tick, TICK_FIRST_MS, TICK_FIRST_MS);
 }
@@ -551,6 +564,7 @@ static void close_main(struct server *server)
         uv_close((uv_handle_t *)&server->signals[i], NULL);
     }
     tt_timer_close(&server->tick, NULL);
+    server_crashes_stop(server->crashes);
 }
 
 static void thread_closed_on_main(struct tt_msg *msg)
@@ -679,6 +693,7 @@ void server_free(struct server *server)
     tt_replica_free(server->replica);
     tt_cell_free(server->ca_bundle);
     tt_loop_free(server->loop);
+    server_crashes_free(server->crashes);
     server_reclaimer_unthrottle(&server->reclaimer);
     tt_pool_free(server->pool);
     tt_pool_free(server->slow_pool);

@@ -5,7 +5,7 @@
 
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 27, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 28, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -55,6 +55,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
          "Comma-separated hosts that workflows, webhooks and AWS account endpoints may call over "
          "HTTPS; accepts *.example.com, and http://HOST:PORT without TLS (default: none)"},
+        {"controllers", 0, TT_OPTION_STRING, &o->controllers, "LIST",
+         "Controllers to run while leading: * enables all, NAME enables one, -NAME disables one, "
+         "none disables all; see docs/ops/quarantine.md (default: *)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
          "Log level: debug, info, warn or error (default: info)"},
         {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
@@ -187,6 +190,7 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
     struct server_options o = {.api_listen = "127.0.0.1:6443",
                                .peer_listen = "127.0.0.1:7443",
                                .pod_network_cidr = "10.244.0.0/16",
+                               .controllers = "*",
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -28,6 +28,7 @@ struct server_options {
     const char *pod_network_cidr;      /* a.b.c.d/n; parsed into `pods` */
     const char *egress;                /* hosts that workflows may call, or NULL */
     const char *providers;             /* directory of provider executables, or NULL */
+    const char *controllers;           /* comma-separated: *, none, NAME or -NAME */
     const char *log_level;             /* parsed into `level` */
     uint64_t api_threads;              /* 0: one per core */
     uint64_t member_id;                /* from --bootstrap; assigned by the cluster on join */

@@ -58,12 +58,18 @@ static int print_findings(struct ctl_session *session, struct ctl_doctor_input *
                           struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response nodes = {0};
+    CTL_AUTO_RESPONSE struct ctl_response quarantines = {0};
     TT_AUTO_BUF struct tt_buf text;
     int r = TT_OK;
     tt_buf_init(&text, TEXT_MAX);
     if (tt_json_get_str(input->status, "leader").len > 0) {
         r = ctl_get(session, TT_STR("/api/v1/nodes"), &nodes, err);
         input->nodes = yyjson_obj_get(yyjson_doc_get_root(nodes.doc), "items");
+        /* Servers of the previous release do not have this resource. */
+        if (ctl_get(session, TT_STR("/apis/infra.tutti.dev/v1/quarantines"), &quarantines, NULL) ==
+            TT_OK) {
+            input->quarantines = yyjson_obj_get(yyjson_doc_get_root(quarantines.doc), "items");
+        }
     }
     uint32_t count = ctl_doctor_write(input, &text);
     ctl_print_buf(&text);

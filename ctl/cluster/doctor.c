@@ -254,6 +254,35 @@ static void check_node(struct findings *findings, yyjson_val *node)
     }
 }
 
+/* ---- controllers ---- */
+
+static void check_controllers(struct findings *findings, yyjson_val *member, struct tt_str metrics)
+{
+    uint64_t count = sample(metrics, "tutti_controllers_disabled");
+    if (count > 0) {
+        add_finding(findings, "%.*s does not run %" PRIu64 " of the controllers when it leads",
+                    TT_STR_ARG(tt_json_get_str(member, "name")), count);
+        add_hint(findings, "remove --controllers from its configuration and restart it");
+    }
+}
+
+static void check_quarantine(struct findings *findings, yyjson_val *quarantine)
+{
+    yyjson_val *spec = yyjson_obj_get(quarantine, "spec");
+    struct tt_str resource = tt_json_get_str(spec, "object.resource");
+    struct tt_str ns = tt_json_get_str(spec, "object.namespace");
+    struct tt_str name = tt_json_get_str(spec, resource.len > 0 ? "object.name" : "key");
+    resource = resource.len > 0 ? resource : TT_STR("key");
+    add_finding(
+        findings, "%.*s %.*s%s%.*s is quarantined: the %.*s controller crashed %.*s with %.*s",
+        TT_STR_ARG(resource), TT_STR_ARG(ns), ns.len > 0 ? "/" : "", TT_STR_ARG(name),
+        TT_STR_ARG(tt_json_get_str(spec, "controller")),
+        TT_STR_ARG(tt_json_get_str(spec, "server")), TT_STR_ARG(tt_json_get_str(spec, "signal")));
+    add_hint(findings,
+             "change or delete the object; to retry it unchanged: tuttictl delete quarantine %.*s",
+             TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
+}
+
 uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text)
 {
     struct findings findings = {input, text, 0};
@@ -265,8 +294,13 @@ uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *t
     yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, value)
     {
         check_server(&findings, value, input->metrics[i]);
+        check_controllers(&findings, value, input->metrics[i]);
     }
     check_versions(&findings, &summary);
+    yyjson_arr_foreach(input->quarantines, i, n, value)
+    {
+        check_quarantine(&findings, value);
+    }
     yyjson_arr_foreach(input->nodes, i, n, value)
     {
         check_node(&findings, value);

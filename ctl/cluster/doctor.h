@@ -15,6 +15,7 @@ struct ctl_doctor_input {
     yyjson_val *status;           /* /tutti/v1/cluster, from the leader if any */
     const struct tt_str *metrics; /* /metrics in status.members order; empty: no response */
     yyjson_val *nodes;            /* items of /api/v1/nodes; NULL if unavailable */
+    yyjson_val *quarantines;      /* all Quarantines; NULL if unavailable */
     uint64_t now_s;               /* Unix time */
 };
 /* Diagnoses the cluster from the collected status, metrics and nodes. Appends the problems found to

@@ -23,6 +23,8 @@ struct chain {
     struct tt_buf *text;                   /* borrowed; receives the output */
     size_t depth;                          /* number of links written */
     struct ctl_object_id last;             /* object of the last link; kind "" if none */
+    yyjson_val *quarantines;               /* NULL if they cannot be listed */
+    bool has_quarantines;                  /* the list was requested */
 };
 
 static void write_object(struct tt_buf *text, const struct ctl_object_id *id)
@@ -117,6 +119,34 @@ static int read_related(struct chain *chain, yyjson_val *object, yyjson_val **re
                : TT_OK;
 }
 
+/* Describes the object's Quarantine and returns true if it has one. A user who may not list
+ * Quarantines sees the Warning Event instead. */
+static bool find_quarantine(struct chain *chain, yyjson_val *object, struct ctl_cause *cause)
+{
+    struct tt_str uid = tt_json_get_str(object, "metadata.uid");
+    yyjson_val *quarantine;
+    size_t i, n;
+    if (!chain->has_quarantines &&
+        chain->reader->list(chain->reader->ctx, TT_STR("/apis/infra.tutti.dev/v1/quarantines"),
+                            &chain->quarantines, NULL) != TT_OK) {
+        chain->quarantines = NULL;
+    }
+    chain->has_quarantines = true;
+    yyjson_arr_foreach(chain->quarantines, i, n, quarantine)
+    {
+        if (uid.len > 0 &&
+            tt_str_ends(tt_json_get_str(quarantine, "spec.object.fingerprint"), uid)) {
+            tt_buf_printf(&cause->text,
+                          "is quarantined because it crashed the %.*s controller; change its spec, "
+                          "delete it, or run \"tuttictl delete quarantine %.*s\"",
+                          TT_STR_ARG(tt_json_get_str(quarantine, "spec.controller")),
+                          TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
+            return true;
+        }
+    }
+    return false;
+}
+
 static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
                       struct ctl_cause *cause, struct tt_err *err)
 {
@@ -126,6 +156,9 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_
         return r != TT_OK || cause->text.len > 0
                    ? r
                    : TT_FAIL(err, TT_ENOTFOUND, "not found, and no Stack is about to create it");
+    }
+    if (find_quarantine(chain, object, cause)) {
+        return TT_OK;
     }
     int r = read_related(chain, object, &related, err);
     ctl_cause_find(object, related, cause);

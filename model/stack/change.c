@@ -399,6 +399,13 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
         change->kind = TT_STACK_CREATE;
         return TT_OK;
     }
+    const struct tt_object_ref self = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                       world->stack.ns, world->stack.name};
+    if (!is_plain(world) && tt_is_same_object(&resource->ref, &self)) {
+        change->kind = TT_STACK_REJECTED;
+        change->why = "a stack cannot manage itself: give the resource's object another name";
+        return TT_OK;
+    }
     change->is_adoption = !is_plain(world) && !tt_is_marked_by(change->stored, &world->stack);
     if (change->is_adoption && (!resource->may_adopt || is_owned(world, change->stored))) {
         reject_unowned(world, change);

@@ -1,6 +1,8 @@
 /* Registers the controllers of this folder. */
 #include "reconciler/core/core.h"
 
+#include "reconciler/engine/quarantine.h"
+
 static struct tt_controller *create_gc(void)
 {
     return tt_gc_controller_new(TT_GC_OWNERS_MAX);
@@ -19,6 +21,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create_with_env = create_account},
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},
     {TT_ENGINE_MAIN, .create = tt_repair_controller_new},
+    {TT_ENGINE_MAIN, .create = tt_quarantine_controller_new},
 };
 
 const struct tt_domain tt_core_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

@@ -392,6 +392,7 @@ static void free_gc(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "gc",
+    .needs_all_objects = true,
     .observe = observe_gc,
     .observe_effect = observe_effect,
     .reconcile = reconcile_gc,

@@ -105,6 +105,9 @@ struct tt_controller {
     /* Delays passes until the registry has every kind defined in the observed version. A
      * controller that handles arbitrary kinds would otherwise overlook objects. */
     bool needs_all_kinds;
+    /* Suspends all its passes while a Quarantine hides an object from it. Set it if an object that
+     * is missing from its cache could cause a deletion. */
+    bool needs_all_objects;
     /* Exempts its writes from admission webhooks. Set it for a controller that an unavailable
      * webhook needs in order to recover. */
     bool skips_webhooks;

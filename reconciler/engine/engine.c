@@ -14,15 +14,10 @@
  * correct. */
 #include "reconciler/engine/engine.h"
 
-#include <stdatomic.h>
-
-#include "api/admission/async.h"
 #include "api/admission/definitions.h"
 #include "base/log.h"
-#include "base/loop.h"
-#include "base/poke.h"
 #include "reconciler/engine/effects/effects.h"
-#include "reconciler/engine/observer.h"
+#include "reconciler/engine/engine_internal.h"
 #include "reconciler/engine/recorder.h"
 
 enum {
@@ -34,16 +29,9 @@ enum {
     RESYNC_AFTER_OVERFLOW_MS = 1000,
     SCRATCH_MAX = 32 << 20, /* both sides of a change, parsed */
     TIME_SLICE_MS = 5,      /* time slice of dispatch before it yields */
-    LIST_STEP = 256,        /* rows listed before yielding: a few milliseconds */
     KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
     WAITING_KEYS_MAX = 48,  /* keys per controller waiting for webhooks */
-};
-
-struct lane {
-    struct tt_controller *controller; /* borrowed */
-    struct tt_key_queue *queue;       /* owned */
-    size_t waiting_count;             /* active keys that wait for webhooks */
 };
 
 /* Notifies the loop of a leadership change. */
@@ -76,197 +64,7 @@ struct waiting {
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
 
-struct tt_engine {
-    struct tt_engine_config config;           /* immutable */
-    struct tt_loop *loop;                     /* owned */
-    struct lane *lanes;                       /* owned; one per controller, in the config's order */
-    size_t next_lane;                         /* index of the lane that runs next */
-    struct tt_recorder *recorder;             /* owned */
-    struct tt_webhooks webhooks;              /* those registered in `seen` */
-    struct tt_list waiting;                   /* owned list of struct waiting */
-    struct tt_arena *scratch;                 /* owned, for observe */
-    struct tt_change_cache change_cache;      /* the current change, parsed in scratch */
-    struct tt_timer timer;                    /* fires when the next delayed key is due */
-    struct tt_store_listener store_listener;  /* called on the core thread */
-    struct tt_leadership_listener leadership; /* called on the core thread */
-    bool is_leader;                           /* core thread only */
-    struct tt_poke published;                 /* fired by the store on the core thread */
-    struct tt_timer sync_timer;               /* runs for sync_interval_ms after a sync */
-    atomic_bool is_throttled;        /* set on the loop: the core thread need not wake it */
-    struct tt_poke more;             /* fired by dispatch when it yields with work left */
-    uint64_t term;                   /* 0 = not leading */
-    struct tt_history_cursor cursor; /* position in the observed history */
-    /* Referenced; the last observed version, which passes read; NULL: not leading. */
-    struct tt_version *seen;
-    bool is_listing;      /* rows from `listed` on are not observed yet */
-    struct tt_buf listed; /* while listing: the first key not yet observed */
-    bool resync_due;      /* a queue overflowed: list everything again */
-};
-
 static void dispatch(struct tt_engine *engine);
-
-static uint64_t now_ms(const struct tt_engine *engine)
-{
-    return tt_clock_ms(engine->config.clock);
-}
-
-/* Observing. */
-
-/* Offers an open effect to the effect dispatcher, or enqueues the key that requested a finished
- * effect. */
-static void route_effect(struct tt_engine *engine, const struct tt_item *item, uint64_t now)
-{
-    struct tt_effect_row row;
-    if (!tt_effect_read(engine->scratch, item, &row)) {
-        return;
-    }
-    if (row.state == TT_EFFECT_OPEN) {
-        tt_effects_offer(engine->config.effects, item->key);
-    }
-    for (size_t i = 0; row.state == TT_EFFECT_DONE && i < engine->config.controller_count; i++) {
-        if (tt_str_eq_c(row.controller, engine->lanes[i].controller->name) &&
-            !tt_key_queue_add(engine->lanes[i].queue, row.key, now)) {
-            engine->resync_due = true;
-        }
-    }
-    tt_arena_reset(engine->scratch);
-}
-
-/* Observes a change of a row that is not an object. */
-static void observe_row(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
-{
-    struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
-    struct tt_str uid;
-    if (!tt_effect_key_uid(key, &uid)) {
-        return;
-    }
-    for (size_t i = 0; change->item != NULL && i < engine->config.controller_count; i++) {
-        struct tt_controller *controller = engine->lanes[i].controller;
-        struct tt_observer observer = {.queue = engine->lanes[i].queue, .now_ms = now};
-        if (controller->observe_effect != NULL) {
-            controller->observe_effect(controller, uid, &observer);
-            engine->resync_due = engine->resync_due || observer.overflow;
-        }
-    }
-    if (engine->config.effects != NULL && change->item != NULL) {
-        route_effect(engine, change->item, now);
-    } else if (engine->config.effects != NULL) {
-        tt_effects_offer(engine->config.effects, key); /* cancels it if it is running */
-    }
-}
-
-static void observe(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
-{
-    struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
-    struct tt_object_ref ref;
-    if (!tt_key_parse(key, &ref)) {
-        observe_row(engine, change, now);
-        return;
-    }
-    uint64_t wall_ms = tt_clock_wall_ms(engine->config.clock);
-    for (size_t i = 0; i < engine->config.controller_count; i++) {
-        struct tt_observer observer = {.queue = engine->lanes[i].queue,
-                                       .change_cache = &engine->change_cache,
-                                       .version = engine->seen,
-                                       .now_ms = now,
-                                       .wall_ms = wall_ms};
-        tt_controller_observe(engine->lanes[i].controller, change, &ref, &observer);
-        if (observer.overflow) {
-            engine->resync_due = true;
-        }
-    }
-    tt_change_cache_clear(&engine->change_cache); /* wipes decrypted text now */
-}
-
-static void restart_controllers(struct tt_engine *engine, uint64_t now)
-{
-    for (size_t i = 0; i < engine->config.controller_count; i++) {
-        struct lane *lane = &engine->lanes[i];
-        tt_controller_reset(lane->controller);
-        if (lane->controller->always_key != NULL &&
-            !tt_key_queue_add(lane->queue, tt_str_c(lane->controller->always_key), now)) {
-            engine->resync_due = true;
-        }
-    }
-}
-
-/* Sets the version that passes read, and takes the reference. Passes must not read a version newer
- * than the observed one, or a controller's index would lack objects of that version. */
-static void set_seen(struct tt_engine *engine, struct tt_version *version)
-{
-    tt_version_unref(engine->seen);
-    engine->seen = version;
-}
-
-/* Starts a new listing at the first row; list_step continues it. */
-static void resync(struct tt_engine *engine)
-{
-    struct tt_version *version = tt_store_version(engine->config.store);
-    set_seen(engine, version);
-    int r = tt_history_seek(version, tt_version_revision(version), &engine->cursor, NULL);
-    TT_ASSERT(r == TT_OK); /* the newest revision is never compacted */
-    engine->resync_due = false;
-    engine->is_listing = true;
-    tt_buf_reset(&engine->listed);
-    tt_buf_str(&engine->listed, TT_STR("o/"));
-    restart_controllers(engine, now_ms(engine));
-}
-
-/* Lists the next chunk of objects and then of effects. Effects are listed because an object would
- * otherwise wait forever for one whose change was not observed. */
-static void list_step(struct tt_engine *engine)
-{
-    tt_loop_mark(engine->loop, "reconcile: list");
-    TT_AUTO(tt_scan) scan = NULL;
-    int r = tt_scan_new(engine->seen, tt_buf_view(&engine->listed),
-                        TT_STR("t/" TT_EFFECT_TABLE "0"), 0, &scan, NULL);
-    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
-    const struct tt_item *item = NULL;
-    uint64_t now = now_ms(engine);
-    for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
-        const struct tt_change change = {.revision = item->mod_revision, .item = item};
-        observe(engine, &change, now);
-        tt_buf_reset(&engine->listed);
-        tt_buf_str(&engine->listed, item->key);
-        tt_buf_char(&engine->listed, '\0'); /* the smallest key after it */
-    }
-    TT_ASSERT(tt_buf_ok(&engine->listed));
-    engine->is_listing = item != NULL;
-}
-
-static bool is_listed(const struct tt_engine *engine, const struct tt_change *change)
-{
-    struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
-    return !engine->is_listing || tt_str_cmp(key, tt_buf_view(&engine->listed)) < 0;
-}
-
-static void follow(struct tt_engine *engine)
-{
-    if (engine->term == 0) {
-        return;
-    }
-    if (engine->resync_due && !engine->is_listing) {
-        resync(engine);
-        return;
-    }
-    tt_loop_mark(engine->loop, "reconcile: follow history");
-    struct tt_version *version = tt_store_version(engine->config.store);
-    struct tt_history_cursor cursor;
-    set_seen(engine, version);
-    if (engine->cursor.next_revision <= tt_version_compacted(version) ||
-        tt_history_seek(version, engine->cursor.next_revision - 1, &cursor, NULL) != TT_OK) {
-        resync(engine);
-        return;
-    }
-    uint64_t now = now_ms(engine);
-    struct tt_change change;
-    while (tt_history_next(version, &cursor, &change)) {
-        if (is_listed(engine, &change)) {
-            observe(engine, &change, now);
-        }
-    }
-    engine->cursor = cursor;
-}
 
 /* Running. */
 
@@ -281,6 +79,7 @@ static void finish(struct tt_engine *engine, struct lane *lane, struct tt_str ke
                    const struct run *run, int code)
 {
     uint64_t now = now_ms(engine);
+    tt_crash_leave(); /* the site borrows the key, which may be freed below */
     if (code != TT_OK && code != TT_ECONFLICT) {
         tt_key_queue_done(lane->queue, key, TT_KEY_RETRY, now);
         return;
@@ -318,7 +117,7 @@ static void committed(struct tt_propose_op *op)
     }
     finish(engine, run->lane, tt_str(run->key, run->key_size), run, code);
     run_free(run);
-    follow(engine); /* the commit is visible in the store now */
+    engine_follow(engine); /* the commit is visible in the store now */
     dispatch(engine);
 }
 
@@ -477,6 +276,11 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     struct tt_err err;
     tt_err_init(&err);
     tt_loop_mark(engine->loop, lane->controller->name);
+    if (tt_quarantine_blocks(&lane->quarantined, lane->controller, key)) {
+        finish(engine, lane, key, NULL, TT_OK); /* the listing after its release enqueues it */
+        waiting_free(waiting);
+        return;
+    }
     if (lane->controller->needs_all_kinds &&
         !tt_definitions_are_loaded(engine->config.registry, engine->seen)) {
         const struct run later = {.requeue_after_ms = KINDS_WAIT_MS};
@@ -486,12 +290,16 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     }
     int r = waiting_get(engine, lane, key, &waiting, &err);
     TT_AUTO(tt_pass) pass = new_pass(engine, lane, key, waiting);
+    tt_crash_enter((struct tt_crash_site){.controller = lane->controller->name,
+                                          .key = key,
+                                          .revision = tt_version_revision(engine->seen)});
     if (r == TT_OK) {
         r = tt_controller_reconcile(lane->controller, pass, key, &err);
     }
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
         r = call_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {
+            tt_crash_leave();
             return; /* on_webhooks_done continues */
         }
     }
@@ -505,6 +313,7 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     } else {
         commit_pass(engine, lane, key, &pass, r);
     }
+    tt_crash_leave();
     waiting_free(waiting);
 }
 
@@ -570,7 +379,7 @@ static void dispatch(struct tt_engine *engine)
 static void timer_fired(struct tt_timer *timer)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, timer);
-    follow(engine); /* starts a resync if one is due */
+    engine_follow(engine); /* starts a resync if one is due */
     dispatch(engine);
 }
 
@@ -578,7 +387,7 @@ static void on_more(struct tt_poke *poke)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(poke, struct tt_engine, more);
     if (engine->is_listing) {
-        list_step(engine);
+        engine_list_step(engine);
     }
     dispatch(engine);
 }
@@ -587,7 +396,7 @@ static void on_more(struct tt_poke *poke)
 
 static void sync_store(struct tt_engine *engine)
 {
-    follow(engine);
+    engine_follow(engine);
     dispatch(engine);
     if (engine->term != 0 && engine->config.sync_interval_ms > 0) {
         atomic_store(&engine->is_throttled, true);
@@ -629,7 +438,7 @@ static void on_leadership(struct tt_msg *msg)
 {
     struct leadership_msg *lead = TT_CONTAINER_OF(msg, struct leadership_msg, msg);
     struct tt_engine *engine = lead->engine;
-    engine->term = lead->term;
+    engine->term = engine->config.controller_count > 0 ? lead->term : 0;
     tt_free(lead);
     if (engine->config.effects != NULL) {
         tt_effects_set_term(engine->config.effects, engine->term);
@@ -637,11 +446,11 @@ static void on_leadership(struct tt_msg *msg)
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_clear(engine->lanes[i].queue);
     }
-    set_seen(engine, NULL);
+    engine_set_seen(engine, NULL);
     engine->is_listing = false;
     if (engine->term != 0) {
         TT_LOG(TT_LOG_INFO, "reconciler", "reconciling as leader", TT_F_U64("term", engine->term));
-        resync(engine);
+        engine_resync(engine);
     }
     dispatch(engine);
 }
@@ -679,6 +488,8 @@ static void loop_started(void *ctx)
     tt_timer_init(&engine->timer, engine->loop, timer_fired);
     tt_timer_init(&engine->sync_timer, engine->loop, on_sync_timer);
     tt_recorder_start(engine->recorder);
+    struct tt_crash_guard *guard = engine->config.crash_guard;
+    tt_crash_thread_start(guard != NULL ? &guard->handler : NULL);
 }
 
 static void loop_stopping(void *ctx)
@@ -689,6 +500,7 @@ static void loop_stopping(void *ctx)
     tt_timer_close(&engine->timer, NULL);
     tt_timer_close(&engine->sync_timer, NULL);
     tt_recorder_stop(engine->recorder);
+    tt_crash_thread_stop();
 }
 
 static void open_recorder(struct tt_engine *engine)
@@ -712,7 +524,6 @@ struct tt_event_stats tt_engine_event_stats(const struct tt_engine *engine)
 int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_engine,
                   struct tt_err *err)
 {
-    TT_ASSERT(config->controller_count > 0);
     struct tt_engine *engine = TT_NEW(struct tt_engine);
     engine->config = *config;
     engine->scratch = tt_arena_new(16 << 10, SCRATCH_MAX);
@@ -722,7 +533,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     const struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
                                                .backoff_ms_min = BACKOFF_MS_MIN,
                                                .backoff_ms_max = BACKOFF_MS_MAX};
-    engine->lanes = tt_xcalloc(config->controller_count, sizeof *engine->lanes);
+    engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
@@ -770,6 +581,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_webhooks_fini(&engine->webhooks);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_free(engine->lanes[i].queue);
+        tt_quarantine_set_fini(&engine->lanes[i].quarantined);
     }
     tt_version_unref(engine->seen);
     tt_buf_fini(&engine->listed);

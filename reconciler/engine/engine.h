@@ -22,6 +22,7 @@
 #include "reconciler/engine/pass.h"
 #include "store/store.h"
 
+struct tt_crash_guard;
 struct tt_effects;
 struct tt_webhook_caller;
 struct tt_engine;
@@ -89,8 +90,9 @@ struct tt_engine_config {
     const struct tt_pass_seal *seal;          /* borrowed; NULL: encrypted objects stay opaque */
     struct tt_webhook_caller *webhooks;       /* borrowed; calls admission webhooks; NULL: none */
     struct tt_effects *effects;               /* borrowed; executes effects; NULL: none */
+    struct tt_crash_guard *crash_guard;       /* borrowed; records crashes; NULL: none */
     struct tt_controller *const *controllers; /* the array and its items are borrowed */
-    size_t controller_count;                  /* at least one */
+    size_t controller_count;                  /* 0: the engine stays idle */
     /* Minimum interval between reads of new store versions. Each read wakes the thread, which takes
      * a core from writers. 0: read every version immediately. */
     uint32_t sync_interval_ms;

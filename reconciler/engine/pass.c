@@ -86,6 +86,12 @@ static int too_large(struct tt_err *err)
                    TT_PASS_ARENA_MAX >> 20);
 }
 
+static int missing(const struct tt_view *view, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ENOTFOUND, "cannot change %.*s \"%.*s\": it does not exist",
+                   TT_STR_ARG(view->ref.resource), TT_STR_ARG(view->ref.name));
+}
+
 /* Builds the store key of an object, or its list prefix, in the arena. */
 static int arena_key(struct tt_pass *pass, const struct tt_object_ref *ref, bool prefix,
                      struct tt_str *ret_key, struct tt_err *err)
@@ -109,8 +115,9 @@ static int view_in(const struct tt_pass *pass, struct tt_arena *arena, const str
 {
     yyjson_doc *doc;
     struct tt_view view = {.item = item, .root = NULL};
-    bool is_object = tt_key_parse(item->key, &view.ref);
-    TT_ASSERT(is_object);
+    if (!tt_key_parse(item->key, &view.ref)) {
+        return TT_FAIL(err, TT_EINVALID, "%.*s is not an object", TT_STR_ARG(item->key));
+    }
     struct tt_str text;
     if (!tt_item_json(pass->seal, item, arena, &text)) {
         *ret_view = view; /* encrypted: only key and revision are visible */
@@ -153,9 +160,9 @@ int tt_pass_get(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt
     const struct tt_item *item = tt_version_get(pass->version, key);
     if (item == NULL) {
         *ret_view = (struct tt_view){.item = NULL};
-        bool parsed = tt_key_parse(key, &ret_view->ref);
-        TT_ASSERT(parsed);
-        return TT_OK;
+        return tt_key_parse(key, &ret_view->ref)
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EBADREQUEST, "%.*s is not an object", TT_STR_ARG(key));
     }
     return tt_pass_view(pass, item, ret_view, err);
 }
@@ -252,7 +259,9 @@ static bool open_edited(struct tt_pass *pass, const struct tt_item *item)
 int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
                  struct tt_err *err)
 {
-    TT_ASSERT(view->item != NULL);
+    if (view->item == NULL) {
+        return missing(view, err);
+    }
     const struct tt_kind *kind = tt_pass_kind(pass, &view->ref);
     if (kind != NULL && view->root != NULL && view->arena == pass->arena) {
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
@@ -281,7 +290,10 @@ bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key)
 
 static int add_write(struct tt_pass *pass, const struct tt_pass_write *write, struct tt_err *err)
 {
-    TT_ASSERT(!tt_pass_has_written(pass, write->key));
+    if (tt_pass_has_written(pass, write->key)) {
+        return TT_FAIL(err, TT_EINVALID, "cannot write %.*s twice in one pass",
+                       TT_STR_ARG(write->key));
+    }
     for (size_t i = 0; i < pass->side_write_count; i++) {
         if (tt_str_eq(pass->side_writes[i].key, write->key)) {
             return TT_FAIL(err, TT_EBUSY,
@@ -353,14 +365,27 @@ static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisio
     return add_write(pass, &write, err);
 }
 
-/* Generates the five-character suffix for generateName. The alphabet cannot spell words. */
-static void name_suffix(struct tt_rng *rng, char out[6])
+static bool has_written_suffix(const struct tt_pass *pass, struct tt_str suffix)
+{
+    for (size_t i = 0; i < pass->write_count; i++) {
+        if (tt_str_ends(pass->writes[i].key, suffix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Generates a five-character suffix for generateName that no write of the pass has. The alphabet
+ * cannot spell words. A collision with a stored object fails the commit, which repeats the pass. */
+static void name_suffix(struct tt_pass *pass, char out[6])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
-    for (size_t i = 0; i < 5; i++) {
-        out[i] = alphabet[tt_rng_below(rng, sizeof alphabet - 1)];
-    }
     out[5] = 0;
+    do {
+        for (size_t i = 0; i < 5; i++) {
+            out[i] = alphabet[tt_rng_below(&pass->rng, sizeof alphabet - 1)];
+        }
+    } while (has_written_suffix(pass, tt_str(out, 5)));
 }
 
 /* Keeps the writes that admission added. Returns TT_EBUSY if the pass already writes one of their
@@ -450,7 +475,7 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
     char uid[TT_UUID_TEXT_SIZE];
     char suffix[6];
     generate_uid(pass, uid);
-    name_suffix(&pass->rng, suffix);
+    name_suffix(pass, suffix);
     const struct tt_object_create params = {
         .ns = ns, .now_ms = pass->now_ms, .uid = uid, .name_suffix = suffix};
     int r = tt_object_adopt(&object, TT_FIELDS_STRICT, &issues, err);
@@ -484,7 +509,9 @@ static void drop_if_unchanged(struct tt_pass *pass, const struct tt_view *view, 
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err)
 {
-    TT_ASSERT(view->item != NULL);
+    if (view->item == NULL) {
+        return missing(view, err);
+    }
     struct tt_object old;
     int r = tt_pass_edit(pass, view, &old, err);
     if (r == TT_OK) {
@@ -549,7 +576,11 @@ int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     yyjson_mut_val *root = doc != NULL ? yyjson_mut_obj(doc) : NULL;
     yyjson_val *status = yyjson_obj_get(view->root, "status");
-    TT_ASSERT(kind != NULL && kind->schema == NULL && kind->alias == NULL && view->root != NULL);
+    if (kind == NULL || kind->schema != NULL || kind->alias != NULL || view->root == NULL) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "cannot edit the status of %.*s: it is unreadable or not of a built-in kind",
+                       TT_STR_ARG(view->ref.name));
+    }
     if (root == NULL ||
         (status != NULL &&
          !yyjson_mut_obj_add_val(doc, root, "status", yyjson_val_mut_copy(doc, status)))) {
@@ -590,13 +621,17 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
 int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err)
 {
-    TT_ASSERT(view->item != NULL);
+    if (view->item == NULL) {
+        return missing(view, err);
+    }
     return add_put(pass, view->item->key, view->item->mod_revision, object, err);
 }
 
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
 {
-    TT_ASSERT(view->item != NULL);
+    if (view->item == NULL) {
+        return missing(view, err);
+    }
     const struct tt_pass_write write = {
         .kind = TT_OP_DELETE, .key = view->item->key, .mod_revision = view->item->mod_revision};
     return add_write(pass, &write, err);
@@ -613,7 +648,9 @@ int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref, 
 int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
                    struct tt_err *err)
 {
-    TT_ASSERT(view->item != NULL);
+    if (view->item == NULL) {
+        return missing(view, err);
+    }
     if (view->root == NULL) {
         return tt_pass_remove(pass, view, err); /* unreadable, so its finalizers are unknown */
     }

@@ -219,7 +219,7 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
  * writes. Does not undo Events, tt_pass_rely or the writes that admission added. */
 void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
 /* Reports whether the pass already writes the store key `key`, not counting admission's writes. A
- * second write of a key fails an assertion, except that tt_pass_create returns TT_EBUSY. */
+ * second write of a key fails with TT_EINVALID, except that tt_pass_create returns TT_EBUSY. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 /* Reports whether the pass's transaction is so close to its count or size limit that the next write
  * could fail with TT_EBUSY. Use it where a pass must not end between two writes. */

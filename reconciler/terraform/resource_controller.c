@@ -22,6 +22,8 @@
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/terraform.h"
 
+#include "base/crash.h"
+
 enum {
     CHECK_S = 60,            /* default of the Provider's spec.checkSeconds */
     REFRESH_TIMEOUT_S = 300, /* default of its spec.timeoutSeconds */
@@ -495,6 +497,7 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
     if (r != TT_OK || res.view.item == NULL) {
         return r;
     }
+    tt_crash_set_object(res.view.item->key);
     r = tt_pass_edit(pass, &res.view, &res.object, err);
     r = r == TT_OK ? tt_effect_get(pass, &res.view, TF_RUN, &res.run, err) : r;
     const struct tt_object_ref provider = {.group = TT_STR("infra.tutti.dev"),

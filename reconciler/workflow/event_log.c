@@ -264,7 +264,7 @@ static void log_free(struct tt_controller *base)
 }
 
 static const struct tt_controller declaration = {
-    .name = "event log",
+    .name = "event-log",
     .observe = log_observe,
     .reconcile = reconcile_log,
     .reset = log_reset,

@@ -1,5 +1,5 @@
 # Tests against running processes. They wait most of the time, so they run in parallel.
-add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd stall)
+add_custom_target(integration_programs DEPENDS tuttid tuttictl api_testd stall crash)
 
 # tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
 # the longest tests start first. The timeout only detects hangs.
@@ -47,6 +47,7 @@ tt_integration_test(lincheck 1)
 tt_integration_test(membership 60)
 tt_integration_test(nemesis 40)
 tt_integration_test(peers 20)
+tt_integration_test(quarantine 15)
 tt_integration_test(releases 10)
 tt_integration_test(rotation 20)
 tt_integration_test(security 30)

@@ -26,6 +26,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind."
+      - alert: TuttiObjectQuarantined
+        expr: max by (job) (tutti_quarantines) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Controllers skip {{ $value }} objects that crashed a server."
       - alert: TuttiDiskFilling
         expr: tutti_disk_free_bytes > 0 and tutti_disk_free_bytes < 2 * 1024 * 1024 * 1024
         for: 5m

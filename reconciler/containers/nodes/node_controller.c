@@ -21,6 +21,8 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/engine/index.h"
 
+#include "base/crash.h"
+
 enum {
     NODES_MAX = 8192,
     PODS_MAX = 1 << 20,
@@ -387,6 +389,9 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
     }
     self->last_pass_ms = pass->monotonic_ms;
     int r = tt_pass_get(pass, &node, &rec.node, err);
+    if (r == TT_OK && rec.node.item != NULL) {
+        tt_crash_set_object(rec.node.item->key);
+    }
     if (r == TT_OK) {
         r = tt_pass_get(pass, &lease_ref, &lease, err);
     }

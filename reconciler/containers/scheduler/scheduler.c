@@ -15,6 +15,7 @@
  * status.nominatedNodeName names the node. */
 #include "reconciler/containers/containers.h"
 
+#include "base/crash.h"
 #include "base/log.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
@@ -387,6 +388,7 @@ static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, str
 {
     const struct tt_item *item = tt_version_get(rec->pass->version, waiting->key);
     TT_ASSERT(item != NULL); /* passes read the observed version */
+    tt_crash_narrow(item->key);
     rec->pod = (struct tt_view){.item = NULL};
     int r = tt_pass_view(rec->pass, item, &rec->pod, err);
     if (r != TT_OK) {

@@ -155,6 +155,8 @@ static const struct resource_row resource_rows[] = {
     {"infra.tutti.dev/loadbalancers/status", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/providers", "", "", "glw", "", ""},
     {"infra.tutti.dev/providers/status", "", "", "glw", "", ""},
+    {"infra.tutti.dev/quarantines", "", "", "glw", "", ""},
+    {"infra.tutti.dev/quarantines/status", "", "", "glw", "", ""},
     {"infra.tutti.dev/s3buckets", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/s3buckets/status", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/serverpools", "", "glw", "glw", "", ""},

@@ -14,6 +14,7 @@
 #include "base/loop.h"
 #include "base/map.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/quarantine.h"
 #include "store/direct.h"
 
 enum { WAIT_MS_MAX = 60000 }; /* reached only when a test fails */
@@ -211,6 +212,37 @@ static void objects_from_before_leadership_are_reconciled(void **state)
     put(f, "early", "x");
     start(f);
     assert_true(wait_for_copy(f, "early", "x"));
+}
+
+static void put_quarantine(struct fixture *f, const char *name, const char *spec)
+{
+    char key[KEY_SIZE];
+    char json[JSON_SIZE];
+    (void)snprintf(key, sizeof key, TT_QUARANTINE_PREFIX "/%s", name);
+    (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"},\"spec\":{%s}}", name, spec);
+    put_json(f, key, json);
+}
+
+static void quarantined_objects_wait_for_their_release(void **state)
+{
+    struct fixture *f = *state;
+    f->controller.runs_max = 1; /* commits follow the order of the keys */
+    put_quarantine(f, "a", "\"controller\":\"copy\",\"key\":\"default/a\"");
+    put_quarantine(f, "b",
+                   "\"controller\":\"copy\",\"object\":{\"resource\":\"configmaps\","
+                   "\"namespace\":\"default\",\"name\":\"b\"}");
+    put_quarantine(f, "c", "\"controller\":\"other\",\"key\":\"default/c\"");
+    put(f, "a", "1");
+    put(f, "b", "1");
+    put(f, "c", "1");
+    start(f);
+    assert_true(wait_for_copy(f, "c", "1"));
+    assert_false(has(f, "a", "1") || has(f, "b", "1"));
+    const struct tt_txn_op releases[] = {
+        {.kind = TT_OP_DELETE, .key = TT_STR(TT_QUARANTINE_PREFIX "/a")},
+        {.kind = TT_OP_DELETE, .key = TT_STR(TT_QUARANTINE_PREFIX "/b")}};
+    commit(f, releases, 2);
+    assert_true(wait_for_copy(f, "a", "1") && wait_for_copy(f, "b", "1"));
 }
 
 static void changes_are_followed(void **state)
@@ -476,6 +508,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(objects_from_before_leadership_are_reconciled, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(quarantined_objects_wait_for_their_release, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(changes_are_followed, setup, teardown),
         cmocka_unit_test_setup_teardown(changes_during_the_sync_interval_are_observed, setup,

@@ -1,0 +1,63 @@
+/* Attributes a crash to the work that a thread was doing. A thread that calls tt_crash_thread_start
+ * describes its current work in its tt_crash_site. If it then fails an assertion, faults or
+ * overflows its stack, its handler runs before the signal terminates the process. Signals that
+ * another process sends do not run the handler.
+ *
+ * Ownership: a site borrows its strings until they are replaced.
+ * Thread: each thread has its own site; the handler runs on the crashed thread.
+ * Errors: none. */
+#ifndef BASE_CRASH_H
+#define BASE_CRASH_H
+
+#include <stdatomic.h>
+
+#include "base/str.h"
+
+struct tt_crash_site {
+    const char *controller; /* NULL: no work that a crash can be attributed to */
+    struct tt_str key;      /* the work queue key that is being reconciled, or "" */
+    struct tt_str object;   /* the store key of the object that is being processed, or "" */
+    uint64_t revision;      /* of the store version that the work reads */
+};
+
+struct tt_crash_handler {
+    /* Runs in a signal handler, so it may call only async-signal-safe functions. The other threads
+     * keep running until it returns. */
+    void (*crashed)(struct tt_crash_handler *handler, const struct tt_crash_site *site, int signal);
+};
+
+/* Installs the signal handlers and an alternate signal stack for the calling thread. Borrows
+ * `handler` until tt_crash_thread_stop. Does nothing if it is NULL. */
+void tt_crash_thread_start(struct tt_crash_handler *handler);
+void tt_crash_thread_stop(void);
+
+extern _Thread_local struct tt_crash_site tt_crash_current_site;
+
+/* Sets the calling thread's site. Costs a few stores to memory. */
+static inline void tt_crash_enter(struct tt_crash_site site)
+{
+    tt_crash_current_site = site;
+    atomic_signal_fence(memory_order_seq_cst);
+}
+
+static inline void tt_crash_leave(void)
+{
+    atomic_signal_fence(memory_order_seq_cst);
+    tt_crash_current_site.controller = NULL;
+}
+
+/* Names the object that the current work queue key stands for. */
+static inline void tt_crash_set_object(struct tt_str object)
+{
+    tt_crash_current_site.object = object;
+    atomic_signal_fence(memory_order_seq_cst);
+}
+
+/* Attributes a crash to one object of a batch instead of to the batch's work queue key. */
+static inline void tt_crash_narrow(struct tt_str object)
+{
+    tt_crash_current_site.key = TT_STR("");
+    tt_crash_set_object(object);
+}
+
+#endif

@@ -1,0 +1,66 @@
+/* The state that the files of the engine share.
+ *
+ * Ownership: as in engine.h.
+ * Thread: the engine's loop, except where a field says otherwise.
+ * Errors: none. */
+#ifndef RECONCILER_ENGINE_ENGINE_INTERNAL_H
+#define RECONCILER_ENGINE_ENGINE_INTERNAL_H
+
+#include "api/admission/async.h"
+#include "base/loop.h"
+#include "base/poke.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/engine/observer.h"
+#include "reconciler/engine/quarantine.h"
+
+struct lane {
+    struct tt_controller *controller;     /* borrowed */
+    struct tt_key_queue *queue;           /* owned */
+    size_t waiting_count;                 /* active keys that wait for webhooks */
+    struct tt_quarantine_set quarantined; /* as of the last listing */
+};
+
+struct tt_engine {
+    struct tt_engine_config config;           /* immutable */
+    struct tt_loop *loop;                     /* owned */
+    struct lane *lanes;                       /* owned; one per controller, in the config's order */
+    size_t next_lane;                         /* index of the lane that runs next */
+    struct tt_recorder *recorder;             /* owned */
+    struct tt_webhooks webhooks;              /* those registered in `seen` */
+    struct tt_list waiting;                   /* owned list of struct waiting */
+    struct tt_arena *scratch;                 /* owned, for observe */
+    struct tt_change_cache change_cache;      /* the current change, parsed in scratch */
+    struct tt_timer timer;                    /* fires when the next delayed key is due */
+    struct tt_store_listener store_listener;  /* called on the core thread */
+    struct tt_leadership_listener leadership; /* called on the core thread */
+    bool is_leader;                           /* core thread only */
+    struct tt_poke published;                 /* fired by the store on the core thread */
+    struct tt_timer sync_timer;               /* runs for sync_interval_ms after a sync */
+    atomic_bool is_throttled;        /* set on the loop: the core thread need not wake it */
+    struct tt_poke more;             /* fired by dispatch when it yields with work left */
+    uint64_t term;                   /* 0 = not leading */
+    struct tt_history_cursor cursor; /* position in the observed history */
+    /* Referenced; the last observed version, which passes read; NULL: not leading. */
+    struct tt_version *seen;
+    bool is_listing;      /* rows from `listed` on are not observed yet */
+    struct tt_buf listed; /* while listing: the first key not yet observed */
+    bool resync_due;      /* a queue overflowed: list everything again */
+};
+
+static inline uint64_t now_ms(const struct tt_engine *engine)
+{
+    return tt_clock_ms(engine->config.clock);
+}
+
+/* Sets the version that passes read, and takes the reference. Passes must not read a version newer
+ * than the observed one, or a controller's index would lack objects of that version. */
+void engine_set_seen(struct tt_engine *engine, struct tt_version *version);
+/* Starts a new listing at the first row; engine_list_step continues it. */
+void engine_resync(struct tt_engine *engine);
+/* Lists the next chunk of objects and then of effects. Effects are listed because an object would
+ * otherwise wait forever for one whose change was not observed. */
+void engine_list_step(struct tt_engine *engine);
+/* Observes the changes up to the newest version, or starts a listing if one is due. */
+void engine_follow(struct tt_engine *engine);
+
+#endif

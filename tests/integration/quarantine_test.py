@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+"""Tests that an object that crashes a controller crashes only one server, and --controllers.
+
+tests/support/crash.c crashes the pass of the object default/poison.
+
+Usage: quarantine_test.py [unittest arguments]
+"""
+import os
+import signal
+import unittest
+
+from cluster import HANG_S, Cluster, Unknown, run_tests, wait_for
+
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+REPLICASETS = "/apis/apps/v1/namespaces/default/replicasets"
+QUARANTINES = "/apis/infra.tutti.dev/v1/quarantines"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+
+
+def deployment(name):
+    labels = {"app": name}
+    return {
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+        "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": {
+            "metadata": {"labels": labels},
+            "spec": {"containers": [{"name": "c", "image": "none"}]}}},
+    }  # fmt: skip
+
+
+class CrashingCluster(Cluster):
+    """A cluster whose servers crash on default/poison while the cluster is armed."""
+
+    def __init__(self, count):
+        super().__init__(count)
+        self.trigger = f"{self.dir}/trigger"
+        preload = f"{os.environ.get('LD_PRELOAD', '')} {self.build}/tests/libcrash.so".strip()
+        self.enter = ["env", f"LD_PRELOAD={preload}", f"TT_CRASH_FILE={self.trigger}"]
+
+    def arm(self, mode):
+        with open(self.trigger, "w", encoding="ascii") as handle:
+            handle.write(mode)
+
+    def items(self, path):
+        return self.call("GET", path)["items"]
+
+    def is_reconciled(self, name):
+        return bool(self.items(f"{REPLICASETS}?labelSelector=app%3D{name}"))
+
+    def create(self, name):
+        self.call("POST", DEPLOYMENTS, deployment(name), codes=(201, 409))
+
+    def check_reconciles(self, name):
+        self.create(name)
+        wait_for(f"{name} is reconciled", lambda: self.is_reconciled(name))
+
+    def crash(self, mode):
+        """Arms the crash and returns the server that exits, and its exit code."""
+        servers = self.running()
+        self.arm(mode)
+        try:
+            with self.leader().client() as client:
+                client.try_call("POST", DEPLOYMENTS, deployment("poison"))
+        except Unknown:
+            pass  # the server may exit before it responds
+        if len(servers) > 1:
+            self.create("poison")
+        server = wait_for("a server exits",
+                          lambda: next((s for s in servers if not s.alive()), None), HANG_S)
+        return server, server.wait_exit()
+
+
+class Quarantine(unittest.TestCase):
+    def check_quarantined(self, cluster, signal_name):
+        """Checks that only the poisoned object is skipped, and returns its Quarantine's name."""
+        (quarantine,) = wait_for("a Quarantine", lambda: cluster.items(QUARANTINES))
+        spec = quarantine["spec"]
+        self.assertEqual((spec["controller"], spec["object"]["name"], spec["signal"]),
+                         ("deployment", "poison", signal_name))
+        cluster.check_reconciles("healthy")
+        self.assertFalse(cluster.is_reconciled("poison"))
+        return quarantine["metadata"]["name"]
+
+    def test_next_leader_skips_reports_and_releases_the_object(self):
+        with CrashingCluster(3) as cluster:
+            crashed, code = cluster.crash("s")
+            self.assertEqual(code, -signal.SIGSEGV)
+            if os.path.exists(f"{crashed.data_dir}/crash") and "libstall" in cluster.enter[1]:
+                self.skipTest("stalls prevented the commit of the Quarantine")
+            name = self.check_quarantined(cluster, "SIGSEGV")
+            self.assertIn("skipping a quarantined object", cluster.leader().log())
+            wait_for("an Event", lambda: cluster.items(
+                "/api/v1/namespaces/default/events?fieldSelector=reason%3DQuarantined"))
+            with cluster.client() as client:
+                self.assertIn("tutti_quarantines 1\n", client.call("GET", "/metrics").text)
+            findings = cluster.ctl("doctor", code=2)
+            self.assertIn("deployments default/poison is quarantined", findings)
+            self.assertIn(f"delete quarantine {name}", cluster.ctl("why", "deployment", "poison"))
+
+            os.remove(cluster.trigger)
+            cluster.call("PATCH", f"{DEPLOYMENTS}/poison", {"spec": {"minReadySeconds": 1}}, MERGE)
+            wait_for("the release", lambda: cluster.is_reconciled("poison"))
+            self.assertEqual(cluster.items(QUARANTINES), [])
+
+    def test_single_server_survives_its_restart_and_deletes_the_object(self):
+        with CrashingCluster(1) as cluster:
+            server, code = cluster.crash("o")
+            self.assertEqual(code, -signal.SIGSEGV)
+            server.start(wait=True)
+            self.check_quarantined(cluster, "SIGSEGV")
+            cluster.call("DELETE", f"{DEPLOYMENTS}/poison")
+            wait_for("the Quarantine is deleted", lambda: not cluster.items(QUARANTINES))
+            cluster.check_reconciles("later")
+
+    def test_restart_records_a_crash_that_was_not_committed(self):
+        with CrashingCluster(1) as cluster:
+            server, code = cluster.crash("k")
+            self.assertEqual(code, -signal.SIGKILL)
+            server.start(wait=True)
+            name = self.check_quarantined(cluster, "SIGABRT")
+            wait_for("the file is removed", lambda: not os.path.exists(f"{server.data_dir}/crash"))
+
+            cluster.arm("a")  # releasing an unchanged object repeats the crash once
+            try:
+                with server.client() as client:
+                    client.try_call("DELETE", f"{QUARANTINES}/{name}")
+            except Unknown:
+                pass
+            self.assertEqual(server.wait_exit(), -signal.SIGABRT)
+            server.start(wait=True)
+            self.check_quarantined(cluster, "SIGABRT")
+
+    def test_controllers_option_and_external_signals(self):
+        with Cluster(1, options=["--controllers", "none"]) as cluster:
+            server = cluster.leader()
+            cluster.call("POST", DEPLOYMENTS, deployment("web"), codes=(201,))
+            self.assertIn("does not run", cluster.ctl("doctor", code=2))
+            server.process.send_signal(signal.SIGABRT)
+            self.assertEqual(server.wait_exit(), -signal.SIGABRT)
+            self.assertNotIn("reconciling as leader", server.log())
+
+            cluster.options = ["--controllers", "*,-deploymnet"]
+            server.start()
+            self.assertNotEqual(server.wait_exit(), 0)
+            self.assertIn("deploymnet", server.tail())
+
+            cluster.options = ["--controllers", "*,-deployment"]
+            server.start(wait=True)
+            cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "n"}}, codes=(201,))
+            wait_for("the account controller runs", lambda: cluster.call(
+                "GET", "/api/v1/namespaces/n/serviceaccounts")["items"])
+            self.assertEqual(cluster.call("GET", REPLICASETS)["items"], [])
+
+            server.kill()
+            cluster.options = []
+            server.start(wait=True)
+            wait_for("web is reconciled", lambda: cluster.call("GET", REPLICASETS)["items"])
+            self.assertEqual(cluster.call("GET", QUARANTINES)["items"], [])
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)

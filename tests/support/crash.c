@@ -1,0 +1,74 @@
+/* Crashes a server inside a reconcile pass. Tests preload this library, so the shipped programs
+ * contain no such code.
+ *
+ * A pass splits its key "NAMESPACE/NAME" with memchr. If the key is "default/poison" and the file
+ * $TT_CRASH_FILE exists, the file's first character selects the crash:
+ *   a  abort, as a failed assertion does
+ *   s  a write to an invalid address
+ *   o  a stack overflow
+ *   k  abort, and then SIGKILL as soon as the signal handler has closed its file */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define KEY "default/poison"
+
+static _Thread_local bool kills_on_close;
+
+static size_t recurse(volatile char *caller, size_t depth)
+{
+    volatile char frame[1024];
+    frame[0] = caller[0];
+    return depth == 0 ? 0 : recurse(frame, depth - 1) + (size_t)frame[0];
+}
+
+static void crash(void)
+{
+    const char *path = getenv("TT_CRASH_FILE");
+    char mode = 0;
+    bool is_main = syscall(SYS_gettid) == getpid(); /* it splits the key to record the crash */
+    int fd = path != NULL && !is_main ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return;
+    }
+    bool has_mode = read(fd, &mode, 1) == 1;
+    (void)close(fd);
+    if (!has_mode) {
+        return;
+    }
+    if (mode == 's') {
+        volatile char *volatile invalid = NULL;
+        *invalid = mode;
+    } else if (mode == 'o') {
+        (void)recurse(&mode, (size_t)-1);
+    }
+    kills_on_close = mode == 'k';
+    abort();
+}
+
+void *memchr(const void *bytes, int wanted, size_t size)
+{
+    const unsigned char *at = bytes;
+    /* In a store key, the same text follows a slash. */
+    if (wanted == '/' && size == sizeof KEY - 1 && memcmp(at, KEY, size) == 0 && at[-1] != '/') {
+        crash();
+    }
+    for (size_t i = 0; i < size; i++) {
+        if (at[i] == (unsigned char)wanted) {
+            return (void *)(at + i);
+        }
+    }
+    return NULL;
+}
+
+int close(int fd)
+{
+    if (kills_on_close) {
+        (void)raise(SIGKILL);
+    }
+    return (int)syscall(SYS_close, fd);
+}
