@@ -18,6 +18,7 @@ struct tt_exec_plugin {
     const char *api_version;
     const char *install_hint; /* may be NULL */
     const char *cluster_json; /* spec.cluster; NULL without provideClusterInfo */
+    const char *config_json;  /* spec.cluster.config; may be NULL */
     enum tt_exec_interactive interactive;
 };
 struct tt_exec_credential {

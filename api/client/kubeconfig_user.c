@@ -125,10 +125,10 @@ static void write_if_set(struct tt_json_writer *w, const char *key, const char *
 }
 
 /* Returns the Cluster object that a plugin with provideClusterInfo receives. */
-static const char *cluster_json(struct reader *reader, const struct tt_kubeconfig *config)
+static const char *cluster_json(struct reader *reader, const struct tt_kubeconfig *config,
+                                const char *config_json)
 {
     struct fy_node *cluster = reader->cluster->node;
-    struct fy_node *extension = kubeconfig_extension(cluster, EXEC_API "exec");
     const char *server = reader->options->server;
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
@@ -143,9 +143,7 @@ static const char *cluster_json(struct reader *reader, const struct tt_kubeconfi
     if (reader->out->tls.is_insecure) {
         tt_json_bool(&w, "insecure-skip-tls-verify", true);
     }
-    char *json = extension ? fy_emit_node_to_string(extension, FYECF_MODE_JSON_ONELINE) : NULL;
-    tt_json_raw(&w, "config", tt_str_c(json ? json : "null"));
-    tt_free(json);
+    tt_json_raw(&w, "config", tt_str_c(config_json ? config_json : "null"));
     tt_json_object_end(&w);
     reader->is_too_large |= !tt_buf_ok(&text);
     return keep(reader, tt_buf_view(&text));
@@ -205,7 +203,11 @@ static int read_exec(struct reader *reader, const struct tt_kubeconfig *config,
                        "exec.interactiveMode must be Never, IfAvailable or Always");
     }
     if (kubeconfig_flag(exec, "provideClusterInfo")) {
-        plugin->cluster_json = cluster_json(reader, config);
+        struct fy_node *extension = kubeconfig_extension(reader->cluster->node, EXEC_API "exec");
+        TT_AUTO_FREE char *json =
+            extension ? fy_emit_node_to_string(extension, FYECF_MODE_JSON_ONELINE) : NULL;
+        plugin->config_json = keep(reader, tt_str_c(json));
+        plugin->cluster_json = cluster_json(reader, config, plugin->config_json);
     }
     read_exec_lists(reader, exec, plugin);
     reader->out->exec = plugin;

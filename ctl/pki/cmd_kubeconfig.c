@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/client/credentials.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/version.h"
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
 #include "ctl/pki/kubeconfig_out.h"
+#include "lib/json/json.h"
 #include "lib/tls/pki.h"
 
 enum { FILE_MODE = 0600, CONFIG_SIZE_MAX = 1 << 20 };
@@ -94,7 +96,7 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--cert");
     }
-    const char *cluster = config->site != NULL ? config->site : info.identity.cluster;
+    const char *cluster = info.identity.cluster;
     const char *user = info.identity.name;
     tt_buf_printf(buf, "apiVersion: v1\nkind: Config\nclusters:\n- name: \"%s\"\n  cluster:\n",
                   cluster);
@@ -162,27 +164,164 @@ static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, 
     return TT_OK;
 }
 
-static int add_proxy_urls(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+/* ---- kubeconfig of a site ---- */
+
+static void write_if_set(struct tt_json_writer *w, const char *key, const char *value)
 {
-    const struct tt_kubeconfig *source = config->source;
-    _Static_assert((int)TT_ENDPOINTS_MAX <= (int)TT_OPTION_VALUES_MAX, "every endpoint must fit");
-    for (uint32_t i = 0; i < source->endpoint_count; i++) {
-        const struct tt_endpoint *server = &source->endpoint[i];
-        bool is_v6 = strchr(server->host, ':') != NULL;
-        char *url = tt_arena_printf(
-            arena, "https://%s%s%s:%u/apis/site.tutti.dev/v1/sites/%s/proxy", is_v6 ? "[" : "",
-            server->host, is_v6 ? "]" : "", server->port, config->site);
-        if (url == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "the server URLs are too long");
-        }
-        config->servers.items[config->servers.count++] = url;
+    if (value != NULL) {
+        tt_json_c(w, key, value);
     }
-    return TT_OK;
 }
 
-/* Takes the servers and credentials from the current kubeconfig, and points the servers at the
- * site's proxy. */
-static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+static void write_base64(struct tt_json_writer *w, const char *key, const char *pem)
+{
+    struct tt_buf text;
+    size_t size = pem != NULL ? strlen(pem) : 0;
+    tt_buf_init(&text, tt_base64_encoded_size(size) + 1);
+    char *at = size > 0 ? tt_buf_reserve(&text, tt_base64_encoded_size(size) + 1) : NULL;
+    if (at != NULL) {
+        text.len = tt_base64_encode(pem, size, at);
+        tt_json_str(w, key, tt_buf_view(&text));
+    }
+    tt_pki_buf_wipe(&text);
+}
+
+/* Writes the path so that it does not depend on the location of the new kubeconfig. */
+static void write_path(struct tt_json_writer *w, const char *key, const char *path)
+{
+    char full[PATH_MAX];
+    write_if_set(w, key, path != NULL && realpath(path, full) != NULL ? full : path);
+}
+
+static void write_site_url(struct tt_json_writer *w, const char *key,
+                           const struct tt_endpoint *server, const char *site)
+{
+    bool is_v6 = strchr(server->host, ':') != NULL;
+    TT_AUTO_FREE char *url =
+        tt_xasprintf("https://%s%s%s:%u/apis/site.tutti.dev/v1/sites/%s/proxy", is_v6 ? "[" : "",
+                     server->host, is_v6 ? "]" : "", server->port, site);
+    tt_json_c(w, key, url);
+}
+
+static void write_site_cluster(struct tt_json_writer *w, const struct kubeconfig *config)
+{
+    const struct tt_kubeconfig *source = config->source;
+    const struct tt_exec_plugin *exec = source->credentials->exec;
+    write_site_url(w, "server", &source->endpoint[0], config->site);
+    write_base64(w, "certificate-authority-data", source->ca_pem);
+    write_if_set(w, "tls-server-name", source->server_name);
+    write_if_set(w, "proxy-url", source->credentials->tls.proxy_url);
+    if (source->credentials->tls.is_insecure) {
+        tt_json_bool(w, "insecure-skip-tls-verify", true);
+    }
+    tt_json_array(w, "extensions");
+    tt_json_object(w, NULL);
+    tt_json_c(w, "name", "tutti");
+    tt_json_object(w, "extension");
+    tt_json_array(w, "servers");
+    for (uint32_t i = 0; i < source->endpoint_count; i++) {
+        write_site_url(w, NULL, &source->endpoint[i], config->site);
+    }
+    tt_json_array_end(w);
+    tt_json_object_end(w);
+    tt_json_object_end(w);
+    if (exec != NULL && exec->config_json != NULL) {
+        tt_json_object(w, NULL);
+        tt_json_c(w, "name", "client.authentication.k8s.io/exec");
+        tt_json_raw(w, "extension", tt_str_c(exec->config_json));
+        tt_json_object_end(w);
+    }
+    tt_json_array_end(w);
+}
+
+static void write_exec(struct tt_json_writer *w, const struct tt_exec_plugin *exec)
+{
+    static const char *const modes[] = {[TT_EXEC_NEVER] = "Never",
+                                        [TT_EXEC_IF_AVAILABLE] = "IfAvailable",
+                                        [TT_EXEC_ALWAYS] = "Always"};
+    tt_json_object(w, "exec");
+    tt_json_c(w, "apiVersion", exec->api_version);
+    (strchr(exec->argv[0], '/') != NULL ? write_path : write_if_set)(w, "command", exec->argv[0]);
+    tt_json_array(w, "args");
+    for (char *const *arg = exec->argv + 1; *arg != NULL; arg++) {
+        tt_json_c(w, NULL, *arg);
+    }
+    tt_json_array_end(w);
+    tt_json_array(w, "env");
+    for (char *const *entry = exec->env; *entry != NULL; entry++) {
+        size_t size = strcspn(*entry, "=");
+        tt_json_object(w, NULL);
+        tt_json_str(w, "name", tt_str(*entry, size));
+        tt_json_c(w, "value", *entry + size + 1);
+        tt_json_object_end(w);
+    }
+    tt_json_array_end(w);
+    write_if_set(w, "installHint", exec->install_hint);
+    tt_json_c(w, "interactiveMode", modes[exec->interactive]);
+    tt_json_bool(w, "provideClusterInfo", exec->cluster_json != NULL);
+    tt_json_object_end(w);
+}
+
+static void write_site_user(struct tt_json_writer *w, const struct kubeconfig *config)
+{
+    const struct tt_credentials *credentials = config->source->credentials;
+    write_base64(w, "client-certificate-data", credentials->tls.cert_pem);
+    write_base64(w, "client-key-data", credentials->tls.key_pem);
+    write_if_set(w, "token", credentials->token);
+    write_path(w, "tokenFile", credentials->token_file);
+    if (credentials->exec != NULL) {
+        write_exec(w, credentials->exec);
+    }
+}
+
+static void write_site_context(struct tt_json_writer *w, const struct kubeconfig *config)
+{
+    tt_json_c(w, "cluster", config->site);
+    tt_json_c(w, "user", config->source->user);
+    tt_json_c(w, "namespace", config->namespace);
+}
+
+/* Writes a kubeconfig with the source's credentials and the site's proxy as its server. */
+static int write_site_config(struct tt_buf *buf, const struct kubeconfig *config,
+                             struct tt_err *err)
+{
+    const struct {
+        const char *list, *kind, *name;
+        void (*write)(struct tt_json_writer *w, const struct kubeconfig *config);
+    } entries[] = {{"clusters", "cluster", config->site, write_site_cluster},
+                   {"users", "user", config->source->user, write_site_user},
+                   {"contexts", "context", config->site, write_site_context}};
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
+    yyjson_doc *doc = NULL;
+    struct tt_json_writer w;
+    tt_arena_hold_secret(arena);
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "apiVersion", "v1");
+    tt_json_c(&w, "kind", "Config");
+    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
+        tt_json_array(&w, entries[i].list);
+        tt_json_object(&w, NULL);
+        tt_json_c(&w, "name", entries[i].name);
+        tt_json_object(&w, entries[i].kind);
+        entries[i].write(&w, config);
+        tt_json_object_end(&w);
+        tt_json_object_end(&w);
+        tt_json_array_end(&w);
+    }
+    tt_json_c(&w, "current-context", config->site);
+    tt_json_object_end(&w);
+    int r = tt_json_read(arena, tt_buf_view(buf), &doc, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "convert the kubeconfig");
+    }
+    tt_buf_reset(buf);
+    ctl_write_yaml(buf, yyjson_doc_get_root(doc));
+    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig is too large");
+}
+
+/* Loads the current kubeconfig, whose servers and credentials the site's kubeconfig uses. */
+static int load_source(struct kubeconfig *config, struct tt_err *err)
 {
     if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||
         config->key != NULL || config->embed) {
@@ -198,17 +337,13 @@ static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, stru
     if (r != TT_OK) {
         return r;
     }
-    if (source->path != NULL || source->ca_pem == NULL || source->cert_pem == NULL ||
-        source->key_pem == NULL) {
+    if (source->path != NULL || source->credentials->impersonation_count > 0 ||
+        source->credentials->basic != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the current kubeconfig must point to the site's hub and contain a "
-                       "certificate and a key");
+                       "the current kubeconfig must point to the site's hub, without "
+                       "impersonation or a password");
     }
-    config->is_pem = true;
-    config->ca = source->ca_pem;
-    config->cert = source->cert_pem;
-    config->key = source->key_pem;
-    return add_proxy_urls(config, arena, err);
+    return TT_OK;
 }
 
 static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
@@ -217,7 +352,7 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
     int r = TT_OK;
     if (config->site != NULL) {
-        r = route_to_site(config, arena, err);
+        r = load_source(config, err);
     } else if (config->from != NULL || config->context != NULL) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context require --site");
     } else if (config->servers.count == 0 || config->ca == NULL || config->cert == NULL ||
@@ -229,7 +364,7 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
     struct tt_buf text;
     tt_buf_init(&text, CONFIG_SIZE_MAX);
     if (r == TT_OK) {
-        r = write_config(&text, config, err);
+        r = (config->site != NULL ? write_site_config : write_config)(&text, config, err);
     }
     if (r == TT_OK && config->out != NULL) {
         r = tt_file_write_atomic(config->out, tt_buf_view(&text), FILE_MODE, err);

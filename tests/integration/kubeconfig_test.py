@@ -254,6 +254,13 @@ class Case(unittest.TestCase):
             self.assertEqual(ours["spec"]["cluster"]["config"], extensions[0]["extension"])
             self.assertEqual(theirs, [ours] if KUBECTL else [])
 
+    def test_a_site_kubeconfig_keeps_the_credentials(self):
+        self.write("token", self.token)
+        plugin = self.plugin({"token": self.token}, provideClusterInfo=True)
+        for user in ({"token": self.token}, {"tokenFile": "token"}, plugin):
+            site = self.write("b/site", self.ok(self.config(user), "kubeconfig", "--site", "a"))
+            self.fails(f'"{ROBOT}" cannot get resource "sites/proxy"', site, "version")
+
     def test_plugin_errors(self):
         for text, status, fields in (
             ("not a terminal", {"token": "x"}, {"interactiveMode": "Always"}),
