@@ -340,6 +340,15 @@ cluster_end() {
     done
 }
 
+# cluster_stop_runtime NAME: stops the node's containers and containerd. A containerd that was
+# killed is restarted first, because only it can remove the containers' control groups.
+cluster_stop_runtime() {
+    local dir=$DIR/$1/containerd
+    [ -z "$(containerd_shims "$dir/$1")" ] ||
+        containerd_start "$dir" "$1" "$DIR/$1/enter" >/dev/null || true
+    containerd_stop "$dir" "$1"
+}
+
 cluster_stop() {
     cluster_options "$@"
     [ -d "$DIR" ] || die "$DIR does not exist"
@@ -353,7 +362,7 @@ cluster_stop() {
     done
     for path in "$DIR"/n[0-9]/containerd; do
         [ -e "$path" ] || continue
-        containerd_stop "$path" "$(basename "$(dirname "$path")")" &
+        cluster_stop_runtime "$(basename "$(dirname "$path")")" &
         stopping+=($!)
     done
     [ ${#stopping[@]} -eq 0 ] || { wait "${stopping[@]}" && containerd_clear_host; } || true

@@ -123,7 +123,7 @@ containerd_clear() {
 # Removes the empty directories and control groups that all containerd instances share, unless
 # another instance is running.
 containerd_clear_host() {
-    ! pgrep -x containerd >/dev/null || return 0
+    ! pgrep --runstates D,R,S,T -x containerd >/dev/null || return 0
     as_root rmdir /sys/fs/cgroup/{,*/}k8s.io /var/lib/cni{/results,} \
         /run/containerd{/runc/k8s.io,/runc,/s,/fifo,} 2>/dev/null || true
 }

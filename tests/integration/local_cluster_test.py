@@ -90,8 +90,8 @@ class LocalCluster(unittest.TestCase):
         cls.work = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tutti-"))
         internet = cls.enterClassContext(lan.Lan()).add("internet")
         with internet.inside():
-            serve(http.server.ThreadingHTTPServer((internet.address, 80), Registry))
-        serve(http.server.ThreadingHTTPServer(("127.0.0.1", PROXY_PORT), Registry))
+            serve(socketserver.ThreadingTCPServer((internet.address, 80), Registry))
+        serve(socketserver.ThreadingTCPServer(("127.0.0.1", PROXY_PORT), Registry))
         serve(socketserver.UDPServer((RESOLVER, 53), Resolver)).target = internet.address
         lan.sh(f"""echo 'nameserver {RESOLVER}' >{cls.work}/resolv.conf
                    mount --bind {cls.work}/resolv.conf /etc/resolv.conf
@@ -163,6 +163,7 @@ class LocalCluster(unittest.TestCase):
         self.prints("curl -s http://$NODE_IP:30080", "two")
 
         containers = self.shell("ctr -a $CLUSTER_DIR/n1/containerd/n1/c.sock -n k8s.io c ls -q")
+        lan.sh(f"kill -9 $(cat {self.work}/a/n1/containerd/n1/containerd.pid)")
         self.assertEqual(self.dev("stop", "a").returncode, 0)
         self.assert_host_is_unchanged()
         self.assertEqual(len(containers.stdout.split()), 2)
