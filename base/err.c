@@ -8,12 +8,17 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/str.h"
 
 /* Happy path: the root cause writes frame 0, and each caller that adds context appends a frame. The
  * code that finally logs or responds joins the frames, outermost first.
- * Failure modes: a message longer than a frame is truncated. Frames beyond the limit are dropped,
- * because the cause and its nearest callers are more useful than the outermost ones. Nothing here
- * allocates, so errors can be reported when memory is exhausted. */
+ * A message longer than a frame continues in the next frames, which have no file.
+ * Failure modes: a message longer than MESSAGE_FRAMES_MAX frames is truncated and ends in "...".
+ * Frames beyond the limit are dropped, because the cause and its nearest callers are more useful
+ * than the outermost ones. Nothing here allocates, so errors can be reported when memory is
+ * exhausted. */
+
+enum { FRAME_TEXT_SIZE = TT_ERR_MSG_SIZE - 1, MESSAGE_FRAMES_MAX = TT_ERR_FRAME_MAX - 1 };
 
 struct err_code_info {
     int code;         /* TT_OK or negative; never reused */
@@ -52,13 +57,25 @@ static void add_frame(struct tt_err *err, const char *file, int line, const char
     if (err->frame_count >= TT_ERR_FRAME_MAX) {
         return;
     }
-    struct tt_err_frame *frame = &err->frame[err->frame_count];
-    frame->file = file;
-    frame->line = line;
-    if (vsnprintf(frame->msg, sizeof frame->msg, fmt, args) < 0) {
-        frame->msg[0] = '\0';
+    char text[MESSAGE_FRAMES_MAX * FRAME_TEXT_SIZE + 1];
+    size_t frames = TT_ERR_FRAME_MAX - err->frame_count;
+    size_t size_max = (frames < MESSAGE_FRAMES_MAX ? frames : MESSAGE_FRAMES_MAX) * FRAME_TEXT_SIZE;
+    int result = vsnprintf(text, size_max + 1, fmt, args);
+    size_t size = result > 0 ? (size_t)result : 0, at = 0;
+    if (size > size_max) {
+        size = tt_utf8_head(tt_str(text, size_max), size_max - 3).len;
+        memcpy(text + size, "...", 3);
+        size += 3;
     }
-    err->frame_count++;
+    do {
+        struct tt_err_frame *frame = &err->frame[err->frame_count++];
+        size_t part = size - at < FRAME_TEXT_SIZE ? size - at : FRAME_TEXT_SIZE;
+        frame->file = at == 0 ? file : NULL;
+        frame->line = line;
+        memcpy(frame->msg, text + at, part);
+        frame->msg[part] = '\0';
+        at += part;
+    } while (at < size);
 }
 
 int tt_err_fail(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
@@ -148,7 +165,7 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
     if (!err) {
         return code;
     }
-    char what[TT_ERR_MSG_SIZE];
+    char what[(MESSAGE_FRAMES_MAX - 1) * FRAME_TEXT_SIZE];
     va_list args;
     va_start(args, fmt);
     if (vsnprintf(what, sizeof what, fmt, args) < 0) {
@@ -160,19 +177,27 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
     return tt_err_fail(err, file, line, code, "%s: %s", what, reason);
 }
 
+/* Appends as much of `text` as fits after the first `len` bytes. Returns the new length. */
+static size_t append(char *out, size_t out_size, size_t len, const char *text)
+{
+    for (; *text && len + 1 < out_size; text++) {
+        out[len++] = *text;
+    }
+    return len;
+}
+
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size)
 {
     TT_ASSERT(out_size > 0);
     size_t len = 0;
-    for (uint32_t i = err->frame_count; i > 0; i--) {
-        const char *msg = err->frame[i - 1].msg;
-        if (len > 0) {
-            for (const char *sep = ": "; *sep && len + 1 < out_size; sep++) {
-                out[len++] = *sep;
-            }
+    for (uint32_t end = err->frame_count, first; end > 0; end = first) {
+        first = end - 1;
+        while (first > 0 && err->frame[first].file == NULL) {
+            first--;
         }
-        for (; *msg && len + 1 < out_size; msg++) {
-            out[len++] = *msg;
+        len = append(out, out_size, len, len > 0 ? ": " : "");
+        for (uint32_t i = first; i < end; i++) {
+            len = append(out, out_size, len, err->frame[i].msg);
         }
     }
     out[len] = '\0';

@@ -43,6 +43,23 @@ static const struct tt_option *find_short(const struct tt_option *options, size_
     return NULL;
 }
 
+/* Parses a number of seconds, or a duration of whole hours, minutes and seconds ("1h30m"). */
+static bool parse_seconds(struct tt_str text, uint64_t *ret)
+{
+    uint64_t total = 0, number = 0;
+    bool is_valid = text.len > 0;
+    while (is_valid && text.len > 0) {
+        size_t digits = strspn(text.ptr, "0123456789");
+        char unit = digits < text.len ? text.ptr[digits] : 's';
+        is_valid = tt_str_to_u64(tt_str_head(text, digits), &number) && number <= UINT32_MAX &&
+                   strchr("hms", unit) != NULL;
+        total += number * (unit == 'h' ? 3600 : unit == 'm' ? 60 : 1);
+        text = tt_str_skip(text, digits + 1);
+    }
+    *ret = is_valid ? total : *ret;
+    return is_valid;
+}
+
 static int set_value(const struct tt_option *option, const char *value, struct tt_err *err)
 {
     if (option->kind == TT_OPTION_STRING) {
@@ -59,6 +76,14 @@ static int set_value(const struct tt_option *option, const char *value, struct t
         return TT_OK;
     }
     TT_ASSERT(option->kind == TT_OPTION_U64);
+    if (tt_str_eq_c(tt_str_c(option->metavar), "SECONDS")) {
+        return parse_seconds(tt_str_c(value), option->target)
+                   ? TT_OK
+                   : TT_FAIL(
+                         err, TT_EBADREQUEST,
+                         "--%s: \"%s\" is not a whole number of seconds or a duration such as 5m",
+                         option->name, value);
+    }
     if (!tt_str_to_u64(tt_str_c(value), (uint64_t *)option->target)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--%s: \"%s\" is not a whole number", option->name,
                        value);
@@ -106,6 +131,17 @@ static int set_flag(const struct tt_option *option, const char *value, struct tt
     return TT_OK;
 }
 
+/* Reports whether argv[at] can be the value of the preceding option. Another option cannot: taking
+ * it would silently drop it, as in "-n $UNSET --dry-run=server". */
+static bool is_value(const struct tt_option_set *set, int argc, char **argv, int at)
+{
+    const struct tt_option *option = NULL;
+    const char *value = NULL;
+    return at < argc &&
+           (argv[at][0] != '-' || strchr(argv[at], ' ') != NULL ||
+            find_option(set->options, set->count, argv[at], &option, &value, NULL) != TT_OK);
+}
+
 int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, const char **words,
                      size_t *ret_word_count, struct tt_err *err)
 {
@@ -134,7 +170,7 @@ int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, con
             }
             continue;
         }
-        if (value == NULL && i + 1 == argc) {
+        if (value == NULL && !is_value(set, argc, argv, i + 1)) {
             return TT_FAIL(err, TT_EBADREQUEST, "--%s requires a value (%s)", option->name,
                            option->metavar);
         }

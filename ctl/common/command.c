@@ -122,6 +122,34 @@ static int check_word_count(const struct ctl_args *args, struct tt_err *err)
     return TT_OK;
 }
 
+/* Gives a --dry-run without a mode the mode "client", as kubectl does. */
+static void default_dry_run(struct ctl_args *args)
+{
+    static const char *const modes[] = {"none", "client", "server"};
+    for (int i = 0; i < args->argc && strcmp(args->argv[i], "--") != 0; i++) {
+        bool is_bare = strcmp(args->argv[i], "--dry-run") == 0;
+        for (size_t m = 0; m < sizeof modes / sizeof modes[0] && i + 1 < args->argc; m++) {
+            is_bare = is_bare && strcmp(args->argv[i + 1], modes[m]) != 0;
+        }
+        if (is_bare) {
+            args->argv[i] = (char *)(uintptr_t) "--dry-run=client"; /* never written to */
+        }
+    }
+}
+
+/* Rejects an empty namespace or name, which is usually an unset shell variable. In an API path, it
+ * would select all namespaces or all objects. */
+static int check_not_empty(const struct ctl_args *args, struct tt_err *err)
+{
+    if (args->common.namespace != NULL && args->common.namespace[0] == '\0') {
+        return TT_FAIL(err, TT_EBADREQUEST, "--namespace must not be empty");
+    }
+    return args->word_count > 0 && args->words[0][0] == '\0'
+               ? TT_FAIL(err, TT_EBADREQUEST, "the first argument is empty; usage: tuttictl %s %s",
+                         args->command->name, args->command->usage)
+               : TT_OK;
+}
+
 /* Fills `args` from its argv. With --help, prints the help and sets *ret_help instead. */
 static int parse(struct ctl_args *args, bool *ret_help, struct tt_err *err)
 {
@@ -139,10 +167,14 @@ static int parse(struct ctl_args *args, bool *ret_help, struct tt_err *err)
     table[count] = (struct tt_option){
         .name = "help", .letter = 'h', .kind = TT_OPTION_FLAG, .target = ret_help};
     const struct tt_option_set set = {table, count + 1};
+    default_dry_run(args);
     int r = tt_options_parse(&set, args->argc, args->argv, args->words, &args->word_count, err);
     if (*ret_help) {
         print_help(command, &(const struct tt_option_set){table, listed_count});
         return TT_OK;
+    }
+    if (r == TT_OK) {
+        r = check_not_empty(args, err);
     }
     if (r != TT_OK) {
         return r;

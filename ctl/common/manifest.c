@@ -1,6 +1,5 @@
 /* Reads each source as text, splits it into documents and extracts the objects. Text that starts
- * with '{' or '[' is a sequence of JSON values, for which only the first line of each is recorded.
- * All other text is YAML. */
+ * with '{' or '[' is a sequence of JSON values. All other text is YAML. */
 #include "ctl/common/manifest.h"
 
 #include <dirent.h>
@@ -179,6 +178,66 @@ static int json_extent(struct tt_str text, size_t *ret_size, size_t *ret_bad_at)
     return TT_OK;
 }
 
+/* Follows valid JSON text in step with its parsed value, to record the line of each member. */
+struct json_cursor {
+    struct tt_str rest;
+    unsigned line;       /* of the start of `rest` */
+    struct tt_buf marks; /* struct tt_yaml_mark */
+};
+
+/* Consumes the next string, scalar or opening bracket, and returns its line. */
+static unsigned next_token(struct json_cursor *cursor)
+{
+    const char *at = cursor->rest.ptr, *end = at + cursor->rest.len;
+    for (; at < end && strchr(" \t\r\n,:]}", *at) != NULL; at++) {
+        cursor->line += *at == '\n';
+    }
+    const char *stops = at == end || *at == '{' || *at == '[' ? NULL
+                        : *at == '"'                          ? "\""
+                                                              : " \t\r\n,]}";
+    at += at < end;
+    while (stops != NULL && at < end && strchr(stops, *at) == NULL) {
+        at += *at == '\\' ? 2 : 1;
+    }
+    at += stops != NULL && at < end && *at == '"';
+    cursor->rest = tt_str(at, (size_t)(end - at));
+    return cursor->line;
+}
+
+/* Marks `val` and its members. The parser's depth limit bounds the recursion. */
+static void mark_json(struct json_cursor *cursor, yyjson_mut_val *val, bool has_key)
+{
+    const struct tt_yaml_mark mark = {val, next_token(cursor)};
+    yyjson_mut_val *key, *member;
+    size_t i, n;
+    tt_buf_append(&cursor->marks, &mark, sizeof mark);
+    if (has_key) {
+        (void)next_token(cursor);
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, member)
+    {
+        mark_json(cursor, member, true);
+    }
+    yyjson_mut_arr_foreach(val, i, n, member)
+    {
+        mark_json(cursor, member, false);
+    }
+}
+
+/* Records the lines of the object's fields, unless they do not fit in the arena. */
+static void mark_object(struct tt_arena *arena, struct tt_str text, struct ctl_object *object)
+{
+    struct json_cursor cursor = {.rest = text, .line = object->line};
+    tt_buf_init(&cursor.marks, CTL_MANIFEST_FILE_SIZE_MAX);
+    mark_json(&cursor, object->root, false);
+    object->marks = tt_arena_alloc(arena, cursor.marks.len);
+    if (object->marks != NULL) {
+        memcpy(object->marks, cursor.marks.ptr, cursor.marks.len);
+        object->mark_count = cursor.marks.len / sizeof object->marks[0];
+    }
+    tt_buf_fini(&cursor.marks);
+}
+
 static int parse_json(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                       struct tt_err *err)
 {
@@ -204,6 +263,7 @@ static int parse_json(struct ctl_manifest *manifest, struct tt_str text, const c
             return TT_FAIL(err, r, "%s:%u: %s", source, object.line, tt_err_cause(&cause));
         }
         object.root = yyjson_mut_doc_get_root(object.doc);
+        mark_object(manifest->arena, tt_str_head(rest, size), &object);
         r = add_document(manifest, &object, err);
         if (r != TT_OK) {
             return r;

@@ -27,7 +27,7 @@ struct ctl_object {
     yyjson_mut_doc *doc;        /* in the manifest's arena */
     yyjson_mut_val *root;       /* an object with apiVersion and kind */
     struct tt_yaml_mark *marks; /* source lines of the whole document, in order */
-    size_t mark_count;          /* 0 for JSON input */
+    size_t mark_count;
 };
 struct ctl_manifest {
     struct tt_arena *arena;   /* owned; documents, marks and file names */
@@ -49,8 +49,7 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
 int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const char *source,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns the line number in the manifest file of the object's `field`
- * ("spec.containers[0].image"), or of the field's nearest existing ancestor. For JSON input, always
- * returns object->line. */
+ * ("spec.containers[0].image"), or of the field's nearest existing ancestor. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
 
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);

@@ -100,3 +100,12 @@ bool ctl_is_interactive(void)
 {
     return isatty(STDERR_FILENO) == 1;
 }
+
+void ctl_print_error(const char *prefix, const struct tt_err *err)
+{
+    char text[2 * TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+    (void)tt_err_format(err, text, sizeof text);
+    (void)fflush(stdout); /* keeps the order if both streams go to one file */
+    (void)fprintf(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
+                  text);
+}

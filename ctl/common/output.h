@@ -36,5 +36,8 @@ void ctl_print_buf(const struct tt_buf *buf);
 int ctl_output_end(struct tt_err *err) TT_MUST_USE;
 /* Reports whether standard error is a terminal, on which progress may be shown. */
 bool ctl_is_interactive(void);
+/* Writes "PREFIX: " unless `prefix` is NULL, the error's whole message and a newline to standard
+ * error. */
+void ctl_print_error(const char *prefix, const struct tt_err *err);
 
 #endif

@@ -56,6 +56,9 @@ static void choose_columns(struct ctl_printer *printer, yyjson_val *definitions)
             printer->columns[printer->column_count++] = i;
         }
     }
+    if (printer->column_count == 0) { /* a row must identify its object */
+        printer->columns[printer->column_count++] = printer->name_column;
+    }
 }
 
 static void add_header(struct ctl_printer *printer, yyjson_val *definitions)
@@ -145,7 +148,7 @@ void ctl_printer_add(struct ctl_printer *printer, yyjson_val *table)
     if (printer->table == NULL && yyjson_arr_size(definitions) > 0) {
         add_header(printer, definitions);
     }
-    if (printer->table == NULL || printer->column_count == 0) {
+    if (printer->table == NULL) {
         return;
     }
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(table, "rows"));

@@ -1,8 +1,9 @@
-/* A Status names fields either in details.causes (validation) or in its message (strict decoding:
- * unknown field "spec.x"). */
+/* A Status names fields either in details.causes (validation) or in its message. A message is a
+ * list of parts, each of which starts with a field ("spec.x: Required value") or quotes one
+ * (unknown field "spec.x"). */
 #include "ctl/common/status_error.h"
 
-enum { ARENA_MAX = 16 << 20, CAUSES_MAX = 100, FORMAT_SIZE = 2048 };
+enum { ARENA_MAX = 16 << 20, CAUSES_MAX = 100, FORMAT_SIZE = 4096 };
 
 static void begin_line(struct tt_buf *buf, const struct ctl_object *object, unsigned line,
                        struct tt_str label)
@@ -28,43 +29,117 @@ static size_t add_causes(struct tt_buf *buf, const struct ctl_object *object, st
     return count;
 }
 
-/* Appends a line for each `unknown field "A"` or `duplicate field "B"` in the message. Returns the
- * number of lines. */
-static size_t add_fields(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
-                         struct tt_str message)
+/* Returns the text between `before` and `after`, or "" if `text` does not contain both. */
+static struct tt_str text_between(struct tt_str text, const char *before, const char *after)
 {
-    const struct tt_str marker = TT_STR(" field \"");
+    ptrdiff_t begin = tt_str_find_str(text, tt_str_c(before));
+    struct tt_str rest = tt_str_skip(text, begin >= 0 ? (size_t)begin + strlen(before) : text.len);
+    ptrdiff_t end = tt_str_find_str(rest, tt_str_c(after));
+    return tt_str_head(rest, end >= 0 ? (size_t)end : 0);
+}
+
+/* Returns the path that starts `text`, as in "spec.ports[0]: Required value", or "". */
+static struct tt_str leading_field(struct tt_str text)
+{
+    ptrdiff_t end = tt_str_find(text, ' ');
+    struct tt_str word = tt_str_head(text, end > 0 ? (size_t)end : 0);
+    bool is_path = tt_str_ends(word, TT_STR(":")) &&
+                   (tt_str_find(word, '.') > 0 || tt_str_find(word, '[') > 0);
+    return tt_str_head(word, is_path ? word.len - 1 : 0);
+}
+
+static bool starts_part(struct tt_str text)
+{
+    return leading_field(text).len > 0 || tt_str_starts(text, TT_STR("unknown field \"")) ||
+           tt_str_starts(text, TT_STR("duplicate field \""));
+}
+
+/* Removes the first part from *message and returns it. */
+static struct tt_str cut_part(struct tt_str *message)
+{
+    size_t size = 0;
+    while (size < message->len &&
+           !(size + 2 < message->len && strchr(",;", message->ptr[size]) != NULL &&
+             message->ptr[size + 1] == ' ' && starts_part(tt_str_skip(*message, size + 2)))) {
+        size++;
+    }
+    struct tt_str part = tt_str_head(*message, size);
+    *message = tt_str_skip(*message, size + 2);
+    return part;
+}
+
+/* Removes the text that Kubernetes puts around a list of parts. */
+static struct tt_str unwrap(struct tt_str message)
+{
+    static const char *const heads[] = {"strict decoding error: ", "\" is invalid: "};
+    for (size_t i = 0; i < sizeof heads / sizeof heads[0]; i++) {
+        ptrdiff_t at = tt_str_find_str(message, tt_str_c(heads[i]));
+        if (at >= 0 && leading_field(message).len == 0) {
+            message = tt_str_skip(message, (size_t)at + strlen(heads[i]));
+        }
+    }
+    bool is_list = tt_str_starts(message, TT_STR("[")) && tt_str_ends(message, TT_STR("]"));
+    return is_list ? tt_str(message.ptr + 1, message.len - 2) : message;
+}
+
+/* Appends the path of the Stack's resource `name`, if `object` is a Stack that has one. */
+static void write_resource_path(struct tt_buf *path, const struct ctl_object *object,
+                                struct tt_str name)
+{
+    yyjson_mut_val *entry;
+    size_t i, n;
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.resources"), i, n, entry)
+    {
+        if (name.len > 0 && tt_str_eq(tt_json_mut_get_str(entry, "name"), name)) {
+            tt_buf_printf(path, "spec.resources[%zu]", i);
+            return;
+        }
+    }
+}
+
+/* Returns the line of the field that `part` names. `resource` is the name of the Stack's resource
+ * that the field is relative to, or empty. */
+static unsigned line_of(const struct ctl_object *object, struct tt_str resource, struct tt_str part)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    struct tt_str field = leading_field(part);
+    struct tt_str mistyped = text_between(part, " into field ", " of type ");
+    tt_buf_init(&path, FORMAT_SIZE);
+    field = field.len > 0 ? field : text_between(part, " field \"", "\"");
+    bool has_field = field.len + mistyped.len > 0;
+    write_resource_path(&path, object,
+                        resource.len > 0 || has_field ? resource
+                                                      : text_between(part, "resource ", " "));
+    if (path.len > 0 && has_field && !tt_str_starts(field, TT_STR("object."))) {
+        tt_buf_c(&path, ".object");
+    }
+    tt_buf_printf(&path, "%s%.*s.%.*s", field.len > 0 ? "." : "", TT_STR_ARG(field),
+                  TT_STR_ARG(mistyped));
+    return ctl_object_line(object, tt_buf_view(&path));
+}
+
+/* Appends a line for each part of the message. Returns the number of lines. */
+static size_t add_parts(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
+                        struct tt_str resource, struct tt_str message)
+{
     size_t count = 0;
-    ptrdiff_t at;
-    while (count < CAUSES_MAX && (at = tt_str_find_str(message, marker)) >= 0) {
-        bool is_unknown = tt_str_ends(tt_str_head(message, (size_t)at), TT_STR("unknown"));
-        message = tt_str_skip(message, (size_t)at + marker.len);
-        ptrdiff_t end = tt_str_find(message, '"');
-        struct tt_str field = tt_str_head(message, end >= 0 ? (size_t)end : message.len);
-        begin_line(buf, object, ctl_object_line(object, field), label);
-        tt_buf_printf(buf, "%s field \"%.*s\"\n", is_unknown ? "unknown" : "duplicate",
-                      TT_STR_ARG(field));
-        count++;
+    for (message = unwrap(message); message.len > 0 && count < CAUSES_MAX; count++) {
+        struct tt_str part = cut_part(&message);
+        begin_line(buf, object, line_of(object, resource, part), label);
+        tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(part));
     }
     return count;
 }
 
-/* Returns the field named in "... cannot unmarshal number into field data[a] of type string", or ""
- * if the message names none. */
-static struct tt_str mistyped_field(struct tt_str message)
+/* `message` is that of the server's Status; it is empty if the server sent none. */
+static const char *hint_for(int code, struct tt_str message)
 {
-    const struct tt_str before = TT_STR(" into field ");
-    ptrdiff_t begin = tt_str_find_str(message, before);
-    struct tt_str rest =
-        tt_str_skip(message, begin >= 0 ? (size_t)begin + before.len : message.len);
-    ptrdiff_t end = tt_str_find_str(rest, TT_STR(" of type "));
-    return tt_str_head(rest, end >= 0 ? (size_t)end : 0);
-}
-
-static const char *hint_for(int code, bool has_fields)
-{
-    if (has_fields) {
+    if (tt_str_find_str(message, TT_STR("strict decoding error")) >= 0) {
         return "correct the manifest and apply again (--validate=ignore drops unknown fields)";
+    }
+    if (code == TT_ENOTFOUND && message.len == 0) {
+        return "correct apiVersion and kind, or first apply the CustomResourceDefinition or "
+               "Provider that defines the kind";
     }
     switch (code) {
     case TT_EFORBIDDEN:
@@ -74,7 +149,9 @@ static const char *hint_for(int code, bool has_fields)
         return "the object was modified concurrently: inspect it (tuttictl get … -o yaml) and "
                "apply again";
     case TT_ENOTFOUND:
-        return "check that the namespace exists: tuttictl get namespaces";
+        return tt_str_starts(message, TT_STR("namespaces "))
+                   ? "check that the namespace exists: tuttictl get namespaces"
+                   : NULL;
     case TT_EINVALID:
     case TT_EBADREQUEST:
         return "correct the manifest and apply again";
@@ -94,26 +171,42 @@ void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, 
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_MAX);
     yyjson_doc *doc = NULL;
     size_t count = 0;
-    size_t fields = 0;
+    struct tt_str message = TT_STR("");
     if (status.len > 0 && tt_json_read(arena, status, &doc, NULL) == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        struct tt_str message = tt_json_get_str(root, "message");
-        fields = add_fields(buf, object, label, message);
-        count = fields > 0 ? fields : add_causes(buf, object, label, root);
-        if (count == 0 && message.len > 0) {
-            begin_line(buf, object, ctl_object_line(object, mistyped_field(message)), label);
-            tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(message));
-            count = 1;
-        }
+        message = tt_json_get_str(root, "message");
+        bool is_strict = tt_str_find_str(message, TT_STR("strict decoding error")) >= 0;
+        count = is_strict ? 0 : add_causes(buf, object, label, root);
+        count = count > 0 ? count : add_parts(buf, object, label, TT_STR(""), message);
     }
     if (count == 0) {
         char text[FORMAT_SIZE];
         (void)tt_err_format(err, text, sizeof text);
-        begin_line(buf, object, object->line, label);
+        begin_line(buf, object,
+                   err->code == TT_ENOTFOUND ? ctl_object_line(object, TT_STR("kind"))
+                                             : object->line,
+                   label);
         tt_buf_printf(buf, "%s\n", text);
     }
-    const char *next = hint_for(err->code, fields > 0);
+    const char *next = hint_for(err->code, message);
     if (next != NULL) {
         tt_buf_printf(buf, "  next: %s\n", next);
     }
+}
+
+void ctl_explain_change(struct tt_buf *buf, const struct ctl_object *object, yyjson_val *change)
+{
+    TT_AUTO_FREE char *label =
+        tt_xasprintf("%.*s/%.*s", TT_STR_ARG(tt_json_get_str(change, "kind")),
+                     TT_STR_ARG(tt_json_get_str(change, "name")));
+    struct tt_str stack = tt_json_get_str(change, "stack"), ns;
+    struct tt_str why = tt_json_get_str(change, "why");
+    if (tt_str_find(stack, '/') >= 0 && tt_str_cut(&stack, '/', &ns) &&
+        !tt_str_eq(stack, ctl_object_str(object, "metadata.name"))) {
+        /* The fields of a nested Stack's resource are not relative to this object. */
+        begin_line(buf, object, object->line, tt_str_c(label));
+        tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(why));
+        return;
+    }
+    (void)add_parts(buf, object, tt_str_c(label), tt_json_get_str(change, "resource"), why);
 }

@@ -87,6 +87,43 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
     return r;
 }
 
+static bool is_set(const char *selector)
+{
+    return selector != NULL && tt_str_trim(tt_str_c(selector)).len > 0;
+}
+
+int ctl_targets_check(const struct ctl_targets *targets, const struct ctl_selection *selection,
+                      struct tt_err *err)
+{
+    for (size_t i = 0; i < targets->count; i++) {
+        const struct ctl_target *target = &targets->items[i];
+        if (target->name.len > 0 && (is_set(selection->labels) || is_set(selection->fields))) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "name cannot be provided when a selector is specified");
+        }
+        if (target->name.len > 0 && selection->all_namespaces && target->resource->namespaced) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "a resource cannot be retrieved by name across all namespaces");
+        }
+    }
+    return TT_OK;
+}
+
+int ctl_targets_require(const struct ctl_targets *targets, const struct ctl_selection *selection,
+                        bool all, struct tt_err *err)
+{
+    bool has_selector = is_set(selection->labels) || is_set(selection->fields);
+    bool has_names = targets->count > 0 && targets->items[0].name.len > 0;
+    if (all && (has_names || has_selector)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--all cannot be used with a name or a selector");
+    }
+    if (!all && !has_names && !has_selector) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "no name was specified: specify names, -l SELECTOR or --all");
+    }
+    return ctl_targets_check(targets, selection, err);
+}
+
 struct tt_str ctl_target_namespace(const struct ctl_session *session,
                                    const struct ctl_selection *selection,
                                    const struct ctl_resource *resource)

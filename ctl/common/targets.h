@@ -26,6 +26,13 @@ struct ctl_targets {
 };
 int ctl_targets_parse(const struct ctl_resources *resources, const char *const *words,
                       size_t word_count, struct ctl_targets *ret, struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EBADREQUEST if a named target is combined with a selector or with -A. */
+int ctl_targets_check(const struct ctl_targets *targets, const struct ctl_selection *selection,
+                      struct tt_err *err) TT_MUST_USE;
+/* Checks like ctl_targets_check, and also requires exactly one of names, a selector that is not
+ * empty, and `all` (--all). */
+int ctl_targets_require(const struct ctl_targets *targets, const struct ctl_selection *selection,
+                        bool all, struct tt_err *err) TT_MUST_USE;
 /* Returns the namespace in which to request `resource`: the session's namespace, or "" with
  * --all-namespaces or for a cluster-scoped resource. */
 struct tt_str ctl_target_namespace(const struct ctl_session *session,

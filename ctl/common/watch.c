@@ -110,7 +110,10 @@ int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadl
                        struct tt_err *err)
 {
     int64_t ns = 0;
-    if (text != NULL && (!tt_duration_parse(tt_str_c(text), &ns) || ns < 0)) {
+    uint64_t seconds = 0;
+    if (text != NULL && tt_str_to_u64(tt_str_c(text), &seconds) && seconds <= UINT32_MAX) {
+        ns = (int64_t)seconds * 1000 * NS_PER_MS;
+    } else if (text != NULL && (!tt_duration_parse(tt_str_c(text), &ns) || ns < 0)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h", text);
     }

@@ -128,6 +128,9 @@ static int describe_listed(struct inspect *inspect, const struct ctl_target *tar
     yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(response.doc) : NULL;
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
     yyjson_val *item;
+    if (r == TT_OK && iter.max == 0) {
+        (void)fprintf(stderr, "No %.*s found\n", TT_STR_ARG(target->resource->plural));
+    }
     for (bool first = true; r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL;
          first = false) {
         ctl_print("%s", first ? "" : "\n");
@@ -141,6 +144,9 @@ static int run_describe(const struct ctl_args *args, struct tt_err *err)
 {
     struct inspect *inspect = args->state;
     int r = inspect_open(inspect, args, err);
+    if (r == TT_OK) {
+        r = ctl_targets_check(&inspect->targets, &inspect->selection, err);
+    }
     for (size_t i = 0; r == TT_OK && i < inspect->targets.count; i++) {
         const struct ctl_target *target = &inspect->targets.items[i];
         struct tt_str ns =

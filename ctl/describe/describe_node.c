@@ -1,7 +1,8 @@
 /* Describes a Node, its capacity, and the resources allocated to its Pods.
  *
  * A Pod's effective request is the greater of the sum over its containers and the largest single
- * init container. Sidecars (restartable init containers) count as containers. */
+ * init container. Sidecars (restartable init containers) count as containers, and also add to each
+ * init container that starts after them. */
 #include "ctl/describe/describe_parts.h"
 
 #include "ctl/describe/events.h"
@@ -102,6 +103,7 @@ static void add(struct tt_quantity *sum, yyjson_val *amounts, const char *resour
 static struct tt_quantity pod_total(yyjson_val *pod, const char *use, const char *resource)
 {
     struct tt_quantity sum = {.nano = 0};
+    struct tt_quantity sidecars = {.nano = 0};
     struct tt_quantity init_max = {.nano = 0};
     yyjson_val *container;
     yyjson_arr_iter iter = yyjson_arr_iter_with(tt_json_get(pod, "spec.containers"));
@@ -111,9 +113,12 @@ static struct tt_quantity pod_total(yyjson_val *pod, const char *use, const char
     iter = yyjson_arr_iter_with(tt_json_get(pod, "spec.initContainers"));
     while ((container = yyjson_arr_iter_next(&iter)) != NULL) {
         yyjson_val *amounts = yyjson_obj_get(yyjson_obj_get(container, "resources"), use);
-        struct tt_quantity init_amount = {.nano = 0};
-        bool is_sidecar = tt_str_eq_c(tt_json_get_str(container, "restartPolicy"), "Always");
-        add(is_sidecar ? &sum : &init_amount, amounts, resource);
+        struct tt_quantity init_amount = sidecars;
+        add(&init_amount, amounts, resource);
+        if (tt_str_eq_c(tt_json_get_str(container, "restartPolicy"), "Always")) {
+            sidecars = init_amount;
+            add(&sum, amounts, resource);
+        }
         if (tt_quantity_cmp(&init_amount, &init_max) > 0) {
             init_max = init_amount;
         }

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "ctl/common/output.h"
+#include "ctl/common/sources.h"
 #include "ctl/common/status_error.h"
 #include "ctl/objects/progress.h"
 #include "ctl/objects/prune.h"
@@ -35,7 +36,6 @@ enum {
 enum dry_run { DRY_NONE, DRY_CLIENT, DRY_SERVER };
 
 struct apply {
-    const char *namespace;               /* --namespace, or NULL */
     struct tt_option_values files;       /* -f: paths and "-"; at least one */
     struct ctl_saved_plan plan;          /* owned; doc is NULL without a saved plan */
     uint64_t planned_at;                 /* revision at which the plan was last verified */
@@ -212,22 +212,17 @@ static int apply_once(struct apply *apply, struct subject *subject, struct tt_er
 
 /* ---- one object ---- */
 
-static int find_namespace(const struct apply *apply, struct subject *subject, struct tt_err *err)
+/* Finds the object's type and namespace. */
+static int locate(const struct apply *apply, struct subject *subject, struct tt_err *err)
 {
-    struct tt_str own = ctl_object_str(subject->object, "metadata.namespace");
-    struct tt_str given = tt_str_c(apply->namespace);
-    if (!subject->resource->namespaced) {
-        subject->ns = TT_STR("");
-        return TT_OK;
-    }
-    if (own.len > 0 && given.len > 0 && !tt_str_eq(own, given)) {
-        return TT_FAIL(
-            err, TT_EBADREQUEST,
-            "metadata.namespace \"%.*s\" does not match --namespace \"%.*s\"; remove one of them",
-            TT_STR_ARG(own), TT_STR_ARG(given));
-    }
-    subject->ns = own.len > 0 ? own : ctl_session_namespace(apply->session);
-    return TT_OK;
+    const struct ctl_object *object = subject->object;
+    struct tt_str own = ctl_object_str(object, "metadata.namespace");
+    int r = ctl_resources_kind(apply->resources, ctl_object_str(object, "apiVersion"),
+                               ctl_object_str(object, "kind"), &subject->resource, err);
+    subject->ns = r != TT_OK || !subject->resource->namespaced ? TT_STR("")
+                  : own.len > 0                                ? own
+                                : ctl_session_namespace(apply->session);
+    return r;
 }
 
 /* Resolves the object's type and makes a copy that has its namespace and the last-applied
@@ -235,20 +230,12 @@ static int find_namespace(const struct apply *apply, struct subject *subject, st
 static int prepare(struct apply *apply, struct subject *subject, struct tt_err *err)
 {
     const struct ctl_object *object = subject->object;
-    int r = ctl_resources_kind(apply->resources, ctl_object_str(object, "apiVersion"),
-                               ctl_object_str(object, "kind"), &subject->resource, err);
-    if (r == TT_OK && subject->name.len == 0) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "metadata.name is missing");
-    }
+    int r = locate(apply, subject, err);
     if (r != TT_OK) {
         return r;
     }
     tt_buf_reset(&subject->label);
     ctl_resource_label(subject->resource, subject->name, &subject->label);
-    r = find_namespace(apply, subject, err);
-    if (r != TT_OK) {
-        return r;
-    }
     subject->next_doc = tt_json_new(apply->arena);
     subject->next =
         subject->next_doc != NULL ? tt_json_copy(subject->next_doc, object->root) : NULL;
@@ -349,6 +336,7 @@ static int apply_one(struct apply *apply, const struct ctl_object *object)
     tt_buf_printf(&subject.label, "%.*s/%.*s", TT_STR_ARG(ctl_object_str(object, "kind")),
                   TT_STR_ARG(subject.name));
     ctl_response_fini(&apply->response);
+    apply->response.status = 0;
     int r = apply_object(apply, &subject, &err);
     if (r == TT_OK && apply->prune != NULL) {
         r = ctl_prune_keep(apply->prune, subject.resource, subject.ns, subject.name, &err);
@@ -435,9 +423,7 @@ static int wait_ready(struct apply *apply, const struct ctl_manifest *manifest, 
     for (size_t i = 0; r == TT_OK && i < manifest->count; i++) {
         struct subject subject = {.object = &manifest->items[i]};
         struct ctl_target target = {.name = ctl_object_str(subject.object, "metadata.name")};
-        r = ctl_resources_kind(apply->resources, ctl_object_str(subject.object, "apiVersion"),
-                               ctl_object_str(subject.object, "kind"), &subject.resource, err);
-        r = r == TT_OK ? find_namespace(apply, &subject, err) : r;
+        r = locate(apply, &subject, err);
         target.resource = subject.resource;
         r = r == TT_OK ? ctl_progress_follow(&apply->progress, &target, subject.ns, err) : r;
     }
@@ -476,18 +462,23 @@ static int prepare_apply(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of -f PATH and a saved plan");
     }
 
+    if (apply->wants_prune && args->word_count > 0) {
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "--prune cannot be used with a saved plan, which does not show what it deletes");
+    }
     if (apply->wants_prune != (apply->labels != NULL)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--prune and -l SELECTOR must be used together");
     }
     return parse_choices(apply, err);
 }
 
-static int run(struct apply *apply, struct tt_err *err)
+static int run(struct apply *apply, const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     TT_AUTO(tt_registry) registry = NULL;
     ctl_manifest_init(&manifest);
-    int r = ctl_manifest_read(&manifest, &apply->files, apply->recursive, err);
+    int r = ctl_sources_read(args, &apply->files, apply->recursive, &manifest, err);
     if (r == TT_OK && apply->wants_prune) {
         r = ctl_prune_new(apply->labels, &apply->prune, err);
         r = r == TT_OK ? ctl_prune_check(apply->prune, &manifest, err) : r;
@@ -518,20 +509,41 @@ static int run(struct apply *apply, struct tt_err *err)
     return r;
 }
 
-static int run_apply(const struct ctl_args *args, struct tt_err *err)
+/* Loads the saved plan and sets the namespace in `common` to the one that it was made for. */
+static int load_plan(struct apply *apply, const char *path, struct ctl_common *common,
+                     struct tt_err *err)
 {
-    struct apply *apply = args->state;
-    apply->session = args->session;
-    apply->namespace = args->common.namespace;
-    int r = TT_OK;
-    if (args->word_count > 0) {
-        r = ctl_plan_load(args->words[0], &apply->plan, err);
-        if (r != TT_OK) {
-            return r;
-        }
-        apply->files = apply->plan.sources.files;
-        apply->recursive = apply->plan.sources.recursive;
+    int r = ctl_plan_load(path, &apply->plan, err);
+    if (r != TT_OK) {
+        return r;
     }
+    const char *planned = apply->plan.sources.namespace;
+    if (planned != NULL && common->namespace != NULL && strcmp(planned, common->namespace) != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s was made for the namespace \"%s\", which does not match --namespace "
+                       "\"%s\"; omit --namespace, or run \"tuttictl plan\" again",
+                       path, planned, common->namespace);
+    }
+    common->namespace = planned != NULL ? planned : common->namespace;
+    apply->files = apply->plan.sources.files;
+    apply->recursive = apply->plan.sources.recursive;
+    return TT_OK;
+}
+
+static int run_apply(const struct ctl_args *given, struct tt_err *err)
+{
+    struct apply *apply = given->state;
+    struct ctl_args args = *given;
+    TT_AUTO(ctl_session) session = NULL;
+    int r = args.word_count > 0 ? load_plan(apply, args.words[0], &args.common, err) : TT_OK;
+    if (r == TT_OK) {
+        r = ctl_session_open(&args.common, &session, err);
+    }
+    if (r != TT_OK) {
+        ctl_saved_plan_fini(&apply->plan);
+        return r;
+    }
+    apply->session = args.session = session;
     apply->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     apply->results = yyjson_mut_doc_new(NULL);
     yyjson_mut_val *list = yyjson_mut_obj(apply->results);
@@ -543,7 +555,7 @@ static int run_apply(const struct ctl_args *args, struct tt_err *err)
         r = TT_FAIL(err, TT_ENOMEM, "out of memory");
     }
     if (r == TT_OK) {
-        r = run(apply, err);
+        r = run(apply, &args, err);
     }
     ctl_saved_plan_fini(&apply->plan);
     yyjson_mut_doc_free(apply->results);
@@ -599,7 +611,7 @@ const struct ctl_command ctl_apply_commands[] = {
         .options = apply_options,
         .state = CTL_ZERO_STATE(struct apply),
         .args_max = 1,
-        .needs_session = true,
+        .has_connection_options = true,
         .prepare = prepare_apply,
         .run = run_apply,
     },

@@ -3,21 +3,31 @@
  * Each deleted object is reported on its own line. With --wait (the default), the command returns
  * once the objects no longer exist, which includes waiting for finalizers and dependents.
  *
+ * What is deleted together with a Stack or Namespace is listed first (contents.h), and on a terminal
+ * the user must confirm it.
+ *
  * Objects are listed page by page and deleted in batches of BATCH_MAX, with a wait after each
  * batch. After a failure, later batches are still deleted but not waited for, and the first failure
  * is returned. If a wait outlasts the server's revision history, the listing fails. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/json.h"
 #include "ctl/common/listing.h"
-#include "ctl/common/manifest.h"
 #include "ctl/common/output.h"
+#include "ctl/common/sources.h"
 #include "ctl/common/watch.h"
+#include "ctl/objects/contents.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
-enum { WAIT_S_DEFAULT = 300, BATCH_MAX = 10000 };
+enum {
+    WAIT_S_DEFAULT = 300,
+    WAIT_S_MAX = 7 * 86400,
+    BATCH_MAX = 10000,
+    CONTENTS_SIZE_MAX = 64 << 20
+};
 
 /* An object to delete. */
 struct victim {
@@ -30,7 +40,7 @@ struct removal {
     struct ctl_selection selection; /* -l, --field-selector and -A */
     struct tt_option_values files;  /* -f: paths and "-"; empty with arguments */
     const char *cascade;            /* --cascade: background, foreground or orphan */
-    const char *dry_text;           /* --dry-run: "server", or NULL */
+    const char *dry_text;           /* --dry-run: none, client or server */
     const char *output_text;        /* -o; NULL: one line per object */
     uint64_t grace_s;               /* UINT64_MAX: the object's own grace period */
     uint64_t timeout_s;             /* total wait for one batch */
@@ -38,7 +48,10 @@ struct removal {
     bool all;                       /* --all */
     bool wait;                      /* --wait; ignored in a dry run */
     bool ignore_not_found;
-    bool dry;                          /* server-side dry run */
+    bool yes;                          /* --yes */
+    bool is_declined;                  /* the user has declined */
+    bool dry;                          /* a dry run of either mode */
+    bool is_client_dry;                /* objects are only read */
     bool by_name;                      /* -o name */
     const char *policy;                /* Background, Foreground, Orphan */
     struct ctl_session *session;       /* borrowed */
@@ -110,7 +123,9 @@ static void report(const struct removal *removal, const struct victim *victim)
     }
     ctl_print("%s deleted%s%s%s\n", label.ptr, victim->resource->namespaced ? " from " : "",
               victim->resource->namespaced ? victim->ns : "",
-              removal->dry ? " (server dry run)" : "");
+              removal->is_client_dry ? " (dry run)"
+              : removal->dry         ? " (server dry run)"
+                                     : "");
 }
 
 static int delete_one(struct removal *removal, struct victim *victim, struct tt_err *err)
@@ -124,7 +139,8 @@ static int delete_one(struct removal *removal, struct victim *victim, struct tt_
     write_options(removal, &body);
     const struct ctl_request request = {
         .method = "DELETE", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = ctl_send_json(removal->session, &request, &response, err);
+    int r = removal->is_client_dry ? ctl_get(removal->session, request.path, &response, err)
+                                   : ctl_send_json(removal->session, &request, &response, err);
     if (r != TT_OK) {
         return r;
     }
@@ -153,10 +169,9 @@ static int wait_deleted(struct removal *removal, struct victim *victim, uint64_t
     if (r == TT_ETIMEOUT) {
         TT_AUTO_BUF struct tt_buf label;
         label_of(victim, &label);
-        return TT_WRAP(err, r,
-                       "%s still exists (check its finalizers with \"tuttictl get %s -o yaml\", or "
-                       "use --wait=false)",
-                       label.ptr, label.ptr);
+        return TT_WRAP(err, r, "%s still exists (run \"tuttictl why %s%s%s\", or use --wait=false)",
+                       label.ptr, label.ptr, victim->resource->namespaced ? " -n " : "",
+                       victim->resource->namespaced ? victim->ns : "");
     }
     return r;
 }
@@ -171,13 +186,42 @@ static void record_failure(struct removal *removal, int r, const struct tt_err *
         removal->result = r;
         removal->failure = *cause;
     } else {
-        (void)fprintf(stderr, "%s\n", tt_err_cause(cause));
+        ctl_print_error(NULL, cause);
     }
+}
+
+/* Lists what is deleted together with the batch. If there is any such object, asks on a terminal.
+ * Returns false if the user declines. */
+static bool confirm(struct removal *removal)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    const struct ctl_contents contents = {removal->session, removal->resources,
+                                          strcmp(removal->policy, "Orphan") == 0};
+    char answer[16] = "";
+    tt_buf_init(&text, CONTENTS_SIZE_MAX);
+    for (size_t i = 0; i < removal->count; i++) {
+        const struct victim *victim = &removal->batch[i];
+        const struct ctl_target target = {victim->resource, tt_str_c(victim->name)};
+        ctl_contents_write(&contents, &target, tt_str_c(victim->ns), &text);
+    }
+    (void)fprintf(stderr, "%.*s", TT_STR_ARG(tt_buf_view(&text)));
+    if (text.len == 0 || removal->yes || removal->dry || !ctl_is_interactive() ||
+        isatty(STDIN_FILENO) != 1) {
+        return true;
+    }
+    (void)fprintf(stderr, "Do you want to continue? [y/N] ");
+    struct tt_str word = tt_str_trim(tt_str_c(fgets(answer, sizeof answer, stdin)));
+    return tt_str_eq_nocase(word, TT_STR("y")) || tt_str_eq_nocase(word, TT_STR("yes"));
 }
 
 /* Deletes the current batch, waits for it if requested, and clears it. */
 static void delete_batch(struct removal *removal)
 {
+    removal->is_declined = removal->is_declined || !confirm(removal);
+    if (removal->is_declined) {
+        clear_batch(removal);
+        return;
+    }
     bool waits = removal->wait && !removal->dry && removal->result == TT_OK;
     for (size_t i = 0; i < removal->count; i++) {
         struct tt_err cause;
@@ -234,49 +278,89 @@ static int list_victims(struct removal *removal, const struct ctl_target *target
                : r;
 }
 
-static int from_manifests(struct removal *removal, struct tt_err *err)
+static int from_manifests(struct removal *removal, const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     ctl_manifest_init(&manifest);
-    int r = ctl_manifest_read(&manifest, &removal->files, removal->recursive, err);
+    int r = ctl_sources_read(args, &removal->files, removal->recursive, &manifest, err);
     /* Delete in reverse order, so that namespaces and other dependencies are deleted last. */
     for (size_t i = manifest.count; r == TT_OK && i > 0; i--) {
         const struct ctl_object *object = &manifest.items[i - 1];
         const struct ctl_resource *resource = NULL;
         struct tt_str ns = ctl_object_str(object, "metadata.namespace");
-        r = ctl_resources_kind(removal->resources, ctl_object_str(object, "apiVersion"),
-                               ctl_object_str(object, "kind"), &resource, err);
-        if (r == TT_OK) {
+        struct tt_err cause;
+        tt_err_init(&cause);
+        int found = ctl_resources_kind(removal->resources, ctl_object_str(object, "apiVersion"),
+                                       ctl_object_str(object, "kind"), &resource, &cause);
+        if (found == TT_OK) {
             add_victim(removal, resource, ns.len > 0 ? ns : ctl_session_namespace(removal->session),
                        ctl_object_str(object, "metadata.name"));
+        } else if (!removal->ignore_not_found) {
+            *err = cause;
+            r = TT_WRAP(err, found, "%s:%u", object->source,
+                        ctl_object_line(object, TT_STR("kind")));
         }
     }
     ctl_manifest_fini(&manifest);
     return r;
 }
 
+/* Rejects -n with a selection of cluster-scoped objects, which it would not restrict. */
+static int check_scope(const struct ctl_targets *targets, const char *ns, struct tt_err *err)
+{
+    for (size_t i = 0; ns != NULL && i < targets->count; i++) {
+        const struct ctl_target *target = &targets->items[i];
+        if (target->name.len == 0 && !target->resource->namespaced) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "%.*s are cluster-scoped, so --namespace \"%s\" would not limit the "
+                           "deletion; specify names, or omit --namespace",
+                           TT_STR_ARG(target->resource->plural), ns);
+        }
+    }
+    return TT_OK;
+}
+
 static int from_arguments(struct removal *removal, const struct ctl_args *args, struct tt_err *err)
 {
-    int r = ctl_targets_parse(removal->resources, args->words, args->word_count, &removal->targets,
-                              err);
-    for (size_t i = 0; r == TT_OK && i < removal->targets.count; i++) {
-        const struct ctl_target *target = &removal->targets.items[i];
-        bool selects =
-            removal->all || removal->selection.labels != NULL || removal->selection.fields != NULL;
+    struct ctl_targets *targets = &removal->targets;
+    int r = ctl_targets_parse(removal->resources, args->words, args->word_count, targets, err);
+    if (r == TT_OK) {
+        r = ctl_targets_require(targets, &removal->selection, removal->all, err);
+    }
+    if (r == TT_OK) {
+        r = check_scope(targets, args->common.namespace, err);
+    }
+    for (size_t i = 0; r == TT_OK && i < targets->count; i++) {
+        const struct ctl_target *target = &targets->items[i];
         if (target->name.len > 0) {
             add_victim(removal, target->resource, ctl_session_namespace(removal->session),
                        target->name);
-        } else if (selects) {
-            r = list_victims(removal, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST,
-                        "no name was specified: specify names, -l SELECTOR or --all");
+            r = list_victims(removal, target, err);
         }
     }
     return r;
 }
 
 /* ---- the command ---- */
+
+/* Rejects options that would be ignored, so that more is deleted than the user selected. */
+static int check_selection(const struct removal *removal, const struct ctl_args *args,
+                           struct tt_err *err)
+{
+    const struct ctl_selection *selection = &removal->selection;
+    if ((removal->files.count > 0) == (args->word_count > 0)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of -f PATH and TYPE NAME");
+    }
+    if (removal->files.count > 0 && (selection->labels != NULL || selection->fields != NULL ||
+                                     selection->all_namespaces || removal->all)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-f cannot be used with a selector, --all or -A");
+    }
+    if (selection->all_namespaces && args->common.namespace != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-A cannot be used with --namespace");
+    }
+    return TT_OK;
+}
 
 static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
 {
@@ -293,8 +377,11 @@ static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
                        "invalid --cascade value \"%s\": must be background, foreground or orphan",
                        removal->cascade);
     }
-    if (removal->dry_text != NULL && strcmp(removal->dry_text, "server") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be server",
+    removal->is_client_dry = strcmp(removal->dry_text, "client") == 0;
+    removal->dry = removal->is_client_dry || strcmp(removal->dry_text, "server") == 0;
+    if (!removal->dry && strcmp(removal->dry_text, "none") != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "invalid --dry-run value \"%s\": must be none, client or server",
                        removal->dry_text);
     }
     removal->by_name = removal->output_text != NULL;
@@ -302,11 +389,10 @@ static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be name",
                        removal->output_text);
     }
-    removal->dry = removal->dry_text != NULL;
-    if ((removal->files.count > 0) == (args->word_count > 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of -f PATH and TYPE NAME");
+    if (removal->timeout_s == 0) {
+        removal->timeout_s = WAIT_S_MAX; /* as in kubectl */
     }
-    return TT_OK;
+    return check_selection(removal, args, err);
 }
 
 static int run_delete(const struct ctl_args *args, struct tt_err *err)
@@ -315,7 +401,7 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
     removal->session = args->session;
     int r = ctl_resources_load(removal->session, &removal->resources, err);
     if (r == TT_OK) {
-        r = removal->files.count > 0 ? from_manifests(removal, err)
+        r = removal->files.count > 0 ? from_manifests(removal, args, err)
                                      : from_arguments(removal, args, err);
     }
     if (r == TT_OK) {
@@ -325,15 +411,15 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
         r = removal->result;
         *err = removal->failure;
     } else if (removal->result != TT_OK) {
-        (void)fprintf(stderr, "%s\n", tt_err_cause(&removal->failure));
+        ctl_print_error(NULL, &removal->failure);
     }
     if (r == TT_OK && removal->total == 0) {
         (void)fprintf(stderr, "No resources found\n");
     }
     clear_batch(removal);
     ctl_resources_free(removal->resources);
-
-    return r;
+    return r == TT_OK && removal->is_declined ? TT_FAIL(err, TT_EINTERNAL, "deletion cancelled")
+                                              : r;
 }
 
 static const struct ctl_option delete_options[] = {
@@ -356,11 +442,13 @@ static const struct ctl_option delete_options[] = {
     CTL_OPTION(struct removal, wait, "wait", 0, NULL,
                "Wait until the objects are deleted (default: true)"),
     CTL_OPTION(struct removal, timeout_s, "timeout", 0, "SECONDS",
-               "Timeout of --wait (default: 300)"),
+               "Timeout of --wait, such as 30 or 5m; 0 waits for a week (default: 5m)"),
     CTL_OPTION(struct removal, ignore_not_found, "ignore-not-found", 0, NULL,
                "Treat a missing object as success"),
     CTL_OPTION(struct removal, dry_text, "dry-run", 0, "MODE",
-               "server: validate the request without deleting anything"),
+               "none, client (only read the objects) or server (validate) (default: none)"),
+    CTL_OPTION(struct removal, yes, "yes", 'y', NULL,
+               "Delete a Stack or namespace without asking for confirmation"),
     CTL_OPTION(struct removal, output_text, "output", 'o', "FORMAT", "Output format: name"),
     {.name = NULL},
 };
@@ -370,13 +458,16 @@ const struct ctl_command ctl_delete_commands[] = {
         .name = "delete",
         .usage = "TYPE NAME… | TYPE/NAME… | -f PATH… [OPTIONS]",
         .summary = "Delete resources by name, selector or manifest.",
-        .help = "Examples:\n"
+        .help = "For a Stack or a namespace, lists the objects that are deleted with it and, on a\n"
+                "terminal, asks for confirmation.\n\n"
+                "Examples:\n"
+                "  tuttictl delete stack shop --dry-run\n"
                 "  tuttictl delete -f app.yaml\n"
                 "  tuttictl delete pod web-1 --grace-period 0\n"
                 "  tuttictl delete configmaps -l app=web --wait=false",
         .options = delete_options,
-        .state = CTL_STATE(struct removal, .cascade = "background", .grace_s = UINT64_MAX,
-                           .timeout_s = WAIT_S_DEFAULT, .wait = true),
+        .state = CTL_STATE(struct removal, .cascade = "background", .dry_text = "none",
+                           .grace_s = UINT64_MAX, .timeout_s = WAIT_S_DEFAULT, .wait = true),
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,
         .prepare = prepare_delete,

@@ -126,10 +126,6 @@ static int get_named(struct get *get, const struct ctl_target *target, struct tt
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
-    if (get->selection.all_namespaces && target->resource->namespaced) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "a resource cannot be retrieved by name across all namespaces");
-    }
     ctl_resource_path(target->resource,
                       ctl_target_namespace(get->session, &get->selection, target->resource),
                       target->name, &path);
@@ -368,9 +364,7 @@ static int get_all(struct get *get, struct tt_err *err)
             first = r;
             *err = cause;
         } else if (r != TT_OK) {
-            char text[1024];
-            (void)tt_err_format(&cause, text, sizeof text);
-            (void)fprintf(stderr, "%s\n", text);
+            ctl_print_error(NULL, &cause);
         }
     }
     return first;
@@ -444,6 +438,9 @@ static int resolve_and_show(struct get *get, const struct ctl_args *args, struct
     int r = ctl_resources_load(get->session, &get->resources, err);
     if (r == TT_OK) {
         r = ctl_targets_parse(get->resources, args->words, args->word_count, &get->targets, err);
+    }
+    if (r == TT_OK && get->sites == NULL) { /* sites are searched with a field selector */
+        r = ctl_targets_check(&get->targets, &get->selection, err);
     }
     if (r == TT_OK && get->sites != NULL && get->watch && !is_table_format(get)) {
         r = TT_FAIL(err, TT_EBADREQUEST,

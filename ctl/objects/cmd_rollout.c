@@ -12,7 +12,7 @@
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 
-enum { TIMEOUT_S_DEFAULT = 600, BODY_SIZE_MAX = 1024 };
+enum { TIMEOUT_S_DEFAULT = 600, TRIES_MAX = 10, BODY_SIZE_MAX = 1024 };
 
 /* ---- scale ---- */
 
@@ -61,9 +61,10 @@ static int check_current(const struct scaling *scaling, struct tt_str path,
     return TT_OK;
 }
 
-static int scale_one(void *ctx, const struct ctl_target *target, struct tt_err *err)
+/* Sets *ret_is_sent if the patch was sent, which means that --current-replicas matched. */
+static int scale_once(const struct scaling *scaling, const struct ctl_target *target,
+                      bool *ret_is_sent, struct tt_err *err)
 {
-    struct scaling *scaling = ctx;
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -80,9 +81,21 @@ static int scale_one(void *ctx, const struct ctl_target *target, struct tt_err *
     tt_json_u64(&w, "replicas", scaling->replicas);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
-    if (r == TT_OK) {
-        r = ctl_workload_patch(scaling->workload, tt_buf_view(&path),
-                               "application/merge-patch+json", tt_buf_view(&body), err);
+    *ret_is_sent = r == TT_OK;
+    return r != TT_OK ? r
+                      : ctl_workload_patch(scaling->workload, tt_buf_view(&path),
+                                           "application/merge-patch+json", tt_buf_view(&body), err);
+}
+
+/* Retries after a conflict, because a mere status update changes the resourceVersion. */
+static int scale_one(void *ctx, const struct ctl_target *target, struct tt_err *err)
+{
+    const struct scaling *scaling = ctx;
+    bool is_sent = true;
+    int r = TT_ECONFLICT;
+    for (int i = 0; r == TT_ECONFLICT && is_sent && i < TRIES_MAX; i++) {
+        tt_err_init(err);
+        r = scale_once(scaling, target, &is_sent, err);
     }
     if (r != TT_OK) {
         return explain_not_found(scaling, target, r, err);
@@ -176,9 +189,9 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
     r = ctl_follow(rollout->workload->session, target, &follow, err);
     if (r == TT_ETIMEOUT || (r == TT_OK && rollout->is_failed)) {
         tt_err_init(err);
-        return TT_FAIL(err, TT_ETIMEOUT, "%s: %s, %s; run \"tuttictl describe %s\"", label,
+        return TT_FAIL(err, TT_ETIMEOUT, "%s: %s, %s; run \"tuttictl why %s -n %.*s\"", label,
                        r == TT_OK ? "exceeded its progress deadline" : "timed out", rollout->step,
-                       label);
+                       label, TT_STR_ARG(follow.ns));
     }
     if (r == TT_OK && rollout->is_absent) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s not found", label);

@@ -9,10 +9,8 @@
 #include "ctl/common/output.h"
 #include "ctl/common/watch.h"
 #include "lib/json/json.h"
-#include "model/schema/quantity.h"
 
 enum { SLICE_MS = 2000, TIMEOUT_S_DEFAULT = 30, STATE_SIZE = 128 };
-#define NS_PER_MS 1000000
 
 enum goal { GOAL_DELETE, GOAL_CREATE, GOAL_CONDITION, GOAL_JSONPATH };
 
@@ -100,9 +98,11 @@ static bool check(void *ctx, yyjson_val *object)
 static int fail_timeout(const struct waiting *waiting, const char *label, struct tt_err *err)
 {
     tt_err_init(err);
-    return TT_FAIL(err, TT_ETIMEOUT,
-                   "%s: timed out waiting for %s (current state: %s); run \"tuttictl describe %s\"",
-                   label, waiting->goal_text, waiting->state, label);
+    return TT_FAIL(
+        err, TT_ETIMEOUT,
+        "%s: timed out waiting for %s (current state: %s); run \"tuttictl why %s -n %.*s\"", label,
+        waiting->goal_text, waiting->state, label,
+        TT_STR_ARG(ctl_session_namespace(waiting->session)));
 }
 
 static int follow_with_progress(struct waiting *waiting, const struct ctl_target *target,
@@ -212,26 +212,6 @@ static int parse_goal(struct waiting *waiting, struct tt_err *err)
     return is_path ? ctl_jsonpath(NULL, waiting->subject, NULL, &unused, err) : TT_OK;
 }
 
-/* Parses --timeout: a duration such as "30s" or "5m", or a number of seconds. */
-static int parse_timeout(struct waiting *waiting, struct tt_err *err)
-{
-    uint64_t seconds = TIMEOUT_S_DEFAULT;
-    int64_t ns = 0;
-    struct tt_str text = tt_str_c(waiting->timeout_text);
-    uint64_t ms = seconds * 1000;
-    if (text.len > 0 && tt_str_to_u64(text, &seconds) && seconds < UINT32_MAX) {
-        ms = seconds * 1000;
-    } else if (text.len > 0 && tt_duration_parse(text, &ns) && ns >= 0) {
-        ms = (uint64_t)ns / NS_PER_MS;
-    } else if (text.len > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h",
-                       waiting->timeout_text);
-    }
-    waiting->deadline_ms = tt_clock_ms(tt_clock_real()) + ms;
-    return TT_OK;
-}
-
 static int prepare_wait(const struct ctl_args *args, struct tt_err *err)
 {
     struct waiting *waiting = args->state;
@@ -239,7 +219,9 @@ static int prepare_wait(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "--for is required");
     }
     int r = parse_goal(waiting, err);
-    return r == TT_OK ? parse_timeout(waiting, err) : r;
+    return r == TT_OK ? ctl_deadline_parse(waiting->timeout_text, TIMEOUT_S_DEFAULT,
+                                           &waiting->deadline_ms, err)
+                      : r;
 }
 
 static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, struct tt_err *err)
@@ -249,17 +231,13 @@ static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, st
         r = ctl_targets_parse(waiting->resources, args->words, args->word_count, &waiting->targets,
                               err);
     }
+    if (r == TT_OK) {
+        r = ctl_targets_require(&waiting->targets, &waiting->selection, waiting->all, err);
+    }
     for (size_t i = 0; r == TT_OK && i < waiting->targets.count; i++) {
         const struct ctl_target *target = &waiting->targets.items[i];
-        bool selects = waiting->all || waiting->selection.labels != NULL;
-        if (target->name.len > 0) {
-            r = wait_for(waiting, target, err);
-        } else if (selects) {
-            r = wait_for_listed(waiting, target, err);
-        } else {
-            r = TT_FAIL(err, TT_EBADREQUEST,
-                        "no name was specified: specify names, -l SELECTOR or --all");
-        }
+        r = target->name.len > 0 ? wait_for(waiting, target, err)
+                                 : wait_for_listed(waiting, target, err);
     }
     return r;
 }

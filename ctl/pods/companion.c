@@ -35,13 +35,19 @@ int ctl_companion_start(struct ctl_companion *companion, const char *const *word
     *companion = (struct ctl_companion){.name = words[0], .fd = fd};
     companion->saved = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (companion->saved < 0 || uv_pipe(ends, 0, 0) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "create a pipe for %s", words[0]);
+        int code = TT_FAIL_ERRNO(err, errno, "create a pipe for %s", words[0]);
+        (void)close(companion->saved); /* fails harmlessly for -1 */
+        return code;
     }
     int r = spawn(companion, words, ends);
     r = r == 0 && dup2(ends[fd], fd) < 0 ? errno : r;
     (void)close(ends[0]); /* nothing was written */
     (void)close(ends[1]);
-    return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", words[0]);
+    if (r != 0) {
+        (void)close(companion->saved);
+        return TT_FAIL_ERRNO(err, r, "run %s", words[0]);
+    }
+    return TT_OK;
 }
 
 int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err)

@@ -9,6 +9,7 @@
 
 #include "base/loop.h"
 #include "base/version.h"
+#include "ctl/common/output.h"
 
 enum { MAILBOX_MAX = 16, LINE_SIZE_MAX = 1 << 20 };
 
@@ -43,7 +44,9 @@ static void write_out(struct log_run *log_run, struct tt_str bytes)
 
 static void write_line(struct stream *stream)
 {
-    write_out(stream->log_run, tt_str_c(stream->source->prefix));
+    if (stream->log_run->show->prefix) {
+        write_out(stream->log_run, tt_str_c(stream->source->prefix));
+    }
     write_out(stream->log_run, tt_buf_view(&stream->line));
     tt_buf_reset(&stream->line);
 }
@@ -86,7 +89,7 @@ static void record_failure(struct log_run *log_run, const struct ctl_log_source 
 {
     log_run->failed++;
     if (log_run->show->sources->count > 1) {
-        (void)fprintf(stderr, "%s: %s\n", source->label, tt_err_cause(err));
+        ctl_print_error(source->label, err);
     }
     if (log_run->err.code == TT_OK) {
         log_run->err = *err;

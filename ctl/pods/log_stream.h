@@ -14,7 +14,7 @@ struct ctl_log_show {
     const struct ctl_log_sources *sources;  /* borrowed; one stream each */
     size_t concurrency;                     /* maximum concurrent streams; 1: sequential */
     uint64_t timeout_ms;                    /* per stream; UINT64_MAX: none */
-    bool prefix;                            /* show each line's source; implied if concurrent */
+    bool prefix;                            /* show each line's source */
 };
 int ctl_log_show(const struct ctl_log_show *show, struct tt_err *err) TT_MUST_USE;
 

@@ -2,17 +2,18 @@
  * SVG. */
 #include "ctl/common/graph.h"
 #include "ctl/common/output.h"
+#include "ctl/common/sources.h"
 #include "ctl/stack/plan.h"
 
-static int request_plan(struct ctl_session *session, const struct tt_option_values *files,
+static int request_plan(const struct ctl_args *args, const struct tt_option_values *files,
                         struct tt_str stack, struct ctl_response *ret, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     const struct ctl_plan_request request = {
         .manifest = &manifest, .stacks = &stack, .stack_count = stack.len > 0, .is_whole = true};
     ctl_manifest_init(&manifest);
-    int r = files->count > 0 ? ctl_manifest_read(&manifest, files, false, err) : TT_OK;
-    r = r == TT_OK ? ctl_plan_fetch(session, &request, ret, err) : r;
+    int r = files->count > 0 ? ctl_sources_read(args, files, false, &manifest, err) : TT_OK;
+    r = r == TT_OK ? ctl_plan_fetch(args->session, &request, ret, err) : r;
     ctl_manifest_fini(&manifest);
     return r;
 }
@@ -30,7 +31,7 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
     int r =
-        request_plan(args->session, &options->files,
+        request_plan(args, &options->files,
                      args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &response, err);
     const struct ctl_graph_headers headers = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
     yyjson_val *changes = yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes");

@@ -3,6 +3,8 @@
  * The server computes the plan (model/stack/plan.h); these commands print it or save it for apply.
  * The exit code indicates whether there are changes, for use in pipelines. */
 #include "ctl/common/output.h"
+#include "ctl/common/sources.h"
+#include "ctl/common/status_error.h"
 #include "ctl/stack/drift.h"
 #include "ctl/stack/plan.h"
 #include "lib/json/json.h"
@@ -14,6 +16,7 @@ struct planning {
     struct ctl_plan_sources sources; /* the manifests with the desired state */
     const char *output_text;         /* -o; NULL: text */
     const char *out;                 /* --out; NULL: do not save */
+    bool all_namespaces;             /* -A; drift only */
     enum ctl_format format;          /* parsed from output_text */
 };
 
@@ -38,22 +41,47 @@ static int parse_format(struct planning *planning, struct tt_err *err)
     return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
 }
 
-static int plan(struct planning *planning, struct tt_err *err)
+/* Prints the file and line of each impossible change to standard error. */
+static void locate_rejections(const struct ctl_manifest *manifest, yyjson_val *plan)
 {
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_val *change;
+    size_t i, n;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
+    {
+        uint64_t index = (uint64_t)tt_json_get_i64(change, "object", -1);
+        if (tt_str_eq_c(tt_json_get_str(change, "action"), "refuse") && index < manifest->count) {
+            ctl_explain_change(&text, &manifest->items[index], change);
+        }
+    }
+    (void)fflush(stdout); /* keeps the order if both streams go to one file */
+    (void)fprintf(stderr, "%s%.*s", text.len > 0 ? "\n" : "", TT_STR_ARG(tt_buf_view(&text)));
+}
+
+static int run_plan(const struct ctl_args *args, struct tt_err *err)
+{
+    struct planning *planning = args->state;
+    struct ctl_plan_sources *sources = &planning->sources;
     struct ctl_manifest manifest;
-    struct ctl_session *session = planning->session;
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_plan_request request = {.manifest = &manifest};
+    sources->namespace = args->common.namespace;
     ctl_manifest_init(&manifest);
-    int r =
-        ctl_manifest_read(&manifest, &planning->sources.files, planning->sources.recursive, err);
-    r = r == TT_OK ? ctl_plan_fetch(session, &request, &response, err) : r;
-    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(response.doc) : NULL;
+    int r = ctl_sources_read(args, &sources->files, sources->recursive, &manifest, err);
+    if (r == TT_OK) {
+        r = ctl_plan_fetch(args->session, &request, &response, err);
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     if (r == TT_OK && planning->out != NULL) {
-        r = ctl_plan_save(planning->out, &planning->sources, &manifest, root, err);
+        r = ctl_plan_save(planning->out, sources, &manifest, root, err);
+    }
+    if (r == TT_OK) {
+        r = show(planning, root);
+        locate_rejections(&manifest, root);
     }
     ctl_manifest_fini(&manifest);
-    return r == TT_OK ? show(planning, root) : r;
+    return r;
 }
 
 static int prepare_plan(const struct ctl_args *args, struct tt_err *err)
@@ -64,13 +92,6 @@ static int prepare_plan(const struct ctl_args *args, struct tt_err *err)
                        "no manifests given: use -f FILE, -f DIRECTORY or -f -");
     }
     return parse_format(planning, err);
-}
-
-static int run_plan(const struct ctl_args *args, struct tt_err *err)
-{
-    struct planning *planning = args->state;
-    planning->session = args->session;
-    return plan(planning, err);
 }
 
 /* Prints the plan of the Stacks and the drift that objects report. `plan` is NULL if it could not
@@ -119,6 +140,55 @@ static void warn_unchecked(const struct ctl_drift *drift)
     }
 }
 
+/* Adds the changes and the counts of `plan` to `total`. */
+static void merge_plan(yyjson_mut_doc *doc, yyjson_mut_val *total, yyjson_val *plan)
+{
+    yyjson_mut_val *summary = yyjson_mut_obj_get(total, "summary");
+    yyjson_val *key, *val;
+    size_t i, n;
+    yyjson_obj_foreach(yyjson_obj_get(plan, "summary"), i, n, key, val)
+    {
+        const char *action = yyjson_get_str(key);
+        int64_t sum = tt_json_mut_get_i64(summary, action, 0) +
+                      tt_json_get_i64(yyjson_obj_get(plan, "summary"), action, 0);
+        TT_IGNORE(tt_json_put_i64(doc, summary, tt_json_str_of(key), sum)); /* no arena limit */
+    }
+    yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, val)
+    {
+        (void)yyjson_mut_arr_append(yyjson_mut_obj_get(total, "changes"),
+                                    yyjson_val_mut_copy(doc, val));
+    }
+}
+
+/* Plans the Stacks with one request per namespace, and merges the plans into ret->doc. */
+static int plan_stacks(struct ctl_session *session, const struct ctl_drift *drift,
+                       struct ctl_response *ret, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *total = NULL;
+    size_t first = 0;
+    int r;
+    do {
+        CTL_AUTO_RESPONSE struct ctl_response response = {0};
+        struct ctl_plan_request request = {.stacks = drift->stacks + first};
+        request.ns = first < drift->stack_count ? drift->stack_namespaces[first] : TT_STR("");
+        while (first < drift->stack_count &&
+               tt_str_eq(drift->stack_namespaces[first], request.ns)) {
+            request.stack_count++;
+            first++;
+        }
+        r = ctl_plan_fetch(session, &request, &response, err);
+        if (total == NULL) {
+            total = yyjson_val_mut_copy(doc, yyjson_doc_get_root(response.doc));
+        } else {
+            merge_plan(doc, total, yyjson_doc_get_root(response.doc));
+        }
+    } while (r == TT_OK && first < drift->stack_count);
+    ret->doc = yyjson_mut_val_imut_copy(total, NULL);
+    yyjson_mut_doc_free(doc);
+    return r;
+}
+
 /* Finds and prints the drift of `stack`, or of everything if it is "". A read error is returned
  * after the partial results are printed. A missing list permission is only a warning. */
 static int find_drift(struct planning *planning, struct tt_str stack, struct tt_err *err)
@@ -126,19 +196,18 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     struct ctl_session *session = planning->session;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
-    struct ctl_drift drift = {.arena = arena, .doc = tt_json_new(arena)};
+    struct ctl_drift drift = {
+        .arena = arena, .doc = tt_json_new(arena), .all_namespaces = planning->all_namespaces};
     int found = ctl_drift_find(session, stack, &drift, err);
-    const struct ctl_plan_request request = {.stacks = drift.stacks,
-                                             .stack_count = drift.stack_count};
     struct tt_err cause;
     tt_err_init(&cause);
-    int planned = ctl_plan_fetch(session, &request, &response, &cause);
+    int planned = plan_stacks(session, &drift, &response, &cause);
     int r =
         show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL, &drift);
     warn_unchecked(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
-        (void)fprintf(stderr, "Stacks were not checked: %s\n", tt_err_cause(&cause));
+        ctl_print_error("Stacks were not checked", &cause);
     } else if (planned != TT_OK && found == TT_OK) {
         *err = cause;
         return planned;
@@ -148,7 +217,11 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
 
 static int prepare_drift(const struct ctl_args *args, struct tt_err *err)
 {
-    return parse_format(args->state, err);
+    struct planning *planning = args->state;
+    if (planning->all_namespaces && args->word_count > 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-A cannot be used with the name of a Stack");
+    }
+    return parse_format(planning, err);
 }
 
 static int run_drift(const struct ctl_args *args, struct tt_err *err)
@@ -171,6 +244,8 @@ static const struct ctl_option plan_options[] = {
 };
 
 static const struct ctl_option drift_options[] = {
+    CTL_OPTION(struct planning, all_namespaces, "all-namespaces", 'A', NULL,
+               "Check all namespaces"),
     CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
                "Output format: json or yaml"),
     {.name = NULL},
@@ -209,6 +284,7 @@ const struct ctl_command ctl_plan_commands[] = {
                 "Exit codes: 0 no drift; 2 drift was found; 1 an error.\n\n"
                 "Examples:\n"
                 "  tuttictl drift -n prod\n"
+                "  tuttictl drift -A\n"
                 "  tuttictl drift shop -o json | jq .outside",
         .options = drift_options,
         .state = CTL_ZERO_STATE(struct planning),

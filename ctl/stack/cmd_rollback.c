@@ -1,13 +1,17 @@
 /* tuttictl rollback: restores an earlier spec of a Stack that became fully ready.
  *
  * The cluster stores such specs as StackRevisions. The chosen one is written to the Stack, on
- * condition that its resourceVersion is unchanged, and is then reconciled like any other update. */
+ * condition that its resourceVersion is unchanged, and is then reconciled like any other update. A
+ * conflict with a status update is retried. If the spec was changed meanwhile, the command fails,
+ * because "the previous revision" is then another one. */
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
+#include "lib/http/uri.h"
 #include "lib/json/json.h"
 
 enum {
-    PATH_SIZE_MAX = 1024,
+    TRIES_MAX = 10,
+    PATH_SIZE_MAX = 4096,
     BODY_SIZE_MAX = 8 << 20,
     ARENA_CHUNK = 64 << 10,
     ARENA_MAX = 64 << 20
@@ -22,14 +26,21 @@ struct rollback {
     struct ctl_response revisions; /* owned; all revisions in the namespace */
 };
 
+static void write_path(const struct rollback *rollback, const char *plural, struct tt_str name,
+                       struct tt_buf *path)
+{
+    tt_buf_init(path, PATH_SIZE_MAX);
+    tt_buf_c(path, GROUP);
+    tt_uri_encode(path, ctl_session_namespace(rollback->session));
+    tt_buf_printf(path, "/%s%s", plural, name.len > 0 ? "/" : "");
+    tt_uri_encode(path, name);
+}
+
 static int get(struct rollback *rollback, const char *plural, struct tt_str name,
                struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    tt_buf_init(&path, PATH_SIZE_MAX);
-    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s",
-                  TT_STR_ARG(ctl_session_namespace(rollback->session)), plural,
-                  name.len > 0 ? "/" : "", TT_STR_ARG(name));
+    write_path(rollback, plural, name, &path);
     return ctl_get(rollback->session, tt_buf_view(&path), ret, err);
 }
 
@@ -70,17 +81,40 @@ static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct 
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(revision, "spec"));
-    tt_buf_init(&path, PATH_SIZE_MAX);
+    write_path(rollback, "stacks", rollback->name, &path);
     tt_buf_init(&body, BODY_SIZE_MAX);
     if (!tt_json_put(doc, root, TT_STR("spec"), spec)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Stack is too large");
     }
     tt_json_mut_write(&body, root);
-    tt_buf_printf(&path, GROUP "%.*s/stacks/%.*s",
-                  TT_STR_ARG(ctl_session_namespace(rollback->session)), TT_STR_ARG(rollback->name));
     const struct ctl_request request = {
         .method = "PUT", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
     return ctl_send_json(rollback->session, &request, &response, err);
+}
+
+static int64_t generation_of(const struct rollback *rollback)
+{
+    return tt_json_get_i64(yyjson_doc_get_root(rollback->stack.doc), "metadata.generation", 0);
+}
+
+static int restore_with_retries(struct rollback *rollback, yyjson_val *revision, struct tt_err *err)
+{
+    int64_t generation = generation_of(rollback);
+    int r = restore_spec(rollback, revision, err);
+    for (int i = 1; r == TT_ECONFLICT && i < TRIES_MAX; i++) {
+        tt_err_init(err);
+        r = get(rollback, "stacks", rollback->name, &rollback->stack, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        if (generation_of(rollback) != generation) {
+            return TT_FAIL(err, TT_ECONFLICT,
+                           "another client changed the spec of %.*s: review it and roll back again",
+                           TT_STR_ARG(rollback->name));
+        }
+        r = restore_spec(rollback, revision, err);
+    }
+    return r;
 }
 
 static int roll_back(struct rollback *rollback, struct tt_err *err)
@@ -96,7 +130,7 @@ static int roll_back(struct rollback *rollback, struct tt_err *err)
                        "%.*s has no matching ready revision; run \"tuttictl get stackrevisions\"",
                        TT_STR_ARG(rollback->name));
     }
-    r = restore_spec(rollback, revision, err);
+    r = restore_with_retries(rollback, revision, err);
     if (r == TT_OK) {
         ctl_print("stack/%.*s rolled back to generation %lld\n", TT_STR_ARG(rollback->name),
                   (long long)tt_json_get_i64(revision, "generation", 0));

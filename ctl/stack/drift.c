@@ -87,6 +87,8 @@ static int index_stack(struct search *search, yyjson_val *object, struct seen *n
         return too_large(err);
     }
     if (is_included) {
+        drift->stack_namespaces[drift->stack_count] =
+            copy_text(search, tt_json_get_str(object, "metadata.namespace"));
         drift->stacks[drift->stack_count++] = name;
     }
     return tt_map_set(search->known, tt_str_c(key), node, err);
@@ -202,9 +204,14 @@ static int list_namespaces(struct search *search, struct tt_err *err)
  * cluster-scoped and no Stack was requested. */
 static int list(struct search *search, struct tt_err *err)
 {
-    bool is_everywhere = !search->resource->namespaced || search->stack.len > 0;
+    bool is_everywhere =
+        !search->resource->namespaced || search->stack.len > 0 || search->drift->all_namespaces;
     int r =
         list_in(search, is_everywhere ? TT_STR("") : ctl_session_namespace(search->session), err);
+    if (r == TT_EFORBIDDEN && search->drift->all_namespaces &&
+        tt_str_eq_c(search->resource->kind, "Stack")) {
+        return r; /* otherwise a pipeline would pass although nothing was checked */
+    }
     if (r == TT_EFORBIDDEN && search->resource->namespaced && search->stack.len > 0) {
         r = list_namespaces(search, err);
     }
@@ -240,8 +247,9 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
     tt_buf_init(&drift->namespaces, NAMES_SIZE_MAX);
     int r = ctl_resources_load(session, &resources, err);
     drift->list = yyjson_mut_arr(drift->doc);
-    drift->stacks = tt_arena_alloc(drift->arena, CTL_DRIFT_STACKS_MAX * sizeof drift->stacks[0]);
-    r = r == TT_OK && drift->stacks == NULL ? too_large(err) : r;
+    drift->stacks = tt_arena_alloc(drift->arena, 2 * CTL_DRIFT_STACKS_MAX * sizeof *drift->stacks);
+    TT_ASSERT(drift->stacks != NULL); /* the arena is new and far larger */
+    drift->stack_namespaces = drift->stacks + CTL_DRIFT_STACKS_MAX;
     int first = r;
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         struct tt_err cause;
@@ -260,7 +268,8 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
             (void)yyjson_mut_arr_append(drift->list, node->entry); /* cannot fail: same document */
         }
     }
-    if (stack.len > 0 && drift->stacks != NULL) {
+    if (stack.len > 0) {
+        drift->stack_namespaces[0] = ctl_session_namespace(session);
         drift->stacks[0] = stack;
         drift->stack_count = 1;
     }

@@ -9,14 +9,16 @@
 
 #include "ctl/common/resources.h"
 
-enum { CTL_DRIFT_STACKS_MAX = 1000 };
+enum { CTL_DRIFT_STACKS_MAX = 100000 };
 
 struct ctl_drift {
     struct tt_arena *arena; /* borrowed */
     yyjson_mut_doc *doc;    /* borrowed */
+    bool all_namespaces;    /* search all namespaces instead of the session's */
     /* Array of {apiVersion, kind, namespace, name, driftPolicy, since, differences}. */
     yyjson_mut_val *list;
     struct tt_str *stacks; /* in the arena; the requested Stack, or all in the namespace */
+    struct tt_str *stack_namespaces; /* in the arena; indexed like `stacks` */
     size_t stack_count;
     struct tt_buf unread; /* owned; kinds that the user may not list: "servers, stacks" */
     /* Owned; namespaces searched if listing all is forbidden: "shop, db". */

@@ -7,6 +7,25 @@
 enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
 #define PATH "/tutti/v1/plan"
 
+/* Replaces the "objects[N]" that starts an error message with that object's file and line. */
+static int locate_error(const struct ctl_manifest *manifest, int code, struct tt_err *err)
+{
+    char text[2 * TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+    struct tt_str rest = tt_str(text, tt_err_format(err, text, sizeof text)), digits;
+    uint64_t index = 0;
+    if (!tt_str_starts(rest, TT_STR("objects["))) {
+        return code;
+    }
+    rest = tt_str_skip(rest, strlen("objects["));
+    if (!tt_str_cut(&rest, ']', &digits) || !tt_str_to_u64(digits, &index) ||
+        index >= manifest->count) {
+        return code;
+    }
+    const struct ctl_object *object = &manifest->items[index];
+    return TT_FAIL(err, code, "%s:%u%.*s", object->source, ctl_object_line(object, TT_STR("kind")),
+                   TT_STR_ARG(rest));
+}
+
 int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
                    struct ctl_response *ret, struct tt_err *err)
 {
@@ -16,7 +35,8 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
-    tt_json_str(&w, "namespace", ctl_session_namespace(session));
+    tt_json_str(&w, "namespace",
+                request->ns.len > 0 ? request->ns : ctl_session_namespace(session));
     tt_json_bool(&w, "whole", request->is_whole);
     tt_json_array(&w, "stacks");
     for (size_t i = 0; i < request->stack_count; i++) {
@@ -39,7 +59,8 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
     }
     const struct ctl_request post = {
         .method = "POST", .path = TT_STR(PATH), .body = tt_buf_view(&body)};
-    return ctl_send_json(session, &post, ret, err);
+    int r = ctl_send_json(session, &post, ret, err);
+    return r != TT_OK && count > 0 ? locate_error(request->manifest, r, err) : r;
 }
 
 /* ---- output ---- */

@@ -16,7 +16,8 @@ struct ctl_plan_request {
     const struct ctl_manifest *manifest; /* objects to apply; may be NULL */
     const struct tt_str *stacks;         /* names of stored Stacks to plan */
     size_t stack_count;
-    bool is_whole; /* include unchanged resources and dependencies */
+    struct tt_str ns; /* empty: the session's namespace */
+    bool is_whole;    /* include unchanged resources and dependencies */
 };
 /* Requests a plan (the changes that applying the request's objects and Stacks would make) from the
  * API server. The plan is the root of ret->doc. Pass a zeroed `ret`, and release it even on
@@ -36,6 +37,7 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
 struct ctl_plan_sources {
     struct tt_option_values files; /* paths */
     bool recursive;                /* -R */
+    const char *namespace;         /* -n; NULL if it was not given */
 };
 /* Writes the plan's changes, with the paths and hash of its manifests, to the file `path`, which is
  * overwritten or created with mode 0600. Returns TT_EBADREQUEST if a manifest came from standard

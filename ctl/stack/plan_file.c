@@ -74,6 +74,9 @@ int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
     tt_json_c(&w, "kind", "Plan");
     tt_json_c(&w, "sha256", hash);
     tt_json_bool(&w, "recursive", sources->recursive);
+    if (sources->namespace != NULL) {
+        tt_json_c(&w, "namespace", sources->namespace);
+    }
     tt_json_array(&w, "files");
     for (size_t i = 0; r == TT_OK && i < sources->files.count; i++) {
         if (strcmp(sources->files.items[i], "-") == 0) {
@@ -110,6 +113,7 @@ int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *e
                        "for manifests",
                        path);
     }
+    saved.sources.namespace = yyjson_get_str(yyjson_obj_get(root, "namespace"));
     saved.sources.recursive = yyjson_is_true(yyjson_obj_get(root, "recursive"));
     yyjson_arr_foreach(yyjson_obj_get(root, "files"), i, n, file)
     {

@@ -18,17 +18,28 @@ struct reader {
     bool is_full;   /* the arena is full */
 };
 
+enum { ISSUES_SHOWN_SIZE = 1000 }; /* fits in a tt_err */
+
 int tt_issues_fail(const struct tt_issues *issues, struct tt_err *err)
 {
     if (tt_issues_total(issues) == 0) {
         return TT_OK;
     }
-    const struct tt_issue *first = &issues->items[0];
-    return tt_issues_total(issues) == 1
-               ? TT_FAIL(err, TT_EINVALID, "%.*s: %.*s", TT_STR_ARG(first->field),
-                         TT_STR_ARG(first->message))
-               : TT_FAIL(err, TT_EINVALID, "%.*s: %.*s (and %zu more)", TT_STR_ARG(first->field),
-                         TT_STR_ARG(first->message), tt_issues_total(issues) - 1);
+    TT_AUTO_BUF struct tt_buf text;
+    size_t shown = 0;
+    tt_buf_init(&text, 64 << 10);
+    for (; shown < issues->count; shown++) {
+        const struct tt_issue *issue = &issues->items[shown];
+        if (shown > 0 && text.len + issue->field.len + issue->message.len > ISSUES_SHOWN_SIZE) {
+            break;
+        }
+        tt_buf_printf(&text, "%s%.*s: %.*s", shown > 0 ? "; " : "", TT_STR_ARG(issue->field),
+                      TT_STR_ARG(issue->message));
+    }
+    if (shown < tt_issues_total(issues)) {
+        tt_buf_printf(&text, " (and %zu more)", tt_issues_total(issues) - shown);
+    }
+    return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(tt_buf_view(&text)));
 }
 
 bool tt_kind_is_stack(const struct tt_kind *kind)

@@ -50,9 +50,9 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
 static void reject(struct planner *planner, struct tt_stack_change *change,
                    const struct tt_err *cause)
 {
-    const char *why = tt_err_cause(cause);
+    char why[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
     change->kind = TT_STACK_REJECTED;
-    change->why = tt_arena_strndup(planner->keep, why, strlen(why));
+    change->why = tt_arena_strndup(planner->keep, why, tt_err_format(cause, why, sizeof why));
 }
 
 /* Rejects the change and returns true if the user may not read the object. The rejection does not

@@ -199,14 +199,7 @@ def check_rollout(ctl, kubectl):
     assert [line.split()[0] for line in ours[2:]] == ["3", "4"], ours
     ctl.ok("-n", "shop", "rollout", "undo", "deploy/web", "--to-revision=3")
     wait_for("the rollback creates revision 5", lambda: revisions() == ["4", "5"])
-
-    def scale_from_two():
-        done = ctl.run("-n", "shop", "scale", "deploy/web", "--replicas=3", "--current-replicas=2")
-        # The precondition is a resourceVersion, which the controller's status updates also change.
-        assert done.returncode == 0 or "has been modified" in done.stderr, done.stderr
-        return done.returncode == 0
-
-    wait_for("the conditional scaling", scale_from_two)
+    ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=3", "--current-replicas=2")
     ctl.ok("-n", "shop", "scale", "deploy/web", "--replicas=2")
 
 

@@ -340,8 +340,6 @@ class Stacks(unittest.TestCase):
         shop_a["data"]["n"] = "3"
         self.call("PUT", f"{MAPS}/shop-a", shop_a)
         self.assertIn('"3" → "2"', self.ctl("drift", "shop", code=2))
-        # The status update that reports the drift would conflict with the rollback's write.
-        wait_for("the drift is reported", lambda: not self.is_ready("shop"))
         self.ctl("rollback", "shop")
         wait_for("it is as before",
                  lambda: self.call("GET", f"{MAPS}/shop-a")["data"]["n"] == "1")  # fmt: skip

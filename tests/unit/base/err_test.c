@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -46,6 +47,22 @@ static void long_message_is_truncated(void **state)
     tt_err_init(&err);
     assert_int_equal(TT_FAIL(&err, TT_EBADREQUEST, "%0500d", 1), TT_EBADREQUEST);
     assert_int_equal(strlen(tt_err_cause(&err)), TT_ERR_MSG_SIZE - 1);
+}
+
+static void long_message_is_formatted_whole(void **state)
+{
+    (void)state; /* no fixture */
+    struct tt_err err;
+    char text[2048], expected[2048];
+    tt_err_init(&err);
+    TT_IGNORE(TT_WRAP(&err, TT_FAIL(&err, TT_EBADREQUEST, "%0500d", 1), "%0300d", 2));
+    (void)snprintf(expected, sizeof expected, "%0300d: %0500d", 2, 1);
+    (void)tt_err_format(&err, text, sizeof text);
+    assert_string_equal(text, expected);
+    TT_IGNORE(TT_WRAP(&err, TT_FAIL(&err, TT_EBADREQUEST, "%05000d", 1), "outer"));
+    size_t size = tt_err_format(&err, text, sizeof text);
+    assert_memory_equal(text, "outer: 0", 8);
+    assert_string_equal(text + size - 4, "0...");
 }
 
 static void format_terminates_in_a_short_buffer(void **state)
@@ -111,6 +128,7 @@ int main(void)
         cmocka_unit_test(frames_print_outermost_first_and_the_roots_code_stays),
         cmocka_unit_test(a_null_error_still_gives_the_code),
         cmocka_unit_test(long_message_is_truncated),
+        cmocka_unit_test(long_message_is_formatted_whole),
         cmocka_unit_test(format_terminates_in_a_short_buffer),
         cmocka_unit_test(frames_beyond_the_maximum_are_dropped_the_cause_stays),
         cmocka_unit_test(wrapping_a_bare_code_records_it),

@@ -1,0 +1,18 @@
+/* Reads the manifests that -f names, for a command that sends them to the cluster.
+ *
+ * Ownership: arguments are borrowed; the manifest owns its objects.
+ * Thread: one at a time.
+ * Errors: messages have the form "FILE:LINE: message". */
+#ifndef CTL_COMMON_SOURCES_H
+#define CTL_COMMON_SOURCES_H
+
+#include "ctl/common/manifest.h"
+#include "ctl/common/session.h"
+
+/* Reads the manifests like ctl_manifest_read. Returns TT_EBADREQUEST if an object has no name, or if
+ * a namespaced object is in another namespace than the --namespace of `args`, which must have a
+ * session. */
+int ctl_sources_read(const struct ctl_args *args, const struct tt_option_values *files,
+                     bool recursive, struct ctl_manifest *manifest, struct tt_err *err) TT_MUST_USE;
+
+#endif
