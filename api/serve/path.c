@@ -5,6 +5,7 @@
 #include "api/serve/path.h"
 
 #include "api/serve/query.h"
+#include "model/kinds/workflow/lookup.h"
 
 enum { SEGMENTS_MAX = 8 };
 
@@ -157,6 +158,11 @@ int api_path_parse(const struct api_routing *routing, struct tt_arena *arena,
     int r = grouped && !api_routing_is_inner(routing, without_slash(path))
                 ? parse_group(routing, arena, method, path, &result, err)
                 : find_route(routing, method, path, &result, err);
+    /* Authorization must see the stored name, so a Step Functions name is converted here. */
+    if (tt_str_eq(result.group, TT_STR(TT_WORKFLOW_GROUP)) && result.name.len > 0 &&
+        !tt_workflow_is_object_name(result.name)) {
+        result.name = tt_workflow_stored_name(arena, result.resource, result.name);
+    }
     if (is_proxied) {
         result.is_proxied = true;
         result.rest = rest;

@@ -1,13 +1,16 @@
 /* Aggregated discovery takes two requests, /api and /apis. All strings point into the responses. */
 #include "ctl/common/resources.h"
 
+#include "ctl/common/workflow_name.h"
 #include "lib/http/uri.h"
-#include "lib/json/json.h"
+#include "model/kinds/workflow/lookup.h"
 
 #define DISCOVERY "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 enum { RESOURCES_MAX = 4096, NAME_SIZE_MAX = 128, DISTANCE_MAX = 2 };
 
 struct ctl_resources {
+    struct ctl_session *session;      /* borrowed */
+    struct tt_arena *names;           /* owned; results of ctl_resources_name */
     struct ctl_response responses[2]; /* backing storage of the strings */
     struct ctl_resource *items;       /* owned; capacity RESOURCES_MAX */
     size_t count;                     /* excess resources are dropped */
@@ -71,6 +74,8 @@ int ctl_resources_load(struct ctl_session *session, struct ctl_resources **ret, 
 {
     static const char *const paths[] = {"/api", "/apis"};
     TT_AUTO(ctl_resources) resources = TT_NEW(struct ctl_resources);
+    resources->session = session;
+    resources->names = tt_arena_new(4096, 64 << 20);
     resources->items = tt_xcalloc(RESOURCES_MAX, sizeof resources->items[0]);
     for (size_t i = 0; i < 2; i++) {
         const struct ctl_request request = {
@@ -90,6 +95,7 @@ void ctl_resources_free(struct ctl_resources *resources)
     if (resources != NULL) {
         ctl_response_fini(&resources->responses[0]);
         ctl_response_fini(&resources->responses[1]);
+        tt_arena_free(resources->names);
         tt_free(resources->items);
         tt_free(resources);
     }
@@ -214,6 +220,15 @@ int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_
         err, TT_ENOTFOUND,
         "no matches for kind \"%.*s\" in version \"%.*s\"; run \"tuttictl api-resources\"",
         TT_STR_ARG(kind), TT_STR_ARG(api_version));
+}
+
+int ctl_resources_name(const struct ctl_resources *resources, const struct ctl_resource *resource,
+                       struct tt_str *name, struct tt_err *err)
+{
+    return name->len > 0 && tt_str_eq_c(resource->group, TT_WORKFLOW_GROUP)
+               ? ctl_workflow_name(resources->session, resources->names, resource->plural, name,
+                                   err)
+               : TT_OK;
 }
 
 void ctl_resource_path(const struct ctl_resource *resource, struct tt_str ns, struct tt_str name,

@@ -38,6 +38,10 @@ int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name
 int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_version,
                        struct tt_str kind, const struct ctl_resource **ret,
                        struct tt_err *err) TT_MUST_USE;
+/* Replaces *name, as a user gave it, with the object's metadata.name. They differ only for workflow
+ * objects (workflow_name.h). The new name lives as long as the set. */
+int ctl_resources_name(const struct ctl_resources *resources, const struct ctl_resource *resource,
+                       struct tt_str *name, struct tt_err *err) TT_MUST_USE;
 /* Appends the API path "/apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME" ("/api/VERSION/..." for the
  * core group) to `buf`. Omits the namespace if `ns` is empty or the resource is cluster-scoped. An
  * empty `name` yields the collection's path. */

@@ -3,14 +3,15 @@
 
 #include "lib/http/uri.h"
 
-static int add(struct ctl_targets *targets, const struct ctl_resource *resource, struct tt_str name,
-               struct tt_err *err)
+static int add(const struct ctl_resources *resources, struct ctl_targets *targets,
+               const struct ctl_resource *resource, struct tt_str name, struct tt_err *err)
 {
     if (targets->count == CTL_TARGETS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "more than %d objects", CTL_TARGETS_MAX);
     }
+    int r = ctl_resources_name(resources, resource, &name, err);
     targets->items[targets->count++] = (struct ctl_target){resource, name};
-    return TT_OK;
+    return r;
 }
 
 static int add_type_and_name(const struct ctl_resources *resources, const char *word,
@@ -26,7 +27,7 @@ static int add_type_and_name(const struct ctl_resources *resources, const char *
                        word);
     }
     int r = ctl_resources_find(resources, type, &resource, err);
-    return r != TT_OK ? r : add(targets, resource, name, err);
+    return r != TT_OK ? r : add(resources, targets, resource, name, err);
 }
 
 static int add_all(const struct ctl_resources *resources, struct ctl_targets *targets,
@@ -36,7 +37,7 @@ static int add_all(const struct ctl_resources *resources, struct ctl_targets *ta
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
         if (resource->in_all) {
-            r = add(targets, resource, TT_STR(""), err);
+            r = add(resources, targets, resource, TT_STR(""), err);
         }
     }
     return r;
@@ -52,12 +53,12 @@ static int add_type(const struct ctl_resources *resources, struct tt_str type,
     }
     int r = ctl_resources_find(resources, type, &resource, err);
     if (r == TT_OK && name_count == 0) {
-        r = add(targets, resource, TT_STR(""), err);
+        r = add(resources, targets, resource, TT_STR(""), err);
     }
     for (size_t i = 0; r == TT_OK && i < name_count; i++) {
         struct tt_str name = tt_str_c(names[i]);
         r = name.len > 0 && tt_str_find(name, '/') < 0
-                ? add(targets, resource, name, err)
+                ? add(resources, targets, resource, name, err)
                 : TT_FAIL(err, TT_EBADREQUEST, "invalid resource name \"%s\"", names[i]);
     }
     return r;

@@ -1,14 +1,16 @@
 /* For most kinds, the cause is the result of the readiness check (model/object/ready.h). A kind
  * that consists of other objects also points to a dependent that is not ready. A Pod reports what
- * the scheduler or its containers are waiting for, and otherwise points to its node. */
+ * the scheduler or its containers are waiting for, and otherwise points to a volume or its node.
+ * cause_cluster.c and cause_workflow.c have the kinds that are not workloads or infrastructure. */
 #include "ctl/objects/cause.h"
 
-#include "lib/json/json.h"
-#include "model/object/condition.h"
+#include "ctl/describe/describe.h"
+#include "ctl/objects/finders.h"
+#include "lib/http/uri.h"
 #include "model/object/ready.h"
 #include "model/schema/format.h"
 
-enum { CAUSE_SIZE_MAX = 16 << 10 };
+enum { CAUSE_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 16 << 10 };
 
 void ctl_cause_init(struct ctl_cause *cause)
 {
@@ -28,14 +30,87 @@ static struct tt_str group_of(yyjson_val *object)
     return has_group ? group : TT_STR("");
 }
 
-/* Writes "REASON: message", omitting whichever part is empty. */
-static void write_reason(struct tt_buf *text, yyjson_val *of)
+/* ---- helpers ---- */
+
+void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of)
 {
     struct tt_str reason = tt_json_get_str(of, "reason");
     struct tt_str message = tt_str_trim(tt_json_get_str(of, "message"));
+    tt_buf_c(text, reason.len + message.len > 0 ? before : "");
     tt_buf_str(text, reason);
     tt_buf_c(text, reason.len > 0 && message.len > 0 ? ": " : "");
     tt_buf_str(text, message);
+}
+
+struct ctl_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
+                                    struct tt_str name)
+{
+    return (struct ctl_object_id){tt_str_c(api_version), tt_str_c(kind),
+                                  tt_json_get_str(from, "metadata.namespace"), name};
+}
+
+struct ctl_object_id finder_global(const char *api_version, const char *kind, struct tt_str name)
+{
+    return finder_sibling(NULL, api_version, kind, name);
+}
+
+/* The kinds that finders pass here do not refer back to their users, which bounds the recursion. */
+bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
+                       struct ctl_cause *cause)
+{
+    yyjson_val *object = NULL;
+    struct ctl_cause own;
+    if (id.name.len == 0 || !lookup->get(lookup->ctx, &id, &object)) {
+        return false;
+    }
+    ctl_cause_init(&own);
+    if (object != NULL) {
+        ctl_cause_find(object, lookup, &own);
+    }
+    bool is_blocked = object == NULL || own.text.len > 0;
+    ctl_cause_fini(&own);
+    cause->next = is_blocked ? id : cause->next;
+    return is_blocked;
+}
+
+bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct finder_list *list,
+                 yyjson_val **ret_items)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    struct tt_str ns = tt_json_get_str(from, "metadata.namespace");
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    tt_buf_printf(&path, "/api%s/%s%s", strchr(list->api_version, '/') != NULL ? "s" : "",
+                  list->api_version, ns.len > 0 ? "/namespaces/" : "");
+    tt_uri_encode(&path, ns);
+    tt_buf_printf(&path, "/%s", list->plural);
+    if (list->selector.len > 0) {
+        tt_buf_printf(&path, "?%s=", list->query);
+        tt_uri_encode(&path, list->selector);
+    }
+    return lookup->list(lookup->ctx, tt_buf_view(&path), ret_items);
+}
+
+void ctl_cause_readiness(yyjson_val *object, struct tt_buf *text)
+{
+    char missing[TT_MISSING_SIZE];
+    if (tt_object_is_ready(group_of(object), tt_json_get_str(object, "kind"), object, missing)) {
+        return;
+    }
+    struct tt_str shown = tt_str_c(missing);
+    yyjson_val *condition;
+    size_t i, n;
+    tt_buf_str(text, shown);
+    if (tt_str_starts(shown, TT_STR("has failed: "))) {
+        shown = tt_str_skip(shown, strlen("has failed: "));
+    }
+    yyjson_arr_foreach(tt_json_get(object, "status.conditions"), i, n, condition)
+    {
+        struct tt_str message = tt_json_get_str(condition, "message");
+        if (strlen(missing) == TT_MISSING_SIZE - 1 && tt_str_starts(message, shown)) {
+            tt_buf_str(text, tt_str_skip(message, shown.len));
+            return;
+        }
+    }
 }
 
 /* ---- pods ---- */
@@ -46,7 +121,8 @@ static bool is_starting(struct tt_str reason)
     return tt_str_eq_c(reason, "ContainerCreating") || tt_str_eq_c(reason, "PodInitializing");
 }
 
-static bool find_in_container(yyjson_val *status, struct tt_buf *text)
+/* Appends `before` and the container's problem. Returns false if it has none. */
+static bool find_in_container(yyjson_val *status, const char *before, struct tt_buf *text)
 {
     yyjson_val *waiting = tt_json_get(status, "state.waiting");
     yyjson_val *terminated = tt_json_get(status, "state.terminated");
@@ -59,12 +135,12 @@ static bool find_in_container(yyjson_val *status, struct tt_buf *text)
     if (!is_broken && !is_failed && !is_unready) {
         return false;
     }
-    tt_buf_printf(text, "container %.*s ", TT_STR_ARG(tt_json_get_str(status, "name")));
+    tt_buf_printf(text, "%scontainer %.*s ", before, TT_STR_ARG(tt_json_get_str(status, "name")));
     if (is_unready) {
         tt_buf_c(text, "is running but not ready: its readiness probe has not succeeded");
     } else {
-        tt_buf_c(text, is_broken ? "is waiting: " : "has terminated: ");
-        write_reason(text, is_broken ? waiting : terminated);
+        tt_buf_c(text, is_broken ? "is waiting" : "has terminated");
+        finder_write_reason(text, ": ", is_broken ? waiting : terminated);
     }
     if (exit != NULL) {
         tt_buf_printf(text, " (exit code %lld, %lld restarts)",
@@ -74,7 +150,7 @@ static bool find_in_container(yyjson_val *status, struct tt_buf *text)
     return true;
 }
 
-static bool find_in_containers(yyjson_val *pod, struct tt_buf *text)
+static bool find_in_containers(yyjson_val *pod, const char *before, struct tt_buf *text)
 {
     static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"};
     yyjson_val *status;
@@ -82,7 +158,7 @@ static bool find_in_containers(yyjson_val *pod, struct tt_buf *text)
     for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++) {
         yyjson_arr_foreach(tt_json_get(pod, lists[list]), i, n, status)
         {
-            if (find_in_container(status, text)) {
+            if (find_in_container(status, before, text)) {
                 return true;
             }
         }
@@ -90,39 +166,106 @@ static bool find_in_containers(yyjson_val *pod, struct tt_buf *text)
     return false;
 }
 
-static void find_in_pod(yyjson_val *pod, yyjson_val *related, struct ctl_cause *cause)
+/* Appends the problem that the Pod's own status shows. Returns true if the scheduler or the node has
+ * yet to start it, so that the cause may be in another object. */
+static bool write_pod_state(yyjson_val *pod, struct tt_buf *text)
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
     yyjson_val *unscheduled = tt_condition_with_status(pod, "PodScheduled", "False");
     yyjson_val *unready = tt_condition_with_status(pod, "Ready", "False");
-    (void)related;
     if (tt_str_eq_c(phase, "Failed")) {
-        tt_buf_c(&cause->text, "has failed: ");
-        write_reason(&cause->text, yyjson_obj_get(pod, "status"));
-        (void)find_in_containers(pod, &cause->text);
-    } else if (unscheduled != NULL) {
-        tt_buf_c(&cause->text, "is not scheduled: ");
-        tt_buf_str(&cause->text, tt_json_get_str(unscheduled, "message"));
-    } else if (tt_str_eq_c(phase, "Succeeded") || find_in_containers(pod, &cause->text)) {
-        return;
-    } else if (node.len == 0) {
-        tt_buf_c(&cause->text, "is not scheduled: the scheduler has not processed it yet");
-    } else if (unready != NULL || !tt_str_eq_c(phase, "Running")) {
-        tt_buf_printf(&cause->text, "has not started yet on %.*s", TT_STR_ARG(node));
-        cause->next = (struct ctl_object_id){TT_STR("v1"), TT_STR("Node"), TT_STR(""), node};
+        tt_buf_c(text, "has failed");
+        size_t size = text->len;
+        finder_write_reason(text, ": ", yyjson_obj_get(pod, "status"));
+        (void)find_in_containers(pod, text->len > size ? "; " : ": ", text);
+        return false;
     }
+    if (unscheduled != NULL) {
+        tt_buf_c(text, "is not scheduled: ");
+        tt_buf_str(text, tt_json_get_str(unscheduled, "message"));
+    } else if (tt_str_eq_c(phase, "Succeeded") || find_in_containers(pod, "", text)) {
+        return false;
+    } else if (node.len == 0) {
+        tt_buf_c(text, "is not scheduled: the scheduler has not processed it yet");
+    } else if (!tt_str_eq_c(phase, "Running")) {
+        tt_buf_printf(text, "has not started yet on %.*s", TT_STR_ARG(node));
+    } else if (unready != NULL) {
+        tt_buf_printf(text, "is not ready on %.*s", TT_STR_ARG(node));
+        finder_write_reason(text, ": ", unready);
+    }
+    return text->len > 0;
+}
+
+static bool find_in_volumes(yyjson_val *pod, const struct ctl_lookup *lookup,
+                            struct ctl_cause *cause)
+{
+    static const struct {
+        const char *source, *name, *kind;
+    } sources[] = {{"persistentVolumeClaim", "claimName", "PersistentVolumeClaim"},
+                   {"configMap", "name", "ConfigMap"},
+                   {"secret", "secretName", "Secret"}};
+    bool is_scheduled = tt_json_get_str(pod, "spec.nodeName").len > 0;
+    yyjson_val *volume;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(pod, "spec.volumes"), i, n, volume)
+    {
+        for (size_t s = 0; s < (is_scheduled ? sizeof sources / sizeof sources[0] : 1); s++) {
+            yyjson_val *source = yyjson_obj_get(volume, sources[s].source);
+            struct tt_str name = tt_json_get_str(source, sources[s].name);
+            if (!yyjson_is_true(yyjson_obj_get(source, "optional")) &&
+                finder_blocked_by(lookup, finder_sibling(pod, "v1", sources[s].kind, name),
+                                  cause)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void find_in_pod(yyjson_val *pod, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+{
+    struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
+    bool is_pending = write_pod_state(pod, &cause->text);
+    if (tt_str_eq_c(tt_json_get_str(pod, "status.phase"), "Succeeded")) {
+        cause->state = "has completed";
+    }
+    if (is_pending && !find_in_volumes(pod, lookup, cause) && node.len > 0) {
+        cause->next = finder_global("v1", "Node", node);
+    }
+}
+
+static bool is_pod_ready(yyjson_val *pod)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, CAUSE_SIZE_MAX);
+    (void)write_pod_state(pod, &text);
+    return text.len == 0;
+}
+
+void finder_pick_pod(yyjson_val *pods, struct ctl_cause *cause)
+{
+    yyjson_val *pod;
+    size_t i, n, count = 0;
+    yyjson_arr_foreach(pods, i, n, pod)
+    {
+        if (!is_pod_ready(pod) && count++ == 0) {
+            cause->next = finder_sibling(pod, "v1", "Pod", tt_json_get_str(pod, "metadata.name"));
+        }
+    }
+    cause->more = count > 0 ? count - 1 : 0;
 }
 
 /* ---- workloads ---- */
 
-static bool is_owned_by(yyjson_val *object, struct tt_str uid)
+bool finder_is_owned_by(yyjson_val *object, yyjson_val *owner)
 {
-    yyjson_val *owner;
+    struct tt_str uid = tt_json_get_str(owner, "metadata.uid");
+    yyjson_val *reference;
     size_t i, n;
-    yyjson_arr_foreach(tt_json_get(object, "metadata.ownerReferences"), i, n, owner)
+    yyjson_arr_foreach(tt_json_get(object, "metadata.ownerReferences"), i, n, reference)
     {
-        if (uid.len > 0 && tt_str_eq(tt_json_get_str(owner, "uid"), uid)) {
+        if (uid.len > 0 && tt_str_eq(tt_json_get_str(reference, "uid"), uid)) {
             return true;
         }
     }
@@ -142,28 +285,27 @@ static int64_t revision_of(yyjson_val *set)
 static bool is_item_ready(bool is_pod, yyjson_val *item)
 {
     char missing[TT_MISSING_SIZE];
-    struct ctl_cause cause;
-    if (!is_pod) {
-        return tt_object_is_ready(TT_STR("apps"), TT_STR("ReplicaSet"), item, missing);
-    }
-    ctl_cause_init(&cause);
-    find_in_pod(item, NULL, &cause);
-    bool is_ready = cause.text.len == 0;
-    ctl_cause_fini(&cause);
-    return is_ready;
+    return is_pod ? is_pod_ready(item)
+                  : tt_object_is_ready(TT_STR("apps"), TT_STR("ReplicaSet"), item, missing);
 }
 
 /* Sets cause->next to the newest dependent that is not ready. */
-static void pick_dependent(yyjson_val *owner, yyjson_val *related, const char *kind,
+static void pick_dependent(yyjson_val *owner, const struct ctl_lookup *lookup, const char *kind,
                            struct ctl_cause *cause)
 {
     bool is_pod = strcmp(kind, "Pod") == 0;
-    yyjson_val *item, *best = NULL;
+    yyjson_val *related = NULL, *item, *best = NULL;
     size_t i, n, count = 0;
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, PATH_SIZE_MAX);
+    ctl_describe_related(owner, &path);
+    (void)(path.len > 0
+               ? lookup->list(lookup->ctx, tt_buf_view(&path), &related)
+               : finder_list(lookup, owner, &(struct finder_list){"v1", "pods", NULL, TT_STR("")},
+                             &related));
     yyjson_arr_foreach(related, i, n, item)
     {
-        if (is_owned_by(item, tt_json_get_str(owner, "metadata.uid")) &&
-            !is_item_ready(is_pod, item)) {
+        if (finder_is_owned_by(item, owner) && !is_item_ready(is_pod, item)) {
             best = best == NULL || revision_of(item) > revision_of(best) ? item : best;
             count++;
         }
@@ -176,39 +318,105 @@ static void pick_dependent(yyjson_val *owner, yyjson_val *related, const char *k
     }
 }
 
-static void find_by_state(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause)
+/* Fields through which an object of tutti's own kinds depends on another object. */
+static const struct {
+    const char *kind; /* NULL: any */
+    const char *field, *api_version, *target;
+    bool is_global;
+} references[] = {
+    {"Software", "spec.server", "infra.tutti.dev/v1", "Server", false},
+    {"LoadBalancerBackend", "spec.loadBalancer", "infra.tutti.dev/v1", "LoadBalancer", true},
+    {NULL, "spec.credentialsSecretRef.name", "v1", "Secret", false},
+    {NULL, "spec.aws.credentialsSecretRef.name", "v1", "Secret", false},
+    {NULL, "spec.tsigSecretRef.name", "v1", "Secret", false},
+    {NULL, "spec.sshKeySecretRef.name", "v1", "Secret", false},
+};
+
+static void find_reference(yyjson_val *object, const struct ctl_lookup *lookup,
+                           struct ctl_cause *cause)
+{
+    for (size_t i = 0; i < sizeof references / sizeof references[0]; i++) {
+        const char *kind = references[i].kind;
+        const struct ctl_object_id id =
+            finder_sibling(references[i].is_global ? NULL : object, references[i].api_version,
+                           references[i].target, tt_json_get_str(object, references[i].field));
+        if ((kind == NULL || tt_str_eq_c(tt_json_get_str(object, "kind"), kind)) &&
+            (references[i].is_global || id.ns.len > 0) && finder_blocked_by(lookup, id, cause)) {
+            return;
+        }
+    }
+}
+
+/* Finds the cause in a kind that has no finder of its own. */
+static void find_by_state(yyjson_val *object, const struct ctl_lookup *lookup,
+                          struct ctl_cause *cause)
+{
+    struct tt_str group = group_of(object);
+    bool is_own = tt_str_ends(group, TT_STR(".tutti.dev"));
+    bool is_custom =
+        !is_own && tt_str_find(group, '.') >= 0 &&
+        (!tt_str_ends(group, TT_STR(".k8s.io")) || tt_str_eq_c(group, "gateway.networking.k8s.io"));
+    ctl_cause_readiness(object, &cause->text);
+    if (cause->text.len > 0 && is_own) {
+        find_reference(object, lookup, cause);
+    }
+    if (is_custom && tt_condition_find(object, "Ready") == NULL) {
+        cause->state = "exists, but no controller has reported a Ready condition for it";
+    }
+}
+
+/* Appends why the workload's controller creates no pods, and points to a dependent. */
+static void find_in_pods(yyjson_val *object, const struct ctl_lookup *lookup, const char *kind,
+                         struct ctl_cause *cause)
+{
+    if (cause->text.len == 0) {
+        cause->state = tt_json_get_i64(object, "spec.replicas", 1) == 0
+                           ? "exists and is scaled to 0 replicas"
+                       : tt_json_get_i64(object, "status.desiredNumberScheduled", 1) == 0
+                           ? "exists, but runs no pods because no node is eligible"
+                           : NULL;
+        return;
+    }
+    tt_buf_c(&cause->text,
+             yyjson_is_true(tt_json_get(object, "spec.paused")) ? "; the rollout is paused" : "");
+    pick_dependent(object, lookup, kind, cause);
+    if (!tt_str_eq_c(cause->next.kind, "ReplicaSet")) {
+        finder_write_reason(&cause->text, "; ",
+                            tt_condition_with_status(object, "ReplicaFailure", "True"));
+    }
+}
+
+static void find_in_deployment(yyjson_val *object, const struct ctl_lookup *lookup,
+                               struct ctl_cause *cause)
+{
+    ctl_cause_readiness(object, &cause->text);
+    find_in_pods(object, lookup, "ReplicaSet", cause);
+}
+
+static void find_in_set(yyjson_val *object, const struct ctl_lookup *lookup,
+                        struct ctl_cause *cause)
+{
+    ctl_cause_readiness(object, &cause->text);
+    find_in_pods(object, lookup, "Pod", cause);
+}
+
+static void find_in_replication_controller(yyjson_val *object, const struct ctl_lookup *lookup,
+                                           struct ctl_cause *cause)
 {
     char missing[TT_MISSING_SIZE];
-    (void)related;
-    if (!tt_object_is_ready(group_of(object), tt_json_get_str(object, "kind"), object, missing)) {
-        tt_buf_c(&cause->text, missing);
-    }
+    (void)tt_object_is_ready(TT_STR("apps"), TT_STR("ReplicaSet"), object, missing);
+    tt_buf_c(&cause->text, missing);
+    find_in_pods(object, lookup, "Pod", cause);
 }
 
-static void find_in_deployment(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause)
-{
-    find_by_state(object, NULL, cause);
-    if (cause->text.len > 0) {
-        pick_dependent(object, related, "ReplicaSet", cause);
-    }
-}
-
-static void find_in_set(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause)
-{
-    find_by_state(object, NULL, cause);
-    if (cause->text.len > 0) {
-        pick_dependent(object, related, "Pod", cause);
-    }
-}
-
-static void find_in_job(yyjson_val *job, yyjson_val *related, struct ctl_cause *cause)
+static void find_in_job(yyjson_val *job, const struct ctl_lookup *lookup, struct ctl_cause *cause)
 {
     int64_t desired = tt_json_get_i64(job, "spec.completions", 1);
     int64_t done = tt_json_get_i64(job, "status.succeeded", 0);
     yyjson_val *failed = tt_condition_with_status(job, "Failed", "True");
     if (failed != NULL) {
-        tt_buf_c(&cause->text, "has failed: ");
-        write_reason(&cause->text, failed);
+        tt_buf_c(&cause->text, "has failed");
+        finder_write_reason(&cause->text, ": ", failed);
     } else if (yyjson_is_true(tt_json_get(job, "spec.suspend"))) {
         tt_buf_c(&cause->text, "is suspended");
     } else if (tt_condition_with_status(job, "Complete", "True") == NULL) {
@@ -216,19 +424,36 @@ static void find_in_job(yyjson_val *job, yyjson_val *related, struct ctl_cause *
                       (long long)desired);
     }
     if (cause->text.len > 0) {
-        pick_dependent(job, related, "Pod", cause);
+        pick_dependent(job, lookup, "Pod", cause);
     }
+    cause->state = "has completed";
 }
 
-static void find_in_claim(yyjson_val *claim, yyjson_val *related, struct ctl_cause *cause)
+/* Reports on the newest Job, because older ones no longer show the CronJob's state. */
+static void find_in_cron_job(yyjson_val *cron, const struct ctl_lookup *lookup,
+                             struct ctl_cause *cause)
 {
-    struct tt_str phase = tt_json_get_str(claim, "status.phase");
-    (void)related;
-    if (tt_str_eq_c(phase, "Lost")) {
-        tt_buf_c(&cause->text, "has lost its volume");
-    } else if (!tt_str_eq_c(phase, "Bound")) {
-        tt_buf_c(&cause->text, "is not bound: it is waiting for a pod that uses it to be "
-                               "scheduled, or for a matching volume");
+    const struct finder_list list = {"batch/v1", "jobs", NULL, TT_STR("")};
+    yyjson_val *jobs = NULL, *job, *last = NULL;
+    size_t i, n;
+    if (yyjson_is_true(tt_json_get(cron, "spec.suspend"))) {
+        tt_buf_c(&cause->text, "is suspended");
+        return;
+    }
+    (void)finder_list(lookup, cron, &list, &jobs);
+    yyjson_arr_foreach(jobs, i, n, job)
+    {
+        if (finder_is_owned_by(job, cron) &&
+            tt_str_cmp(tt_json_get_str(job, "metadata.creationTimestamp"),
+                       tt_json_get_str(last, "metadata.creationTimestamp")) >= 0) {
+            last = job;
+        }
+    }
+    cause->state = "is waiting for its next scheduled time";
+    if (last != NULL && !tt_condition_is_true(last, "Complete")) {
+        tt_buf_c(&cause->text, "its latest Job has not succeeded");
+        cause->next =
+            finder_sibling(cron, "batch/v1", "Job", tt_json_get_str(last, "metadata.name"));
     }
 }
 
@@ -251,12 +476,13 @@ static bool is_at(yyjson_val *entry, const char *step)
 }
 
 /* Finds the cause in a Stack. Failed resources are preferred, and waiting ones are chosen last. */
-static void find_in_stack(yyjson_val *stack, yyjson_val *related, struct ctl_cause *cause)
+static void find_in_stack(yyjson_val *stack, const struct ctl_lookup *lookup,
+                          struct ctl_cause *cause)
 {
     yyjson_val *entry, *best = NULL;
     size_t i, n, count = 0;
-    (void)related;
-    find_by_state(stack, NULL, cause);
+    (void)lookup;
+    ctl_cause_readiness(stack, &cause->text);
     yyjson_arr_foreach(tt_json_get(stack, "status.resources"), i, n, entry)
     {
         bool is_better = best == NULL || (is_at(entry, "Failed") && !is_at(best, "Failed")) ||
@@ -270,6 +496,28 @@ static void find_in_stack(yyjson_val *stack, yyjson_val *related, struct ctl_cau
         cause->next = object_of(stack, best);
         cause->more = count > 0 ? count - 1 : 0;
     }
+    if (cause->text.len == 0 && yyjson_is_true(tt_json_get(stack, "spec.suspend"))) {
+        tt_buf_c(&cause->text, "is suspended");
+    }
+}
+
+/* Returns the object outside the Stack that a Waiting entry names in its message: "for the
+ * namespace NAME" or "for KIND/NAME:FIELD". Its kind is "" if there is none. */
+static struct ctl_object_id awaited_object(yyjson_val *stack, yyjson_val *entry)
+{
+    const struct tt_str namespace = TT_STR("for the namespace ");
+    struct tt_str rest = tt_json_get_str(entry, "message"), kind, name;
+    if (is_at(entry, "Waiting") && tt_str_starts(rest, namespace)) {
+        return finder_global("v1", "Namespace", tt_str_skip(rest, namespace.len));
+    }
+    rest = tt_str_skip(rest, strlen("for "));
+    if (!is_at(entry, "Waiting") || tt_str_find(rest, '/') <= 0 ||
+        tt_str_find(rest, ':') < tt_str_find(rest, '/') || !tt_str_cut(&rest, '/', &kind) ||
+        !tt_str_cut(&rest, ':', &name)) {
+        return (struct ctl_object_id){.kind = TT_STR("")};
+    }
+    return (struct ctl_object_id){TT_STR(""), kind, tt_json_get_str(stack, "metadata.namespace"),
+                                  name};
 }
 
 static bool is_same_object(const struct ctl_object_id *a, const struct ctl_object_id *b)
@@ -311,8 +559,7 @@ bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
                           TT_STR_ARG(tt_json_get_str(entry, "step")), message.len > 0 ? " " : "",
                           TT_STR_ARG(message));
         }
-        cause->next =
-            need != NULL ? object_of(stack, need) : (struct ctl_object_id){.kind = TT_STR("")};
+        cause->next = need != NULL ? object_of(stack, need) : awaited_object(stack, entry);
         return true;
     }
     return false;
@@ -361,12 +608,12 @@ static struct ctl_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
                                             : tt_json_get_str(member, "name")};
 }
 
-static void find_in_pool(yyjson_val *pool, yyjson_val *related, struct ctl_cause *cause)
+static void find_in_pool(yyjson_val *pool, const struct ctl_lookup *lookup, struct ctl_cause *cause)
 {
     yyjson_val *member, *first = NULL;
     size_t i, n, first_step = POOL_STEPS, count = 0;
-    (void)related;
-    find_by_state(pool, NULL, cause);
+    (void)lookup;
+    ctl_cause_readiness(pool, &cause->text);
     yyjson_arr_foreach(tt_json_get(pool, "status.members"), i, n, member)
     {
         size_t step = pool_step_of(member);
@@ -387,45 +634,131 @@ static void find_in_pool(yyjson_val *pool, yyjson_val *related, struct ctl_cause
     }
 }
 
-/* ---- dispatch ---- */
+/* ---- sites ---- */
 
-static const struct {
-    const char *group, *kind;
-    /* Implements ctl_cause_find for the kind. */
-    void (*find)(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
-} finders[] = {{"", "Pod", find_in_pod},
-               {"", "PersistentVolumeClaim", find_in_claim},
-               {"batch", "Job", find_in_job},
-               {"apps", "ReplicaSet", find_in_set},
-               {"apps", "StatefulSet", find_in_set},
-               {"apps", "DaemonSet", find_in_set},
-               {"apps", "Deployment", find_in_deployment},
-               {"infra.tutti.dev", "Stack", find_in_stack},
-               {"infra.tutti.dev", "ServerPool", find_in_pool}};
-
-static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
+static void find_in_placement(yyjson_val *placement, const struct ctl_lookup *lookup,
+                              struct ctl_cause *cause)
 {
-    yyjson_val *finalizer;
-    size_t i, n;
-    tt_buf_printf(&cause->text, "has been terminating since %.*s",
-                  TT_STR_ARG(tt_json_get_str(object, "metadata.deletionTimestamp")));
-    yyjson_arr_foreach(tt_json_get(object, "metadata.finalizers"), i, n, finalizer)
-    {
-        tt_buf_printf(&cause->text, "%s%.*s", i == 0 ? ", waiting for finalizers: " : ", ",
-                      TT_STR_ARG(tt_json_str_of(finalizer)));
+    yyjson_val *sites = tt_json_get(placement, "status.unreachableSites");
+    (void)lookup;
+    ctl_cause_readiness(placement, &cause->text);
+    if (cause->text.len > 0 && yyjson_arr_size(sites) > 0) {
+        cause->next = finder_global("site.tutti.dev/v1", "Site",
+                                    tt_json_get_str(yyjson_arr_get_first(sites), "name"));
+        cause->more = yyjson_arr_size(sites) - 1;
     }
 }
 
-void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause)
+static void find_in_delivery(yyjson_val *delivery, const struct ctl_lookup *lookup,
+                             struct ctl_cause *cause)
 {
-    size_t i = 0, count = sizeof finders / sizeof finders[0];
+    int64_t desired = tt_json_get_i64(delivery, "status.replicas", 0);
+    int64_t ready = tt_json_get_i64(delivery, "status.readyReplicas", 0);
+    (void)lookup;
+    if (tt_json_get_i64(delivery, "status.observedGeneration", 0) <
+        tt_json_get_i64(delivery, "metadata.generation", 1)) {
+        tt_buf_c(&cause->text,
+                 "the site has not reported on the latest change; run \"tuttictl get sites\"");
+    } else if (tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused")) {
+        tt_buf_c(&cause->text, "was rejected by the site");
+        finder_write_reason(&cause->text, ": ", yyjson_obj_get(delivery, "status"));
+    } else if (ready < desired) {
+        tt_buf_printf(&cause->text, "%lld of %lld pods are ready at the site", (long long)ready,
+                      (long long)desired);
+    }
+}
+
+static void find_in_terraform_state(yyjson_val *state, const struct ctl_lookup *lookup,
+                                    struct ctl_cause *cause)
+{
+    (void)lookup;
+    if (tt_json_get_str(state, "status.lock.id").len > 0) {
+        tt_buf_printf(&cause->text, "has been locked by %.*s since %.*s",
+                      TT_STR_ARG(tt_json_get_str(state, "status.lock.who")),
+                      TT_STR_ARG(tt_json_get_str(state, "status.lock.created")));
+    }
+}
+
+/* ---- dispatch ---- */
+
+static const struct finder finders[] = {
+    {"", "Pod", find_in_pod, NULL},
+    {"", "ReplicationController", find_in_replication_controller, NULL},
+    {"batch", "Job", find_in_job, NULL},
+    {"batch", "CronJob", find_in_cron_job, NULL},
+    {"apps", "ReplicaSet", find_in_set, NULL},
+    {"apps", "StatefulSet", find_in_set, NULL},
+    {"apps", "DaemonSet", find_in_set, NULL},
+    {"apps", "Deployment", find_in_deployment, NULL},
+    {"infra.tutti.dev", "Stack", find_in_stack, NULL},
+    {"infra.tutti.dev", "ServerPool", find_in_pool, NULL},
+    {"infra.tutti.dev", "TerraformState", find_in_terraform_state, NULL},
+    {"site.tutti.dev", "Placement", find_in_placement, NULL},
+    {"site.tutti.dev", "Delivery", find_in_delivery, NULL},
+    {.kind = NULL},
+};
+
+static const struct finder *finder_of(yyjson_val *object)
+{
+    static const struct finder *const tables[] = {finders, finders_cluster, finders_workflow};
+    static const struct finder other = {.find = find_by_state};
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        for (const struct finder *row = tables[i]; row->kind != NULL; row++) {
+            if (tt_str_eq_c(group_of(object), row->group) &&
+                tt_str_eq_c(tt_json_get_str(object, "kind"), row->kind)) {
+                return row;
+            }
+        }
+    }
+    return &other;
+}
+
+/* Returns an object that a Stack is deleting, preferring one that does not wait for others. */
+static struct ctl_object_id deleting_object(yyjson_val *stack)
+{
+    yyjson_val *entry, *best = NULL;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(stack, "status.resources"), i, n, entry)
+    {
+        bool is_waiting = tt_str_starts(tt_json_get_str(entry, "message"), TT_STR("waiting for"));
+        best = is_at(entry, "Deleting") && (best == NULL || !is_waiting) ? entry : best;
+    }
+    return object_of(stack, best);
+}
+
+static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
+{
+    struct tt_str kind = tt_json_get_str(object, "kind");
+    struct tt_str node = tt_json_get_str(object, "spec.nodeName");
+    yyjson_val *item;
+    size_t i, n;
+    tt_buf_printf(&cause->text, "has been terminating since %.*s",
+                  TT_STR_ARG(tt_json_get_str(object, "metadata.deletionTimestamp")));
+    yyjson_arr_foreach(tt_json_get(object, "metadata.finalizers"), i, n, item)
+    {
+        tt_buf_printf(&cause->text, "%s%.*s", i == 0 ? ", waiting for finalizers: " : ", ",
+                      TT_STR_ARG(tt_json_str_of(item)));
+    }
+    finder_write_reason(&cause->text, "; ", tt_condition_with_status(object, "Ready", "False"));
+    finder_write_reason(&cause->text, "; ",
+                        tt_condition_with_status(object, "NamespaceContentRemaining", "True"));
+    finder_write_reason(&cause->text, "; ",
+                        tt_condition_with_status(object, "NamespaceFinalizersRemaining", "True"));
+    if (tt_str_eq_c(kind, "Stack")) {
+        cause->next = deleting_object(object);
+    } else if (tt_str_eq_c(kind, "Pod") && node.len > 0) {
+        cause->next = finder_global("v1", "Node", node);
+    }
+}
+
+void ctl_cause_find(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause)
+{
+    const struct finder *finder = finder_of(object);
     if (tt_json_get_str(object, "metadata.deletionTimestamp").len > 0) {
         find_in_deletion(object, cause);
-        return;
+    } else if (finder->find != NULL) {
+        finder->find(object, lookup, cause);
+    } else {
+        tt_buf_printf(&cause->text, "is stored but has no effect: %s", finder->unserved);
     }
-    while (i < count && !(tt_str_eq_c(group_of(object), finders[i].group) &&
-                          tt_str_eq_c(tt_json_get_str(object, "kind"), finders[i].kind))) {
-        i++;
-    }
-    (i < count ? finders[i].find : find_by_state)(object, related, cause);
 }

@@ -6,11 +6,11 @@
  *         last warning: FailedScheduling: ...
  *   Created for Stack default/shop.
  * An object that does not exist yet may belong to a Stack in its namespace, whose status then gives
- * the reason. The Stack is also consulted for an existing object that reports no problem. */
+ * the reason. The Stack is also consulted for an existing object that reports no problem.
+ * Whatever the user may not read is listed at the end, and the rest is still explained. */
 #include "ctl/objects/chain.h"
 
 #include "ctl/common/output.h"
-#include "ctl/describe/describe.h"
 #include "ctl/describe/events.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
@@ -25,7 +25,45 @@ struct chain {
     struct ctl_object_id last;             /* object of the last link; kind "" if none */
     yyjson_val *quarantines;               /* NULL if they cannot be listed */
     bool has_quarantines;                  /* the list was requested */
+    struct ctl_lookup lookup;              /* the reader; its failures are recorded below */
+    struct tt_buf forbidden;               /* what the user may not read: ", stacks, Node n1" */
+    struct tt_err failure;                 /* the first other failure of the lookup */
 };
+
+/* Records the failure to read `what`. Returns true if `r` is no failure. */
+static bool record(struct chain *chain, int r, const struct tt_err *cause, const char *what)
+{
+    TT_AUTO_FREE char *entry = tt_xasprintf(", %s", what);
+    if (r == TT_EFORBIDDEN &&
+        tt_str_find_str(tt_buf_view(&chain->forbidden), tt_str_c(entry)) < 0) {
+        (void)ctl_write_printable(&chain->forbidden, tt_str_c(entry));
+    } else if (r != TT_OK && r != TT_EFORBIDDEN && chain->failure.code == TT_OK) {
+        chain->failure = *cause;
+        TT_IGNORE(TT_WRAP(&chain->failure, r, "read %s", what)); /* returned at the end */
+    }
+    return r == TT_OK;
+}
+
+static bool lookup_get(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object)
+{
+    struct chain *chain = ctx;
+    struct tt_err cause;
+    TT_AUTO_FREE char *what = tt_xasprintf("%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
+    tt_err_init(&cause);
+    return record(chain, chain->reader->get(chain->reader->ctx, id, ret_object, &cause), &cause,
+                  what);
+}
+
+static bool lookup_list(void *ctx, struct tt_str path, yyjson_val **ret_items)
+{
+    struct chain *chain = ctx;
+    struct tt_err cause;
+    TT_AUTO_FREE char *copy = tt_str_xdup(path);
+    copy[strcspn(copy, "?")] = '\0';
+    tt_err_init(&cause);
+    return record(chain, chain->reader->list(chain->reader->ctx, path, ret_items, &cause), &cause,
+                  strrchr(copy, '/') + 1);
+}
 
 static void write_object(struct tt_buf *text, const struct ctl_object_id *id)
 {
@@ -62,25 +100,22 @@ static void write_link(struct chain *chain, const struct ctl_object_id *id, size
 
 /* ---- Stack status ---- */
 
-static int check_owning_stack(struct chain *chain, yyjson_val *object,
-                              const struct ctl_object_id *id, struct ctl_cause *cause,
-                              struct tt_err *err)
+static void check_owning_stack(struct chain *chain, yyjson_val *object,
+                               const struct ctl_object_id *id, struct ctl_cause *cause)
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations"), *stack = NULL;
     struct ctl_object_id owner = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
                                   tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION))};
-    if (owner.name.len == 0 || !tt_str_cut(&owner.name, '/', &owner.ns)) {
-        return TT_OK;
+    if (owner.name.len > 0 && tt_str_cut(&owner.name, '/', &owner.ns) &&
+        lookup_get(chain, &owner, &stack)) {
+        (void)ctl_cause_from_stack(stack, id, cause); /* nothing to add if it is not listed */
     }
-    int r = chain->reader->get(chain->reader->ctx, &owner, &stack, err);
-    /* Nothing to add if it is not listed. */
-    (void)(r == TT_OK && ctl_cause_from_stack(stack, id, cause));
-    return r;
 }
 
-/* Searches the Stacks in the namespace of a missing object for one that is about to create it. */
-static int search_stacks(struct chain *chain, const struct ctl_object_id *id,
-                         struct ctl_cause *cause, struct tt_err *err)
+/* Searches the Stacks in the namespace of a missing object for one that is about to create it.
+ * Returns false if they cannot be read. */
+static bool search_stacks(struct chain *chain, const struct ctl_object_id *id,
+                          struct ctl_cause *cause)
 {
     TT_AUTO_BUF struct tt_buf path;
     yyjson_val *stacks = NULL, *stack;
@@ -93,31 +128,17 @@ static int search_stacks(struct chain *chain, const struct ctl_object_id *id,
         tt_buf_char(&path, '/');
     }
     tt_buf_c(&path, "stacks");
-    int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &stacks, err);
+    bool is_read = lookup_list(chain, tt_buf_view(&path), &stacks);
     yyjson_arr_foreach(stacks, i, n, stack)
     {
-        if (r == TT_OK && ctl_cause_from_stack(stack, id, cause)) {
-            return TT_OK;
+        if (ctl_cause_from_stack(stack, id, cause)) {
+            break;
         }
     }
-    return r;
+    return is_read;
 }
 
 /* ---- one link ---- */
-
-static int read_related(struct chain *chain, yyjson_val *object, yyjson_val **ret_items,
-                        struct tt_err *err)
-{
-    TT_AUTO_BUF struct tt_buf path;
-    tt_buf_init(&path, PATH_MAX_SIZE);
-    bool is_node = tt_str_eq_c(tt_json_get_str(object, "kind"), "Node");
-    if (!is_node) { /* a Node is not blocked by its Pods */
-        ctl_describe_related(object, &path);
-    }
-    return path.len > 0
-               ? chain->reader->list(chain->reader->ctx, tt_buf_view(&path), ret_items, err)
-               : TT_OK;
-}
 
 /* Describes the object's Quarantine and returns true if it has one. A user who may not list
  * Quarantines sees the Warning Event instead. */
@@ -150,32 +171,32 @@ static bool find_quarantine(struct chain *chain, yyjson_val *object, struct ctl_
 static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
                       struct ctl_cause *cause, struct tt_err *err)
 {
-    yyjson_val *related = NULL;
     if (object == NULL) {
-        int r = search_stacks(chain, id, cause, err);
-        return r != TT_OK || cause->text.len > 0
-                   ? r
-                   : TT_FAIL(err, TT_ENOTFOUND, "not found, and no Stack is about to create it");
+        bool is_read = search_stacks(chain, id, cause);
+        return cause->text.len > 0 ? TT_OK
+                                   : TT_FAIL(err, TT_ENOTFOUND, "not found%s",
+                                             is_read ? ", and no Stack is about to create it" : "");
     }
     if (find_quarantine(chain, object, cause)) {
         return TT_OK;
     }
-    int r = read_related(chain, object, &related, err);
-    ctl_cause_find(object, related, cause);
-    return r == TT_OK && cause->text.len == 0 ? check_owning_stack(chain, object, id, cause, err)
-                                              : r;
+    ctl_cause_find(object, &chain->lookup, cause);
+    if (cause->text.len == 0) {
+        check_owning_stack(chain, object, id, cause);
+    }
+    return TT_OK;
 }
 
 /* Appends the newest warning Event of the chain's last object, unless its message is already
  * shown. */
-static int write_warning(struct chain *chain, struct tt_err *err)
+static void write_warning(struct chain *chain)
 {
     const struct ctl_object_id *id = &chain->last;
     TT_AUTO_BUF struct tt_buf fields;
     TT_AUTO_BUF struct tt_buf path;
     yyjson_val *events = NULL;
     if (id->kind.len == 0) {
-        return TT_OK;
+        return;
     }
     tt_buf_init(&fields, PATH_MAX_SIZE);
     tt_buf_init(&path, PATH_MAX_SIZE);
@@ -183,8 +204,8 @@ static int write_warning(struct chain *chain, struct tt_err *err)
                   TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
     const struct ctl_event_query query = {.ns = id->ns, .fields = tt_buf_view(&fields)};
     ctl_events_path(&query, &path);
-    int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &events, err);
-    yyjson_val *event = r == TT_OK ? ctl_events_last(events) : NULL;
+    yyjson_val *event =
+        lookup_list(chain, tt_buf_view(&path), &events) ? ctl_events_last(events) : NULL;
     struct tt_str message = tt_str_trim(tt_json_get_str(event, "message"));
     bool is_shown = tt_str_find_str(tt_buf_view(chain->text), message) >= 0;
     if (event != NULL && !is_shown) {
@@ -193,7 +214,6 @@ static int write_warning(struct chain *chain, struct tt_err *err)
         ctl_event_write(event, chain->reader->now_ms, chain->text);
         tt_buf_char(chain->text, '\n');
     }
-    return r != TT_OK ? TT_WRAP(err, r, "events") : r;
 }
 
 /* Writes the link for one object. cause->next receives the next object of the chain. */
@@ -208,7 +228,8 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     }
     if (cause->text.len == 0) { /* its dependents will be ready shortly */
         if (chain->depth == 0) {
-            write_link(chain, id, 0, TT_STR("exists and is ready"));
+            write_link(chain, id, 0,
+                       tt_str_c(cause->state != NULL ? cause->state : "exists and is ready"));
         }
         return TT_OK;
     }
@@ -260,10 +281,12 @@ static void write_owners(struct chain *chain, const struct ctl_object_id *id)
 int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_object_id *id,
                     struct tt_buf *text, struct tt_err *err)
 {
-    struct chain chain = {.reader = reader, .text = text};
+    struct chain chain = {
+        .reader = reader, .text = text, .lookup = {lookup_get, lookup_list, &chain}};
     struct ctl_object_id at = *id;
     size_t more = 0;
     int r = TT_OK;
+    tt_buf_init(&chain.forbidden, PATH_MAX_SIZE);
     while (r == TT_OK && at.kind.len > 0 && chain.depth < LINKS_MAX) {
         struct ctl_cause cause;
         struct tt_err read_err;
@@ -272,7 +295,9 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
         tt_err_init(&read_err);
         r = follow(&chain, &at, more, &cause, is_first ? err : &read_err);
         if (r != TT_OK && !is_first) {
-            write_link(&chain, &at, more, tt_str_c(tt_err_cause(&read_err)));
+            char message[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+            write_link(&chain, &at, more,
+                       tt_str(message, tt_err_format(&read_err, message, sizeof message)));
             at.kind = TT_STR("");
             r = TT_OK;
         } else {
@@ -281,10 +306,18 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
         }
         ctl_cause_fini(&cause);
     }
-    r = r == TT_OK ? write_warning(&chain, err) : r;
-    if (r != TT_OK) {
-        return TT_WRAP(err, r, "%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
+    if (r == TT_OK) {
+        write_warning(&chain);
+        write_owners(&chain, id);
     }
-    write_owners(&chain, id);
-    return TT_OK;
+    if (r == TT_OK && chain.forbidden.len > 0) {
+        tt_buf_printf(text, "Not checked (no permission to read): %s.\n", chain.forbidden.ptr + 2);
+    }
+    if (r == TT_OK && chain.failure.code != TT_OK) {
+        r = chain.failure.code;
+        *err = chain.failure;
+    }
+    tt_buf_fini(&chain.forbidden);
+    return r != TT_OK ? TT_WRAP(err, r, "%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name))
+                      : r;
 }

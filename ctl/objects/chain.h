@@ -4,9 +4,9 @@
  *
  * Ownership: the reader owns the objects, which must live as long as it does.
  * Thread: one at a time.
- * Errors: the reader's error for the first object or for the Events; TT_ENOTFOUND if the first
- * object is missing and no Stack explains why. An error for a later object ends the chain and is
- * shown in the text. */
+ * Errors: the reader's error for the first object; TT_ENOTFOUND if it is missing and no Stack
+ * explains why. An error for a later object of the chain ends it and is shown in the text. For
+ * other objects, a missing permission is shown in the text, and any other error is returned. */
 #ifndef CTL_OBJECTS_CHAIN_H
 #define CTL_OBJECTS_CHAIN_H
 

@@ -11,6 +11,7 @@
 #include "ctl/common/printer.h"
 #include "ctl/common/sites.h"
 #include "ctl/common/watch.h"
+#include "ctl/common/workflow_name.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -565,8 +566,14 @@ static int run_execution_list(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO_FREE char *fields = NULL;
     if (args->word_count > 0) {
         const char *given = get->selection.fields;
-        fields = tt_xasprintf("spec.stateMachine=%s%s%s", args->words[0], given != NULL ? "," : "",
-                              given != NULL ? given : "");
+        TT_AUTO(tt_arena) arena = tt_arena_new(4096, 8 << 20);
+        struct tt_str machine = tt_str_c(args->words[0]);
+        int r = ctl_workflow_name(args->session, arena, TT_STR("statemachines"), &machine, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        fields = tt_xasprintf("spec.stateMachine=%.*s%s%s", TT_STR_ARG(machine),
+                              given != NULL ? "," : "", given != NULL ? given : "");
         get->selection.fields = fields;
     }
     struct ctl_args executions = *args;

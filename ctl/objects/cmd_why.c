@@ -11,7 +11,7 @@
 #include "ctl/objects/chain.h"
 #include "lib/json/json.h"
 
-enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 128 };
+enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 4096 };
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define ACCOUNT "system:serviceaccount:"
 
@@ -213,12 +213,17 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
     int r = ctl_resources_load(session, &resources, err);
     r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
     struct object_reader *state = TT_NEW(struct object_reader);
-    *state = (struct object_reader){.session = session, .resources = resources};
+    state->session = session;
+    state->resources = resources;
     const struct ctl_chain_reader reader = {read_object, read_list, state,
                                             tt_clock_wall_ms(tt_clock_real())};
     for (size_t i = 0; r == TT_OK && i < targets.count; i++) {
         const struct ctl_resource *resource = targets.items[i].resource;
-        const struct ctl_object_id id = {.kind = resource->kind,
+        TT_AUTO_FREE char *version =
+            tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(resource->group),
+                         resource->group.len > 0 ? "/" : "", TT_STR_ARG(resource->version));
+        const struct ctl_object_id id = {.api_version = tt_str_c(version),
+                                         .kind = resource->kind,
                                          .ns = resource->namespaced ? ctl_session_namespace(session)
                                                                     : TT_STR(""),
                                          .name = targets.items[i].name};

@@ -6,17 +6,18 @@
 
 #include "base/clock.h"
 #include "ctl/common/output.h"
+#include "ctl/objects/cause.h"
 #include "lib/json/json.h"
 #include "model/object/ready.h"
 
-enum { RESOURCES_SHOWN_MAX = 100, LINE_SIZE_MAX = 4096, DEPTH_MAX = 16 };
+enum { RESOURCES_SHOWN_MAX = 100, LINE_SIZE_MAX = 64 << 10, DEPTH_MAX = 16 };
 
 struct tracker {
     const struct ctl_progress *progress; /* borrowed */
     const struct ctl_target *target;     /* borrowed */
     struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
     yyjson_doc *printed;                 /* owned; the state printed last, or NULL */
-    char missing[TT_MISSING_SIZE];       /* why the object is not ready */
+    struct tt_buf missing;               /* why the object is not ready */
     bool is_deleted;
     bool is_rolled_back; /* failed and was rolled back */
 };
@@ -121,13 +122,16 @@ static bool check(void *ctx, yyjson_val *object)
 {
     struct tracker *tracker = ctx;
     const struct ctl_resource *resource = tracker->target->resource;
+    char missing[TT_MISSING_SIZE];
     tracker->is_deleted = object == NULL;
     if (object == NULL) {
         return true;
     }
     print_changes(tracker, object);
     tracker->is_rolled_back = was_rolled_back(object);
-    return tt_object_is_ready(resource->group, resource->kind, object, tracker->missing) ||
+    tt_buf_reset(&tracker->missing);
+    ctl_cause_readiness(object, &tracker->missing);
+    return tt_object_is_ready(resource->group, resource->kind, object, missing) ||
            tracker->is_rolled_back;
 }
 
@@ -139,6 +143,7 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
     const struct ctl_follow follow = {
         .ns = ns, .deadline_ms = progress->deadline_ms, .check = check, .ctx = &tracker};
     tt_buf_init(&label, LINE_SIZE_MAX);
+    tt_buf_init(&tracker.missing, LINE_SIZE_MAX);
     ctl_resource_label(target->resource, target->name, &label);
     tracker.label = tt_buf_view(&label);
     int r = ctl_follow(progress->session, target, &follow, err);
@@ -153,9 +158,11 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
         print_line(&tracker, 0, tracker.label, TT_STR("ready"), TT_STR(""));
     } else if (r == TT_ETIMEOUT) {
         tt_err_init(err);
-        r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s; run \"tuttictl why %s\"", label.ptr,
-                    tracker.missing, label.ptr);
+        r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %.*s; run \"tuttictl why %s%s%.*s\"",
+                    label.ptr, TT_STR_ARG(tt_buf_view(&tracker.missing)), label.ptr,
+                    ns.len > 0 ? " -n " : "", TT_STR_ARG(ns));
     }
+    tt_buf_fini(&tracker.missing);
     yyjson_doc_free(tracker.printed);
     return r;
 }

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/workflow/workflow.h"
+#include "lib/http/uri.h"
 #include "lib/json/json.h"
 #include "model/kinds/workflow/workflow.h"
 
@@ -17,20 +18,41 @@ struct ctl_call ctl_call_of(const struct ctl_args *args)
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path)
 {
     tt_buf_init(path, PATH_SIZE_MAX);
-    tt_buf_printf(path, "/apis/" CTL_WORKFLOW_API "/namespaces/%.*s/%s",
-                  TT_STR_ARG(ctl_session_namespace(call->session)), plural);
+    ctl_workflow_path(call->session, tt_str_c(plural), path);
 }
 
-/* Writes `text` as a raw JSON value. Returns false if it is not valid JSON. */
-static bool put_json(struct tt_json_writer *w, const char *key, const char *text)
+void ctl_call_object_path(const struct ctl_call *call, const char *plural, struct tt_buf *path)
+{
+    ctl_call_path(call, plural, path);
+    tt_buf_char(path, '/');
+    tt_uri_encode(path, tt_str_c(call->name));
+}
+
+int ctl_call_resolve(struct ctl_call *call, const char *plural, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, BODY_SIZE_MAX * 8);
+    struct tt_str name = tt_str_c(call->name);
+    int r = ctl_workflow_name(call->session, arena, tt_str_c(plural), &name, err);
+    if (name.ptr != call->name && name.len < sizeof call->resolved) {
+        (void)snprintf(call->resolved, sizeof call->resolved, "%.*s", TT_STR_ARG(name));
+        call->name = call->resolved;
+    }
+    return r;
+}
+
+void ctl_task_success_write(struct tt_buf *body, struct tt_str output)
+{
+    tt_buf_c(body, "[{\"op\":\"add\",\"path\":\"/status/phase\",\"value\":\"Succeeded\"},"
+                   "{\"op\":\"add\",\"path\":\"/status/output\",\"value\":");
+    tt_buf_str(body, output);
+    tt_buf_c(body, "}]");
+}
+
+static bool is_json(const char *text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
     yyjson_doc *doc = NULL;
-    bool is_json = tt_json_read(arena, tt_str_c(text), &doc, NULL) == TT_OK;
-    if (is_json) {
-        tt_json_raw(w, key, tt_str_c(text));
-    }
-    return is_json;
+    return tt_json_read(arena, tt_str_c(text), &doc, NULL) == TT_OK;
 }
 
 /* ---- publish ---- */
@@ -75,8 +97,7 @@ static int publish(struct ctl_call *call, const char *description, struct tt_err
 {
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
-    ctl_call_path(call, "statemachines", &path);
-    tt_buf_printf(&path, "/%s", call->name);
+    ctl_call_object_path(call, "statemachines", &path);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     return r == TT_OK ? post_version(call, yyjson_doc_get_root(found.doc), description, err) : r;
 }
@@ -89,58 +110,74 @@ static int run_publish(const struct ctl_args *args, struct tt_err *err)
 {
     const struct publish_options *options = args->state;
     struct ctl_call call = ctl_call_of(args);
-    return publish(&call, options->description, err);
+    int r = ctl_call_resolve(&call, "statemachines", err);
+    return r != TT_OK ? r : publish(&call, options->description, err);
 }
 
 /* ---- start ---- */
 
 /* Fails if the state machine does not exist, because the execution would fail immediately. Other
  * errors are ignored: a user may start executions without permission to read state machines. */
-static int check_state_machine(const struct ctl_call *call, struct tt_str machine,
-                               struct tt_err *err)
+static int check_state_machine(const struct ctl_call *call, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
-    ctl_call_path(call, "statemachines", &path);
-    tt_buf_printf(&path, "/%.*s", TT_STR_ARG(machine));
+    ctl_call_object_path(call, "statemachines", &path);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     return r == TT_ENOTFOUND ? r : TT_OK;
 }
 
-static int start(struct ctl_call *call, const char *name, const char *input, struct tt_err *err)
+/* Writes the start of an Execution of the state machine call->name, up to its spec.stateMachine.
+ * `title` is the name that the user chose, or NULL. */
+static void write_names(struct tt_json_writer *w, const struct ctl_call *call, const char *title)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, BODY_SIZE_MAX);
+    char prefix[64];
+    (void)snprintf(prefix, sizeof prefix, "%.50s-", call->name);
+    for (char *dot = prefix; (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '-'; /* an Execution's name has no dots */
+    }
+    struct tt_str name = title != NULL ? tt_workflow_object_name(arena, tt_str_c(title), TT_STR(""))
+                                       : tt_str_c(prefix);
+    tt_json_object(w, NULL);
+    tt_json_c(w, "apiVersion", CTL_WORKFLOW_API);
+    tt_json_c(w, "kind", "Execution");
+    tt_json_object(w, "metadata");
+    tt_json_str(w, title != NULL ? "name" : "generateName", name);
+    tt_json_object_end(w);
+    tt_json_object(w, "spec");
+    if (title != NULL && !tt_str_eq_c(name, title)) {
+        tt_json_c(w, "title", title);
+    }
+    tt_json_c(w, "stateMachine", call->name);
+}
+
+static int start(struct ctl_call *call, struct tt_workflow_target choice, const char *name,
+                 const char *input, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     struct tt_json_writer w;
-    char prefix[64];
-    const struct tt_workflow_target choice = tt_workflow_target(tt_str_c(call->name));
     ctl_call_path(call, "executions", &path);
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
-    tt_json_object(&w, NULL);
-    tt_json_c(&w, "apiVersion", CTL_WORKFLOW_API);
-    tt_json_c(&w, "kind", "Execution");
-    tt_json_object(&w, "metadata");
-    (void)snprintf(prefix, sizeof prefix, "%.*s-", TT_STR_ARG(tt_str_head(choice.title, 50)));
-    tt_json_c(&w, name != NULL ? "name" : "generateName", name != NULL ? name : prefix);
-    tt_json_object_end(&w);
-    tt_json_object(&w, "spec");
-    tt_json_str(&w, "stateMachine", choice.title);
+    write_names(&w, call, name);
     if (choice.version > 0) {
         tt_json_i64(&w, "version", choice.version);
     }
     if (choice.alias.len > 0) {
         tt_json_str(&w, "alias", choice.alias);
     }
-    if (!put_json(&w, "input", input)) {
+    if (!is_json(input)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--input is not valid JSON: %.80s", input);
     }
+    tt_json_raw(&w, "input", tt_str_c(input));
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = check_state_machine(call, choice.title, err);
+    int r = check_state_machine(call, err);
     r = r == TT_OK ? ctl_send_json(call->session, &request, &response, err) : r;
     if (r == TT_OK) {
         struct tt_str execution_name =
@@ -158,8 +195,18 @@ struct start_options {
 static int run_start(const struct ctl_args *args, struct tt_err *err)
 {
     const struct start_options *options = args->state;
-    struct ctl_call call = ctl_call_of(args);
-    return start(&call, options->name, options->input, err);
+    const struct tt_str arn = TT_STR(TT_ARN_PREFIX "stateMachine:");
+    struct tt_str word = tt_str_c(args->words[0]);
+    const struct tt_workflow_target choice =
+        tt_workflow_target(tt_str_starts(word, arn) ? tt_str_skip(word, arn.len) : word);
+    TT_AUTO_FREE char *machine = tt_str_xdup(choice.title);
+    struct ctl_call call = {.session = args->session, .name = machine};
+    if (options->name != NULL && (options->name[0] == '\0' || strpbrk(options->name, ":/ "))) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--name must not be empty or contain a colon, a slash or a space");
+    }
+    int r = ctl_call_resolve(&call, "statemachines", err);
+    return r != TT_OK ? r : start(&call, choice, options->name, options->input, err);
 }
 
 /* ---- updating objects ---- */
@@ -169,11 +216,13 @@ int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subres
 {
     TT_AUTO_BUF struct tt_buf path;
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
-    ctl_call_path(call, plural, &path);
-    tt_buf_printf(&path, "/%s%s", call->name, subresource);
+    ctl_call_object_path(call, plural, &path);
+    tt_buf_c(&path, subresource);
     const struct ctl_request request = {.method = "PATCH",
                                         .path = tt_buf_view(&path),
-                                        .content_type = "application/merge-patch+json",
+                                        .content_type = tt_str_starts(body, TT_STR("["))
+                                                            ? "application/json-patch+json"
+                                                            : "application/merge-patch+json",
                                         .body = body};
     return ctl_send_json(call->session, &request, &response, err);
 }
@@ -182,8 +231,7 @@ static int stop(struct ctl_call *call, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
-    ctl_call_path(call, "executions", &path);
-    tt_buf_printf(&path, "/%s", call->name);
+    ctl_call_object_path(call, "executions", &path);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     yyjson_val *execution = yyjson_doc_get_root(found.doc);
     /* A redrive is pending. */
@@ -204,7 +252,8 @@ static int stop(struct ctl_call *call, struct tt_err *err)
 static int run_stop(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_call call = ctl_call_of(args);
-    return stop(&call, err);
+    int r = ctl_call_resolve(&call, "executions", err);
+    return r != TT_OK ? r : stop(&call, err);
 }
 
 /* Sets spec.redrive to status.redriveCount + 1, so that a repeated request redrives only once. */
@@ -213,8 +262,7 @@ static int redrive(struct ctl_call *call, struct tt_err *err)
     CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
     char body[80];
-    ctl_call_path(call, "executions", &path);
-    tt_buf_printf(&path, "/%s", call->name);
+    ctl_call_object_path(call, "executions", &path);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     if (r != TT_OK) {
         return r;
@@ -239,7 +287,8 @@ static int redrive(struct ctl_call *call, struct tt_err *err)
 static int run_redrive(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_call call = ctl_call_of(args);
-    return redrive(&call, err);
+    int r = ctl_call_resolve(&call, "executions", err);
+    return r != TT_OK ? r : redrive(&call, err);
 }
 
 struct result {
@@ -256,19 +305,22 @@ static int complete_task(struct ctl_call *call, const struct result *result, str
         return TT_FAIL(err, TT_EBADREQUEST,
                        "must specify exactly one of --output JSON and --error NAME");
     }
-    tt_buf_init(&body, BODY_SIZE_MAX);
-    tt_json_begin(&w, &body);
-    tt_json_object(&w, NULL);
-    tt_json_object(&w, "status");
-    tt_json_c(&w, "phase", result->error != NULL ? "Failed" : "Succeeded");
-    if (result->error != NULL) {
-        tt_json_c(&w, "error", result->error);
-        tt_json_c(&w, "cause", result->cause);
-    } else if (!put_json(&w, "output", result->output)) {
+    if (result->output != NULL && !is_json(result->output)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--output is not valid JSON: %.80s", result->output);
     }
-    tt_json_object_end(&w);
-    tt_json_object_end(&w);
+    tt_buf_init(&body, BODY_SIZE_MAX);
+    if (result->output != NULL) {
+        ctl_task_success_write(&body, tt_str_c(result->output));
+    } else {
+        tt_json_begin(&w, &body);
+        tt_json_object(&w, NULL);
+        tt_json_object(&w, "status");
+        tt_json_c(&w, "phase", "Failed");
+        tt_json_c(&w, "error", result->error);
+        tt_json_c(&w, "cause", result->cause);
+        tt_json_object_end(&w);
+        tt_json_object_end(&w);
+    }
     int r = ctl_call_patch(call, "tasks", "/status", tt_buf_view(&body), err);
     if (r == TT_OK) {
         ctl_print("task.workflow.tutti.dev/%s completed\n", call->name);
@@ -290,7 +342,8 @@ static int find_approval(struct ctl_call *call, struct ctl_response *ret, struct
 {
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(call, "approvals", &path);
-    tt_buf_printf(&path, "?fieldSelector=spec.execution%%3D%s", call->name);
+    tt_buf_c(&path, "?fieldSelector=spec.execution%3D");
+    tt_uri_encode(&path, tt_str_c(call->name));
     int r = ctl_get(call->session, tt_buf_view(&path), ret, err);
     if (r != TT_OK) {
         return r;
@@ -341,7 +394,8 @@ static int run_decide(const struct ctl_args *args, struct tt_err *err)
 {
     const struct decision_options *options = args->state;
     struct ctl_call call = ctl_call_of(args);
-    return decide(&call, options->decision, options->comment, err);
+    int r = ctl_call_resolve(&call, "executions", err);
+    return r != TT_OK ? r : decide(&call, options->decision, options->comment, err);
 }
 
 static const struct ctl_option publish_options[] = {

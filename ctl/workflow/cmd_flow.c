@@ -188,12 +188,12 @@ static int read_definition(struct drawing *drawing, struct tt_str text, yyjson_v
     return r;
 }
 
-static int get(struct drawing *drawing, const char *plural, struct tt_str name, const char *part,
+static int get(struct drawing *drawing, const char *plural, const char *subresource,
                struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    ctl_call_path(&drawing->call, plural, &path);
-    tt_buf_printf(&path, "/%.*s%s", TT_STR_ARG(name), part);
+    ctl_call_object_path(&drawing->call, plural, &path);
+    tt_buf_c(&path, subresource);
     return ctl_get(drawing->call.session, tt_buf_view(&path), ret, err);
 }
 
@@ -207,11 +207,9 @@ static int draw(struct drawing *drawing, struct tt_str definition, struct tt_err
         find_all(flow, root);
     }
     if (r == TT_OK && drawing->execution != NULL) {
-        struct tt_str name = tt_str_c(drawing->execution);
-        r = get(drawing, "executions", name, "", &execution, err);
+        r = get(drawing, "executions", "", &execution, err);
         yyjson_val *object = yyjson_doc_get_root(execution.doc);
         flow->has_ended = tt_json_get_str(object, "status.completionTime").len > 0;
-        drawing->call.name = drawing->execution;
         r = r == TT_OK ? ctl_call_history(&drawing->call, 1, mark_states, flow, err) : r;
     }
     r = r == TT_OK ? print(flow, drawing->execution != NULL, drawing->format, err) : r;
@@ -231,11 +229,15 @@ static int draw_stored(struct drawing *drawing, const struct ctl_args *args, str
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     bool is_execution = drawing->execution != NULL;
+    const char *plural = is_execution ? "executions" : "statemachines";
+    drawing->call.name = is_execution ? drawing->execution : args->words[0];
     int r = ctl_session_open(&args->common, &drawing->call.session, err);
-    r = r == TT_OK ? get(drawing, is_execution ? "executions" : "statemachines",
-                         tt_str_c(is_execution ? drawing->execution : args->words[0]),
-                         is_execution ? "/machine" : "", &response, err)
-                   : r;
+    if (r == TT_OK) {
+        r = ctl_call_resolve(&drawing->call, plural, err);
+    }
+    if (r == TT_OK) {
+        r = get(drawing, plural, is_execution ? "/machine" : "", &response, err);
+    }
     return r == TT_OK
                ? draw(drawing,
                       tt_json_get_str(yyjson_doc_get_root(response.doc), "spec.definition"), err)

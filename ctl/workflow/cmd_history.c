@@ -34,8 +34,8 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
     while (r == TT_OK && from > 0) {
         CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
         TT_AUTO_BUF struct tt_buf path;
-        ctl_call_path(call, "executions", &path);
-        tt_buf_printf(&path, "/%s/history?continue=%llu", call->name, (unsigned long long)from);
+        ctl_call_object_path(call, "executions", &path);
+        tt_buf_printf(&path, "/history?continue=%llu", (unsigned long long)from);
         r = ctl_get(call->session, tt_buf_view(&path), &response, err);
         if (r == TT_OK) {
             yyjson_val *root = yyjson_doc_get_root(response.doc);
@@ -107,8 +107,7 @@ static int print_new_events(struct timeline *timeline, struct tt_buf *ret_revisi
 {
     CTL_AUTO_RESPONSE struct ctl_response object = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
-    ctl_call_path(&timeline->call, "executions", &path);
-    tt_buf_printf(&path, "/%s", timeline->call.name);
+    ctl_call_object_path(&timeline->call, "executions", &path);
     int r = ctl_get(timeline->call.session, tt_buf_view(&path), &object, err);
     if (r == TT_OK) {
         r = ctl_call_history(&timeline->call, timeline->shown + 1, print_events, timeline, err);
@@ -149,7 +148,10 @@ static int run_show(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf revision;
     tt_buf_init(&revision, 64);
     timeline->call = ctl_call_of(args);
-    int r = print_new_events(timeline, &revision, err);
+    int r = ctl_call_resolve(&timeline->call, "executions", err);
+    if (r == TT_OK) {
+        r = print_new_events(timeline, &revision, err);
+    }
     while (r == TT_OK && timeline->follow && !timeline->has_ended) {
         r = wait_for_change(timeline, tt_buf_view(&revision), err);
         if (r == TT_OK) {
@@ -206,6 +208,9 @@ static int run_history(const struct ctl_args *args, struct tt_err *err)
     struct ctl_call call = ctl_call_of(args);
     enum ctl_format format = CTL_FORMAT_YAML;
     int r = ctl_format_parse(options->output, &format, err);
+    if (r == TT_OK) {
+        r = ctl_call_resolve(&call, "executions", err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -166,16 +166,22 @@ static int run_program(struct worker *worker, struct tt_str input, struct tt_buf
 
 /* ---- reporting the result ---- */
 
-/* Writes the output as JSON if it parses, and as a string otherwise. */
-static void write_output(struct tt_json_writer *w, struct tt_str text)
+/* Writes the patch for a successful task. The output is JSON if it parses, and a string
+ * otherwise. */
+static void write_success(struct tt_buf *body, struct tt_str text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 32 << 20);
+    TT_AUTO_BUF struct tt_buf quoted;
+    struct tt_json_writer w;
     yyjson_doc *doc = NULL;
-    if (text.len > 0 && tt_json_read(arena, text, &doc, NULL) == TT_OK) {
-        tt_json_raw(w, "output", text);
-    } else {
-        tt_json_str(w, "output", text);
+    tt_buf_init(&quoted, 2 * BODY_SIZE_MAX);
+    if (text.len == 0 || tt_json_read(arena, text, &doc, NULL) != TT_OK) {
+        tt_json_begin(&w, &quoted);
+        tt_json_str(&w, NULL, text);
+        text = tt_buf_view(&quoted);
     }
+    ctl_task_success_write(body, text);
+    body->failed |= quoted.failed;
 }
 
 /* Splits text such as "Declined: no funds" into the error name and the cause. */
@@ -198,20 +204,19 @@ static int report_result(struct worker *worker, bool is_success, struct tt_str t
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&body, 2 * BODY_SIZE_MAX);
-    tt_json_begin(&w, &body);
-    tt_json_object(&w, NULL);
-    tt_json_object(&w, "status");
     if (is_started) {
-        tt_json_raw(&w, "worker", TT_STR("null")); /* so that it is not run again */
+        tt_buf_c(&body, "{\"status\":{\"worker\":null}}"); /* so that it is not run again */
     } else if (is_success) {
-        tt_json_c(&w, "phase", "Succeeded");
-        write_output(&w, text);
+        write_success(&body, text);
     } else {
+        tt_json_begin(&w, &body);
+        tt_json_object(&w, NULL);
+        tt_json_object(&w, "status");
         tt_json_c(&w, "phase", "Failed");
         write_error(&w, text);
+        tt_json_object_end(&w);
+        tt_json_object_end(&w);
     }
-    tt_json_object_end(&w);
-    tt_json_object_end(&w);
     int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE
                              : TT_FAIL(err, TT_ETOOLARGE, "the command's output is too large");
     while (tt_err_retryable(r)) { /* the result must not be lost */

@@ -6,22 +6,31 @@
 #ifndef CTL_WORKFLOW_WORKFLOW_H
 #define CTL_WORKFLOW_WORKFLOW_H
 
-#include "ctl/common/session.h"
+#include "ctl/common/workflow_name.h"
 
 #define CTL_WORKFLOW_API "workflow.tutti.dev/v1"
 
 struct ctl_call {
     struct ctl_session *session; /* borrowed */
     const char *name;            /* name of the object */
+    char resolved[256];          /* storage of `name` after ctl_call_resolve */
 };
 /* Returns the command's session paired with the object name in its first positional argument, for
  * use with the ctl_call_* request helpers. */
 struct ctl_call ctl_call_of(const struct ctl_args *args);
+/* Replaces call->name, as a user gave it, with the name of the object in the workflow collection
+ * `plural` (workflow_name.h). */
+int ctl_call_resolve(struct ctl_call *call, const char *plural, struct tt_err *err) TT_MUST_USE;
+/* Initialises `path` with the API path of the object named call->name in `plural`. */
+void ctl_call_object_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
+/* Writes a JSON patch that completes a Task with the JSON value `output`. A merge patch would drop
+ * the output's null members. */
+void ctl_task_success_write(struct tt_buf *body, struct tt_str output);
 /* Initialises `path` with the API path of the workflow collection `plural`, such as "executions",
  * in the session's namespace. The caller frees it with tt_buf_fini. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
-/* Sends `body` as a merge patch to the object named call->name in the workflow collection `plural`.
- * `subresource` is "/status" or "". */
+/* Sends `body` as a merge patch, or as a JSON patch if it is an array, to the object named
+ * call->name in the workflow collection `plural`. `subresource` is "/status" or "". */
 int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource,
                    struct tt_str body, struct tt_err *err) TT_MUST_USE;
 

@@ -1,0 +1,47 @@
+/* The functions that implement ctl_cause_find for each kind, and their helpers.
+ *
+ * Ownership: as in cause.h.
+ * Thread: one at a time.
+ * Errors: none; an object that cannot be read is not reported as missing. */
+#ifndef CTL_OBJECTS_FINDERS_H
+#define CTL_OBJECTS_FINDERS_H
+
+#include "ctl/objects/cause.h"
+#include "lib/json/json.h"
+#include "model/object/condition.h"
+
+/* A row of a table of kinds. A table ends with a NULL kind. */
+struct finder {
+    const char *group, *kind;
+    /* Implements ctl_cause_find. NULL: the kind is not served, as `unserved` explains. */
+    void (*find)(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause);
+    const char *unserved;
+};
+extern const struct finder finders_cluster[], finders_workflow[];
+
+/* Returns the ID of the object `name` in the namespace of `from`. */
+struct ctl_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
+                                    struct tt_str name);
+/* Returns the ID of a cluster-scoped object. */
+struct ctl_object_id finder_global(const char *api_version, const char *kind, struct tt_str name);
+/* Sets cause->next to `id` and returns true if that object is missing or not ready. Returns false
+ * if `id` has no name. */
+bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
+                       struct ctl_cause *cause);
+/* Lists the resource `plural` of `api_version` in the namespace of `from`. `query` is
+ * "labelSelector" or "fieldSelector", and an empty `selector` selects all. Returns false if the items
+ * are unknown. */
+struct finder_list {
+    const char *api_version, *plural, *query;
+    struct tt_str selector;
+};
+bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct finder_list *list,
+                 yyjson_val **ret_items);
+bool finder_is_owned_by(yyjson_val *object, yyjson_val *owner);
+/* Sets cause->next to a Pod of `pods` that is not ready, if there is one. */
+void finder_pick_pod(yyjson_val *pods, struct ctl_cause *cause);
+/* Appends `before` and "REASON: message" of a condition or status, omitting an empty part. Appends
+ * nothing if `of` has neither. */
+void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of);
+
+#endif
