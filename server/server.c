@@ -345,6 +345,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .ca_key_path = server->options.ca_key,
         .client_tls = server->agent_tls,
         .webhooks = server->webhooks,
+        .egress = server->options.egress,
         .version = TT_VERSION_TEXT,
         .cluster_name = server->cluster,
         .features = tt_api_features,

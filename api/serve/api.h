@@ -49,6 +49,7 @@ struct tt_api_config {
     /* For connecting to agents; receives revocations. If NULL, log requests get a 503. */
     struct tt_tls_context *client_tls;
     struct tt_webhook_caller *webhooks; /* calls registered webhooks; NULL skips them */
+    const char *egress;                 /* hosts that webhook URLs may name; NULL: none */
     const char *ca_cert_path;           /* signs for joins and renewals; if NULL, they get a 503 */
     const char *ca_key_path;            /* the CA's private key; NULL as for ca_cert_path */
     const char *version;                /* of this build, for /version and metrics */

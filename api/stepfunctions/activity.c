@@ -33,7 +33,7 @@ static void create(struct states_call *call)
     if (!states_check_name(call, call->title)) {
         return;
     }
-    call->name = states_object_name(call, call->title, TT_STR(""));
+    call->name = states_object_name(call, call->title, "activities");
     call->arn = tt_workflow_arn(call->arena, "activity", call->title);
     bool is_titled = !tt_str_eq(call->name, call->title);
     const struct states_subrequest request = {
@@ -64,7 +64,7 @@ void states_send_activity(struct states_call *call, enum tt_http_method method,
         const struct states_subrequest request = {
             .method = method,
             .plural = "activities",
-            .name = states_object_name(call, call->title, TT_STR("")),
+            .name = states_object_name(call, call->title, "activities"),
             .next = next};
         states_send(call, &request);
     }

@@ -205,7 +205,7 @@ static void create(struct states_call *call)
         read_routes(call) == NULL) {
         return;
     }
-    call->machine = states_object_name(call, call->title, TT_STR(""));
+    call->machine = states_object_name(call, call->title, "statemachines");
     const struct states_subrequest request = {
         .plural = "statemachines", .name = call->machine, .next = on_machine};
     states_send(call, &request);

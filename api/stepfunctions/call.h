@@ -121,10 +121,11 @@ void states_fail_missing(struct states_call *call, const char *type);
  * control characters, brackets, wildcards or the other punctuation that AWS forbids. Returns false
  * after responding with InvalidName. */
 bool states_check_name(struct states_call *call, struct tt_str title);
-/* Returns the Kubernetes object name for the Step Functions name `title`: the title itself if it is
- * a valid object name and `salt` is "", otherwise a name derived from both. */
+/* Returns the object name of the state machine or activity `title` in the resource `plural`: the
+ * result of tt_workflow_object_name, unless only an object named `title` exists. Such an object,
+ * for example "orders.v2", was created through the object API. */
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
-                                 struct tt_str salt);
+                                 const char *plural);
 
 /* Starts a lookup of the execution whose ARN is in the request's member `member`. Calls `found`,
  * possibly later, with call->object and call->name set. Responds with an error instead if the ARN

@@ -27,7 +27,7 @@ static void on_find(struct states_call *call);
 static void get_execution(struct states_call *call)
 {
     struct tt_str salt = call->is_retry ? call->machine : TT_STR("");
-    call->name = states_object_name(call, call->title, salt);
+    call->name = tt_workflow_object_name(call->arena, call->title, salt);
     const struct states_subrequest request = {
         .plural = "executions", .name = call->name, .next = on_find};
     states_send(call, &request);
@@ -57,7 +57,7 @@ void states_find_execution(struct states_call *call, const char *member,
         return;
     }
     (void)tt_str_cut(&call->title, ':', &machine); /* never NULL here */
-    call->machine = states_object_name(call, machine, TT_STR(""));
+    call->machine = states_object_name(call, machine, "statemachines");
     call->found = found;
     get_execution(call);
 }
@@ -254,7 +254,8 @@ static void send_create(struct states_call *call)
                     "Invalid State Machine Execution Input: 'Invalid execution input.'");
         return;
     }
-    call->name = states_object_name(call, call->title, call->is_retry ? call->machine : TT_STR(""));
+    call->name = tt_workflow_object_name(call->arena, call->title,
+                                         call->is_retry ? call->machine : TT_STR(""));
     bool is_titled = !tt_str_eq(call->name, call->title);
     yyjson_mut_val *spec =
         TT_JSON_BUILD(call->doc, "{stateMachine: %, version: %?, alias: %?, title: %?, input: %}",

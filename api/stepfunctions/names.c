@@ -1,6 +1,9 @@
 /* Validates client-supplied names and parses ARNs. */
 #include "api/stepfunctions/call.h"
 
+#include "api/serve/worker.h"
+#include "model/kinds/workflow/lookup.h"
+
 enum { TITLE_SIZE_MAX = 80 };
 
 bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
@@ -49,7 +52,7 @@ bool states_parse_target(struct states_call *call, const char *member, const cha
     call->title = target.title;
     call->version = target.version;
     call->alias = target.alias;
-    call->machine = states_object_name(call, target.title, TT_STR(""));
+    call->machine = states_object_name(call, target.title, "statemachines");
     return true;
 }
 
@@ -86,7 +89,22 @@ bool states_check_name(struct states_call *call, struct tt_str title)
 }
 
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,
-                                 struct tt_str salt)
+                                 const char *plural)
 {
-    return tt_workflow_object_name(call->arena, title, salt);
+    struct tt_str derived = tt_workflow_object_name(call->arena, title, TT_STR(""));
+    if (tt_str_eq(derived, title) || !tt_workflow_is_object_name(title)) {
+        return derived;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(call->rq->worker->api->config.store);
+    TT_AUTO_BUF struct tt_buf key;
+    struct tt_object_ref ref = {TT_STR(TT_WORKFLOW_GROUP), tt_str_c(plural), call->ns, derived};
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_object(&key, &ref, NULL) != TT_OK || tt_version_get(version, tt_buf_view(&key))) {
+        return derived;
+    }
+    ref.name = title;
+    tt_buf_reset(&key);
+    return tt_key_object(&key, &ref, NULL) == TT_OK && tt_version_get(version, tt_buf_view(&key))
+               ? title
+               : derived;
 }

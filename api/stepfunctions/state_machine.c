@@ -117,7 +117,7 @@ static void request_machine(struct states_call *call, enum tt_http_method method
         const struct states_subrequest request = {
             .method = method,
             .plural = "statemachines",
-            .name = states_object_name(call, call->title, TT_STR("")),
+            .name = states_object_name(call, call->title, "statemachines"),
             .body = body,
             .next = next};
         states_send(call, &request);
@@ -202,7 +202,7 @@ static void create(struct states_call *call)
         !states_check_definition(call, definition, type)) {
         return;
     }
-    call->name = states_object_name(call, call->title, TT_STR(""));
+    call->name = states_object_name(call, call->title, "statemachines");
     call->arn = tt_workflow_arn(call->arena, "stateMachine", call->title);
     bool is_titled = !tt_str_eq(call->name, call->title);
     yyjson_mut_val *spec = TT_JSON_BUILD(
@@ -243,7 +243,7 @@ static void on_update(struct states_call *call)
     }
     call->object = call->out;
     if (should_publish(call)) {
-        call->machine = states_object_name(call, call->title, TT_STR(""));
+        call->machine = states_object_name(call, call->title, "statemachines");
         call->generation = tt_json_get_i64(call->out, "metadata.generation", 1);
         states_publish(call, states_text(call, "versionDescription"), respond_updated);
     } else {

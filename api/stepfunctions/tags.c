@@ -14,7 +14,7 @@ static void request_resource(struct states_call *call, enum tt_http_method metho
     const struct states_subrequest request = {
         .method = method,
         .plural = is_activity ? "activities" : "statemachines",
-        .name = states_object_name(call, call->title, TT_STR("")),
+        .name = states_object_name(call, call->title, is_activity ? "activities" : "statemachines"),
         .body = body,
         .next = next};
     states_send(call, &request);

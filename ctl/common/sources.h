@@ -9,8 +9,8 @@
 #include "ctl/common/manifest.h"
 #include "ctl/common/session.h"
 
-/* Reads the manifests like ctl_manifest_read. Returns TT_EBADREQUEST if an object has no name, or if
- * a namespaced object is in another namespace than the --namespace of `args`, which must have a
+/* Reads the manifests like ctl_manifest_read. Returns TT_EBADREQUEST if an object has no name, or
+ * if a namespaced object is in another namespace than the --namespace of `args`, which must have a
  * session. */
 int ctl_sources_read(const struct ctl_args *args, const struct tt_option_values *files,
                      bool recursive, struct ctl_manifest *manifest, struct tt_err *err) TT_MUST_USE;

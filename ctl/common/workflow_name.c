@@ -1,6 +1,6 @@
-/* Tries the name itself, then the name that the Step Functions API derives from it, and then searches
- * spec.title. Executions are always searched, because those of different state machines may share
- * a name. Without permission to read, the derived name is used. */
+/* Tries the name itself, then the name that the Step Functions API derives from it, and then
+ * searches spec.title. Executions are always searched, because those of different state machines
+ * may share a name. Without permission to read, the derived name is used. */
 #include "ctl/common/workflow_name.h"
 
 #include "ctl/common/listing.h"

@@ -1,5 +1,5 @@
-/* Resolves the name that a user gave a workflow object in the Step Functions API, or its ARN, to the
- * object's metadata.name.
+/* Resolves the name that a user gave a workflow object in the Step Functions API, or its ARN, to
+ * the object's metadata.name.
  *
  * Ownership: the result is borrowed from the argument or allocated in the arena.
  * Thread: one at a time.

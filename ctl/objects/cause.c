@@ -166,8 +166,8 @@ static bool find_in_containers(yyjson_val *pod, const char *before, struct tt_bu
     return false;
 }
 
-/* Appends the problem that the Pod's own status shows. Returns true if the scheduler or the node has
- * yet to start it, so that the cause may be in another object. */
+/* Appends the problem that the Pod's own status shows. Returns true if the scheduler or the node
+ * has yet to start it, so that the cause may be in another object. */
 static bool write_pod_state(yyjson_val *pod, struct tt_buf *text)
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");

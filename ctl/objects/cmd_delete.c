@@ -3,8 +3,8 @@
  * Each deleted object is reported on its own line. With --wait (the default), the command returns
  * once the objects no longer exist, which includes waiting for finalizers and dependents.
  *
- * What is deleted together with a Stack or Namespace is listed first (contents.h), and on a terminal
- * the user must confirm it.
+ * What is deleted together with a Stack or Namespace is listed first (contents.h), and on a
+ * terminal the user must confirm it.
  *
  * Objects are listed page by page and deleted in batches of BATCH_MAX, with a wait after each
  * batch. After a failure, later batches are still deleted but not waited for, and the first failure

@@ -128,8 +128,8 @@ static bool is_listed(const struct ctl_resources *resources, size_t index)
     bool is_shown = type->namespaced && type->has_list && !tt_str_eq_c(type->plural, "events");
     for (size_t i = 0; is_shown && i < index; i++) {
         const struct ctl_resource *earlier = ctl_resources_at(resources, i);
-        is_shown = !tt_str_eq(earlier->plural, type->plural) ||
-                   !tt_str_eq(earlier->group, type->group);
+        is_shown =
+            !tt_str_eq(earlier->plural, type->plural) || !tt_str_eq(earlier->group, type->group);
     }
     return is_shown;
 }
@@ -206,7 +206,9 @@ void ctl_contents_write(const struct ctl_contents *contents, const struct ctl_ta
     } else if (r == TT_OK) {
         write_stack(contents, yyjson_doc_get_root(response.doc), text);
     } else {
-        tt_buf_printf(text, "Deleting Stack %.*s/%.*s also deletes its objects, which could not be listed.\n",
+        tt_buf_printf(text,
+                      "Deleting Stack %.*s/%.*s also deletes its objects, "
+                      "which could not be listed.\n",
                       TT_STR_ARG(ns), TT_STR_ARG(target->name));
     }
 }

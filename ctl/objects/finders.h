@@ -29,8 +29,8 @@ struct ctl_object_id finder_global(const char *api_version, const char *kind, st
 bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
                        struct ctl_cause *cause);
 /* Lists the resource `plural` of `api_version` in the namespace of `from`. `query` is
- * "labelSelector" or "fieldSelector", and an empty `selector` selects all. Returns false if the items
- * are unknown. */
+ * "labelSelector" or "fieldSelector", and an empty `selector` selects all. Returns false if the
+ * items are unknown. */
 struct finder_list {
     const char *api_version, *plural, *query;
     struct tt_str selector;

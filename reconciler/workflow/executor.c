@@ -8,6 +8,7 @@
  *
  * A child Execution is owned by its parent and is stopped and deleted with it. */
 #include "lib/json/build.h"
+#include "model/kinds/workflow/lookup.h"
 #include "reconciler/workflow/step.h"
 
 enum {
@@ -69,18 +70,36 @@ struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_
                                   .name = tt_json_mut_get_str(task, "name")};
 }
 
+/* Returns the object name of the state machine or activity `title`, by the same rule as the API. */
+static struct tt_str stored_name(const struct execution_step *step, const char *plural,
+                                 struct tt_str title)
+{
+    struct tt_str derived = tt_workflow_object_name(step->pass->arena, title, TT_STR(""));
+    struct tt_object_ref ref = {TT_STR(WORKFLOW_GROUP), tt_str_c(plural), step->view.ref.ns,
+                                derived};
+    struct tt_view view;
+    if (tt_str_eq(derived, title) || !tt_workflow_is_object_name(title) ||
+        tt_pass_get(step->pass, &ref, &view, NULL) != TT_OK || view.item != NULL) {
+        return derived;
+    }
+    ref.name = title;
+    return tt_pass_get(step->pass, &ref, &view, NULL) == TT_OK && view.item != NULL ? title
+                                                                                    : derived;
+}
+
 bool executor_has_activity(void *context, struct tt_str resource)
 {
     const struct execution_step *step = context;
-    struct tt_str title = tt_str_skip(resource, sizeof ACTIVITY - 1);
+    if (!tt_str_starts(resource, TT_STR(ACTIVITY))) {
+        return true;
+    }
     const struct tt_object_ref ref = {
         .group = TT_STR(WORKFLOW_GROUP),
         .resource = TT_STR("activities"),
         .ns = step->view.ref.ns,
-        .name = tt_workflow_object_name(step->pass->arena, title, TT_STR(""))};
+        .name = stored_name(step, "activities", tt_str_skip(resource, sizeof ACTIVITY - 1))};
     struct tt_view view;
-    return !tt_str_starts(resource, TT_STR(ACTIVITY)) ||
-           tt_pass_get(step->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
+    return tt_pass_get(step->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
 }
 
 /* ---- backing objects ---- */
@@ -122,7 +141,7 @@ static struct tt_workflow_target choice_of(const struct tt_asl_task *task)
 
 static struct tt_str machine_of(const struct execution_step *step, const struct tt_asl_task *task)
 {
-    return tt_workflow_object_name(step->pass->arena, choice_of(task).title, TT_STR(""));
+    return stored_name(step, "statemachines", choice_of(task).title);
 }
 
 /* Returns the child execution's title. Express executions may share a name, so a UUID is appended,

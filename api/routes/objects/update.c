@@ -75,6 +75,7 @@ static void choose_action(struct api_request *rq, struct api_write *op,
     if (part_of(rq) != TT_PART_STATUS) {
         tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
         tt_renames_warn(rq->kind, op->body, &rq->warnings);
+        api_write_warn_egress(rq, object);
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_placed(rq, object);

@@ -11,6 +11,7 @@
 #include "api/routes/objects/write.h"
 
 #include "api/admission/convert.h"
+#include "base/egress.h"
 #include "model/kinds/site/placed.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -31,6 +32,25 @@ void api_write_warn_placed(struct api_request *rq, const struct tt_object *objec
                       "%.*s was placed here by another cluster, which will revert this change; "
                       "remove the annotation " TT_PLACED_BY " to manage it locally",
                       TT_STR_ARG(tt_object_name(object)));
+    }
+}
+
+void api_write_warn_egress(struct api_request *rq, const struct tt_object *object)
+{
+    yyjson_mut_val *webhook;
+    size_t i, n;
+    if (!tt_str_eq(object->kind->group, TT_STR("admissionregistration.k8s.io"))) {
+        return;
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(object->root, "webhooks"), i, n, webhook)
+    {
+        struct tt_str url = tt_json_mut_get_str(webhook, "clientConfig.url");
+        if (url.len > 0 && !tt_egress_allows(url, rq->worker->api->config.egress)) {
+            tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                          "webhooks[%zu].clientConfig.url: calls will fail until the server's "
+                          "--egress option allows its host",
+                          i);
+        }
     }
 }
 

@@ -95,6 +95,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
     }
     tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
     tt_renames_warn(rq->kind, op->body, &rq->warnings);
+    api_write_warn_egress(rq, object);
     op->action = API_WRITE_PUT;
     op->name = rq->status_name;
     op->http_status = 201;

@@ -3,7 +3,6 @@
 
 #define NO_AUDIT       "has no effect: audit logging is not supported yet"
 #define NO_AGGREGATION "not supported yet: requests for this API are not proxied to the service"
-#define NEEDS_EGRESS   "called only if the server's --egress option allows its host"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
@@ -15,11 +14,6 @@ static const struct tt_field_warning api_service_warnings[] = {
     {.path = NULL},
 };
 
-static const struct tt_field_warning mutating_webhook_configuration_warnings[] = {
-    {"webhooks.clientConfig.url", NULL, NEEDS_EGRESS},
-    {.path = NULL},
-};
-
 static const struct tt_field_warning validating_admission_policy_warnings[] = {
     {"spec.auditAnnotations", NULL, NO_AUDIT},
     {.path = NULL},
@@ -27,11 +21,6 @@ static const struct tt_field_warning validating_admission_policy_warnings[] = {
 
 static const struct tt_field_warning validating_admission_policy_binding_warnings[] = {
     {"spec.validationActions", "Audit", NO_AUDIT},
-    {.path = NULL},
-};
-
-static const struct tt_field_warning validating_webhook_configuration_warnings[] = {
-    {"webhooks.clientConfig.url", NULL, NEEDS_EGRESS},
     {.path = NULL},
 };
 
@@ -47,9 +36,6 @@ static const struct tt_kind_hooks kinds[] = {
      .warn = kinds_warn_crd},
     {TT_KIND("flowcontrol.apiserver.k8s.io", "FlowSchema", "flowschemas"),
      .warnings = flow_schema_warnings},
-    {TT_KIND("admissionregistration.k8s.io", "MutatingWebhookConfiguration",
-             "mutatingwebhookconfigurations"),
-     .warnings = mutating_webhook_configuration_warnings},
     {TT_KIND("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration",
              "prioritylevelconfigurations"),
      .warnings = priority_level_configuration_warnings},
@@ -59,9 +45,6 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding",
              "validatingadmissionpolicybindings"),
      .warnings = validating_admission_policy_binding_warnings},
-    {TT_KIND("admissionregistration.k8s.io", "ValidatingWebhookConfiguration",
-             "validatingwebhookconfigurations"),
-     .warnings = validating_webhook_configuration_warnings},
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook,

@@ -14,7 +14,8 @@
 bool tt_workflow_is_object_name(struct tt_str name);
 /* Returns the name under which the Step Functions API stores the object `name` of the resource
  * `plural`: "MyFlow" for a state machine, activity or execution, "MyFlow:3" for a version,
- * "MyFlow:Prod" for an alias, and "Send_Mail" for a function. Returns `name` for other resources. */
+ * "MyFlow:Prod" for an alias, and "Send_Mail" for a function. Returns `name` for other
+ * resources. */
 struct tt_str tt_workflow_stored_name(struct tt_arena *arena, struct tt_str plural,
                                       struct tt_str name);
 

@@ -113,7 +113,11 @@ static struct tt_condition summary(const struct stack_pass *stack)
     }
     return (struct tt_condition){
         "Ready", "False", stack_step_names[first->step],
-        first->message.len > 0 ? stack_printf(stack, "%.*s: %.*s", TT_STR_ARG(first->name),
+        first->message.len > 0 ? stack_printf(stack, "%.*s: %s%.*s", TT_STR_ARG(first->name),
+                                              first->step == STACK_WAITING &&
+                                                      tt_str_starts(first->message, TT_STR("for "))
+                                                  ? "waiting "
+                                                  : "",
                                               TT_STR_ARG(tt_utf8_head(first->message, MESSAGE_MAX)))
                                : first->name};
 }
