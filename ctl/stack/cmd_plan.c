@@ -184,7 +184,9 @@ static int plan_stacks(struct ctl_session *session, const struct ctl_drift *drif
             merge_plan(doc, total, yyjson_doc_get_root(response.doc));
         }
     } while (r == TT_OK && first < drift->stack_count);
-    ret->doc = yyjson_mut_val_imut_copy(total, NULL);
+    size_t size = 0;
+    TT_AUTO_FREE char *text = yyjson_mut_val_write(total, 0, &size);
+    ret->doc = yyjson_read(text, size, YYJSON_READ_NUMBER_AS_RAW); /* as in any response */
     yyjson_mut_doc_free(doc);
     return r;
 }

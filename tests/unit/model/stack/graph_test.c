@@ -106,7 +106,8 @@ static const struct {
     {"an unknown field", ALL(WEB("w", "\"replicsa\":1")),
      AT("0") ".spec.replicsa: unknown field \"spec.replicsa\""},
     {"a duplicate name", ALL(MAP("a", "") "," MAP("a", "")),
-     "spec.resources[1].name: \"a\": another resource has this name (and 1 more)"},
+     "spec.resources[1].name: \"a\": another resource has this name; spec.resources[1].object: "
+     "\"a\": another resource is the same object"},
     {"an unknown parameter", ALL(MAP("a", "\"x\":\"${parameters.p}\"")),
      AT("0") ".data.x: parameters.p: no such parameter in spec.parameters"},
     {"a parameter of the wrong type",
@@ -114,8 +115,8 @@ static const struct {
                                                            "\"replicas\":\"${parameters.n}\"") "]}",
      NULL},
     {"Secret data in a ConfigMap", ALL(MAP("a", "\"x\":\"${secret/s:data.k}\"")),
-     AT("0") ".data.x: ${secret/s:data.k}: Secret data can only be used in another Secret "
-             "(and 1 more)"},
+     AT("0") ".data.x: ${secret/s:data.k}: Secret data can only be used in another Secret; " AT(
+         "0") ".data.x: ${secret/s:data.k}: base64 bytes, but the field requires a string"},
     {"Secret data in an output", "{\"resources\":[],\"outputs\":{\"x\":\"${secret/s:data.k}\"}}",
      "spec.outputs.x: ${secret/s:data.k}: Secret data can only be used in another Secret"},
     {"a Secret's last-applied annotation in an output",

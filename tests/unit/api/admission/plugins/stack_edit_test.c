@@ -197,7 +197,8 @@ static const char *line_of_full_write(struct harness *harness, const struct tt_s
         admission_stack_plugin.on_update(&harness->admission, &step.desired, &step.old, &cause) !=
             TT_OK) {
         step.kind = TT_STACK_REJECTED;
-        step.why = tt_err_cause(&cause);
+        char why[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+        step.why = tt_arena_strndup(harness->arena, why, tt_err_format(&cause, why, sizeof why));
     }
     assert_int_equal(tt_plan_output_add_change(&lines, &world, &step, NULL), TT_OK);
     if (step.kind == TT_STACK_UPDATE) { /* unchecked resources are valid too */
