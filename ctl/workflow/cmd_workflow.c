@@ -13,6 +13,7 @@
 #include "lib/asl/asl.h"
 #include "lib/json/json.h"
 #include "lib/yaml/yaml.h"
+#include "model/kinds/workflow/lookup.h"
 
 enum { ARENA_SIZE_MAX = 256 << 20, STEPS_MAX = 100000 };
 
@@ -127,8 +128,10 @@ static char *name_of_file(const char *path)
     return tt_xstrndup(base, strcspn(base, "."));
 }
 
-static int store_machine(struct ctl_call *call, const struct create_options *options,
-                         struct tt_str definition, struct tt_err *err)
+/* `title` is the name that the user chose, which may not be a valid object name. */
+static int store_machine(struct ctl_call *call, const char *title,
+                         const struct create_options *options, struct tt_str definition,
+                         struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
@@ -143,6 +146,9 @@ static int store_machine(struct ctl_call *call, const struct create_options *opt
     tt_json_object_end(&w);
     tt_json_object(&w, "spec");
     tt_json_str(&w, "definition", definition);
+    if (strcmp(title, call->name) != 0) {
+        tt_json_c(&w, "title", title);
+    }
     if (options->type != NULL) {
         tt_json_c(&w, "type", options->type);
     }
@@ -173,12 +179,20 @@ static int run_create(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO(tt_asl_machine) machine = NULL;
     TT_AUTO_BUF struct tt_buf text = {0};
     TT_AUTO_FREE char *name = name_of_file(args->words[0]);
-    struct ctl_call call = {args->session, options->name != NULL ? options->name : name};
-    if (strcmp(call.name, "-") == 0) {
+    const char *title = options->name != NULL ? options->name : name;
+    struct tt_str stored = tt_workflow_object_name(arena, tt_str_c(title), TT_STR(""));
+    struct ctl_call call = {.session = args->session,
+                            .name =
+                                tt_workflow_is_object_name(tt_str_c(title)) ? title : stored.ptr};
+    if (title[0] == '\0' || strpbrk(title, ":/ ") != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the name must not be empty or contain a colon, a slash or a space");
+    }
+    if (strcmp(title, "-") == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--name is required with standard input");
     }
     int r = read_definition(args->words[0], arena, &text, &machine, err);
-    return r != TT_OK ? r : store_machine(&call, options, tt_buf_view(&text), err);
+    return r != TT_OK ? r : store_machine(&call, title, options, tt_buf_view(&text), err);
 }
 
 static const struct ctl_option create_options[] = {

@@ -187,7 +187,7 @@ def check_rollout(ctl, kubectl):
     assert done.returncode == 0, done.stderr
     wait_for("the second revision", lambda: revisions() == ["1", "2"])
     status = ctl.fails(7, "rollout", "status", "deploy/web", "-n", "shop", "--timeout=1s")
-    assert 'run "tuttictl describe deployment.apps/web"' in status, status
+    assert 'run "tuttictl why deployment.apps/web -n shop"' in status, status
     done = kubectl("rollout", "undo", "deploy/web", "-n", "shop")
     assert done.returncode == 0, done.stderr
     wait_for("the rollback creates revision 3", lambda: revisions() == ["2", "3"])
