@@ -30,6 +30,7 @@
 #include "server/introduce.h"
 #include "server/join.h"
 #include "server/keys.h"
+#include "server/limits.h"
 #include "server/reclaim.h"
 #include "server/reconcilers.h"
 #include "server/renew.h"
@@ -62,6 +63,7 @@ struct server {
     struct tt_tls_context *api_tls, *peer_server_tls, *client_tls, *agent_tls;
     struct tt_pool *pool, *slow_pool;  /* owned; slow_pool is one niced thread for snapshots */
     struct server_reclaimer reclaimer; /* for the store; runs on `pool` */
+    struct server_limits limits;       /* main loop only */
     struct server_renewal renewal;     /* main loop only */
     struct server_introduction introduction;       /* main loop only; rediscovers the members */
     struct tt_registry *registry;                  /* owned; immutable registry of kinds */
@@ -275,6 +277,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
                   server->reconcilers.disabled_count);
+    server_limits_write_metrics(tt_replica_store(server->replica), buf);
     uint64_t end_s = 0;
     uint64_t ca_end_s = 0;
     tt_tls_context_expiry(server->api_tls, &end_s, &ca_end_s);
@@ -523,6 +526,7 @@ static void tick_fired(struct tt_timer *timer)
     check_keys(server);
     renew_when_due(server);
     rediscover_members(server);
+    server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
     server_reclaimer_tick(&server->reclaimer);
 }
@@ -629,6 +633,7 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_replica(server, err);
     }
     if (r == TT_OK) {
+        server_limits_init(&server->limits, &server->options, server->replica);
         const struct tt_loop_config loop = {.name = "main",
                                             .mailbox_max = MAIN_MAILBOX_MAX,
                                             .on_start = main_started,

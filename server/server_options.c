@@ -3,9 +3,10 @@
 
 #include <stdio.h>
 
+#include "api/admission/capacity.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 28, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 30, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -45,6 +46,11 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "HTTPS URLs of a running cluster, used to join it and to rediscover it later"},
         {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
          "Number of API threads (default: one per core)"},
+        {"store-limit", 0, TT_OPTION_STRING, &o->store_limit, "SIZE",
+         "Memory for stored objects, such as 4Gi; the smallest limit of all servers applies "
+         "(default: a third of the memory beyond 64Mi)"},
+        {"namespace-store-limit", 0, TT_OPTION_STRING, &o->namespace_store_limit, "SIZE",
+         "Default share of each namespace in --store-limit (default: a quarter, at most 128Mi)"},
         {"pod-network-cidr", 0, TT_OPTION_STRING, &o->pod_network_cidr, "CIDR",
          "IP range for pods, identical on all servers; each node is allocated a /24 (default: "
          "10.244.0.0/16)"},
@@ -85,8 +91,19 @@ void server_options_help(struct tt_buf *buf)
              "SIGTERM shuts the server down gracefully. SIGHUP reloads the certificates.\n");
 }
 
+static bool parse_size(const char *text, uint64_t *ret_bytes)
+{
+    return text == NULL || tt_capacity_parse(tt_str_c(text), ret_bytes);
+}
+
 static int parse_values(struct server_options *o, struct tt_err *err)
 {
+    if (!parse_size(o->store_limit, &o->store_limits.total) ||
+        !parse_size(o->namespace_store_limit, &o->store_limits.per_namespace)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--store-limit and --namespace-store-limit must be sizes of at least 1Mi, "
+                       "such as 4Gi");
+    }
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }

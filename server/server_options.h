@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/options.h"
 #include "store/proposer.h"
+#include "store/usage.h"
 
 struct server_options {
     const char *name;                  /* must match the certificate */
@@ -29,6 +30,8 @@ struct server_options {
     const char *egress;                /* hosts that workflows may call, or NULL */
     const char *providers;             /* directory of provider executables, or NULL */
     const char *controllers;           /* comma-separated: *, none, NAME or -NAME */
+    const char *store_limit;           /* a size, or NULL; parsed into `store_limits` */
+    const char *namespace_store_limit; /* likewise */
     const char *log_level;             /* parsed into `level` */
     uint64_t api_threads;              /* 0: one per core */
     uint64_t member_id;                /* from --bootstrap; assigned by the cluster on join */
@@ -41,6 +44,7 @@ struct server_options {
     struct tt_member initial[TT_MEMBERS_MAX];    /* from --bootstrap; IDs follow the list order */
     size_t initial_count;                        /* 0 without --bootstrap */
     struct tt_cidr pods;                         /* IP range for pods */
+    struct tt_store_limits store_limits;         /* 0: derived from the memory */
     enum tt_log_level level;
 };
 

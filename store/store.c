@@ -12,25 +12,28 @@
 
 #include "base/intmath.h"
 #include "store/hash.h"
+#include "store/usage.h"
 
 enum {
     HISTORY_BYTES_MAX = 64 << 20,
-    HISTORY_BYTES_KEEP = 56 << 20, /* compaction target, so that it is not due again immediately */
     HISTORY_MS_MAX = 300000,
     HISTORY_MS_KEEP = 290000,
     DECODER_SIZE_MAX = 8 << 20 /* a command of 2 MiB and its message structs */
 };
 enum chain_tag { CHAIN_DELETE = 4, CHAIN_COMPACT = 5, CHAIN_LEVEL = 6, CHAIN_LEAP = 7 };
 
-static void state_init(struct store_state *state)
+static void state_init(struct tt_store *store)
 {
-    *state = (struct store_state){.feature_level = STORE_FEATURE_LEVEL_FIRST};
+    store->state =
+        (struct store_state){.usage = store->usage, .feature_level = STORE_FEATURE_LEVEL_FIRST};
+    store_usage_clear(store->usage);
 }
 
 struct tt_store *tt_store_new(void)
 {
     struct tt_store *store = TT_NEW(struct tt_store);
-    state_init(&store->state);
+    store->usage = store_usage_new();
+    state_init(store);
     tt_list_init(&store->listeners);
     store->once = store_once_new();
     store_decoder_init(&store->decoder, DECODER_SIZE_MAX);
@@ -47,6 +50,7 @@ void tt_store_free(struct tt_store *store)
     store_publish_quietly(store);
     store_lineage_close(store->lineage, &store->slot);
     store_once_free(store->once);
+    store_usage_free(store->usage);
     store_decoder_fini(&store->decoder);
     tt_free(store);
 }
@@ -78,7 +82,7 @@ void tt_store_clear(struct tt_store *store)
 {
     store_publish_quietly(store);
     store_lineage_end(store->lineage, &store->slot);
-    state_init(&store->state);
+    state_init(store);
     store_once_free(store->once);
     store->once = store_once_new();
     store->lineage =
@@ -93,7 +97,7 @@ void store_discard(struct tt_store *store)
     store_tree_collect(&store->state.onces, &all);
     store_history_collect(&store->state.history, &all);
     store_garbage_list_free(&all);
-    state_init(&store->state);
+    state_init(store);
     store_once_free(store->once);
     store->once = store_once_new();
 }
@@ -108,12 +112,14 @@ static void row_removed(struct tt_store *store, const struct store_item *item)
 {
     store->state.content_hash -= item->digest;
     store->state.row_bytes -= store_item_bytes(&item->item);
+    store_usage_remove(store->usage, &item->item);
 }
 
 static void row_added(struct tt_store *store, const struct store_item *item)
 {
     store->state.content_hash += item->digest;
     store->state.row_bytes += store_item_bytes(&item->item);
+    store_usage_add(store->usage, &item->item);
 }
 
 struct store_item *store_row_new(const struct tt_store *store, struct tt_str key,
@@ -460,8 +466,10 @@ uint64_t tt_store_compaction_due(const struct tt_store *store)
     }
     uint64_t oldest_ms = store_history_chunk(history, history->compacted + 1)->time_ms;
     uint64_t over = 0;
-    if (state->history_bytes > HISTORY_BYTES_MAX) {
-        over = state->history_bytes - HISTORY_BYTES_KEEP;
+    uint64_t limit = store_usage_limit(store->usage);
+    uint64_t bytes_max = limit > 0 ? tt_u64_min(limit / 2, HISTORY_BYTES_MAX) : HISTORY_BYTES_MAX;
+    if (state->history_bytes > bytes_max) {
+        over = state->history_bytes - bytes_max / 8 * 7; /* so that it is not due again at once */
     } else if (oldest_ms + HISTORY_MS_MAX > state->time_ms) {
         return 0;
     }

@@ -21,15 +21,15 @@ PROGRAMS=$(realpath -m "${TUTTI_BUILD:-build}")
 cluster_usage() {
     cat >&2 <<'TEXT'
 usage: ./dev cluster start --dir DIR --servers N --agents M [--base-port P]
-                   [--providers DIR] [--egress HOSTS]
+                   [--providers DIR] [--egress HOSTS] [--store-limit SIZE]
        ./dev cluster stop --dir DIR
 TEXT
     exit 2
 }
 
-# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS from the arguments.
+# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT from the arguments.
 cluster_options() {
-    DIR='' SERVERS=3 AGENTS=0 BASE_PORT=16440 PROVIDERS='' EGRESS=''
+    DIR='' SERVERS=3 AGENTS=0 BASE_PORT=16440 PROVIDERS='' EGRESS='' STORE_LIMIT=''
     while [ $# -gt 0 ]; do
         [ $# -ge 2 ] || cluster_usage
         case $1 in
@@ -39,6 +39,7 @@ cluster_options() {
         --base-port) BASE_PORT=$2 ;;
         --providers) PROVIDERS=$(realpath "$2") ;;
         --egress) EGRESS=$2 ;;
+        --store-limit) STORE_LIMIT=$2 ;;
         *) cluster_usage ;;
         esac
         shift 2
@@ -131,6 +132,7 @@ cluster_write_servers() {
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
             --key "$pki/s$i.key" --ca "$pki/ca.crt" --ca-key "$pki/ca.key" \
             --encryption-key "$pki/seal.key" ${PROVIDERS:+--providers "$PROVIDERS"} \
+            ${STORE_LIMIT:+--store-limit "$STORE_LIMIT" --namespace-store-limit "$STORE_LIMIT"} \
             ${EGRESS:+--egress "$EGRESS"} --bootstrap "$list"
     done
 }

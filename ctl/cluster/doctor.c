@@ -6,12 +6,14 @@
 #include "ctl/cluster/doctor.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "lib/json/json.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
     CERTIFICATE_WARN_S = 6 * 3600,
+    STORE_WARN_PERCENT = 80, /* same as the TuttiStoreFilling alert */
     CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
@@ -20,6 +22,7 @@ struct findings {
     const struct ctl_doctor_input *input; /* borrowed */
     struct tt_buf *text;                  /* borrowed */
     uint32_t count;
+    bool is_store_checked;
 };
 
 static void TT_PRINTF(2, 3)
@@ -98,6 +101,55 @@ static void check_disk(struct findings *findings, struct tt_str name, struct tt_
              "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
 }
 
+static bool is_nearly_full(uint64_t usage, uint64_t limit)
+{
+    return limit > 0 && usage > limit / 100 * STORE_WARN_PERCENT;
+}
+
+static void check_namespaces(struct findings *findings, struct tt_str metrics)
+{
+    const struct tt_str head = TT_STR("tutti_namespace_store_usage_bytes{namespace=\"");
+    struct tt_str lines = metrics, line, ns;
+    while (tt_str_cut(&lines, '\n', &line)) {
+        struct tt_str rest = tt_str_skip(line, head.len);
+        char name[128];
+        uint64_t usage;
+        if (!tt_str_starts(line, head) || !tt_str_cut(&rest, '"', &ns) ||
+            !tt_str_to_u64(tt_str_skip(rest, strlen("} ")), &usage)) {
+            continue;
+        }
+        (void)snprintf(name, sizeof name, "tutti_namespace_store_limit_bytes{namespace=\"%.*s\"}",
+                       TT_STR_ARG(ns));
+        uint64_t limit = sample(metrics, name);
+        if (is_nearly_full(usage, limit)) {
+            add_finding(findings,
+                        "namespace %.*s uses %" PRIu64 " of its %" PRIu64 " MiB in the store",
+                        TT_STR_ARG(ns), usage >> 20, limit >> 20);
+            add_hint(findings,
+                     "delete objects, or: kubectl annotate --overwrite namespace %.*s "
+                     "tutti.dev/store-limit=%" PRIu64 "Mi",
+                     TT_STR_ARG(ns), limit >> 19);
+        }
+    }
+}
+
+/* Checks the store's limits once, because all servers hold the same data. */
+static void check_store(struct findings *findings, struct tt_str metrics)
+{
+    uint64_t usage = sample(metrics, "tutti_store_usage_bytes");
+    uint64_t limit = sample(metrics, "tutti_store_limit_bytes");
+    if (findings->is_store_checked || limit == 0) {
+        return;
+    }
+    findings->is_store_checked = true;
+    if (is_nearly_full(usage, limit)) {
+        add_finding(findings, "the store uses %" PRIu64 " of its %" PRIu64 " MiB", usage >> 20,
+                    limit >> 20);
+        add_hint(findings, "delete objects, or add memory to the servers: docs/ops/capacity.md");
+    }
+    check_namespaces(findings, metrics);
+}
+
 static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
     uint64_t expiry_s = renamed_sample(metrics, "tutti_ca_expiration_timestamp_seconds",
@@ -166,6 +218,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
         add_hint(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep disk");
     }
     check_disk(findings, name, metrics);
+    check_store(findings, metrics);
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);
     check_encryption_key(findings, name, metrics);
@@ -285,7 +338,7 @@ static void check_quarantine(struct findings *findings, yyjson_val *quarantine)
 
 uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text)
 {
-    struct findings findings = {input, text, 0};
+    struct findings findings = {.input = input, .text = text};
     struct summary summary = {0};
     yyjson_val *value;
     size_t i, n;

@@ -6,6 +6,7 @@
 #include "proto/store.pb-c.h"
 #include "raft/node/packing.h"
 #include "raft/node/proposals.h"
+#include "store/usage.h"
 
 /* A lease renewal does not change the value's size, and nodes would be considered lost without
  * it. */
@@ -28,7 +29,10 @@ static bool grows(void *ctx, struct tt_str command)
         return true;
     }
     bool puts = false;
-    for (size_t i = 0; decoded->txn && i < decoded->txn->n_ops; i++) {
+    bool is_checked = decoded->txn && !tt_str_eq(tt_str((const char *)decoded->txn->verb.data,
+                                                        decoded->txn->verb.len),
+                                                 TT_STR(TT_TXN_VERB_ESSENTIAL));
+    for (size_t i = 0; is_checked && i < decoded->txn->n_ops; i++) {
         const Tt__Op *op = decoded->txn->ops[i];
         struct tt_str key = tt_str((const char *)op->key.data, op->key.len);
         puts = puts || (op->kind != TT_OP_DELETE && !tt_str_starts(key, TT_STR(LEASES_PREFIX)));

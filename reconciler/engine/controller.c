@@ -278,6 +278,7 @@ static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass
         if (!controller->reconciles_deleting && controller->finalizer == NULL) {
             return TT_OK; /* the garbage collector deletes its dependents */
         }
+        pass->is_deletion = true;
     } else if (controller->finalizer != NULL &&
                !tt_view_has_finalizer(view, controller->finalizer)) {
         return ensure_finalizer(controller, pass, view, err);
@@ -288,6 +289,8 @@ static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass
 int tt_controller_reconcile(struct tt_controller *controller, struct tt_pass *pass,
                             struct tt_str key, struct tt_err *err)
 {
+    ptrdiff_t slash = tt_str_find(key, '/');
+    pass->ns = tt_str_head(key, slash > 0 ? (size_t)slash : 0);
     if (controller->reconcile != NULL) {
         return controller->reconcile(controller, pass, key, err);
     }

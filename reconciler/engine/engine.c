@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/recorder.h"
 
 enum {
@@ -262,6 +263,10 @@ static void commit_pass(struct tt_engine *engine, struct lane *lane, struct tt_s
         return;
     }
     r = submit(engine, lane, key, pass, r == TT_EBUSY, &err);
+    if (r == TT_EFORBIDDEN || r == TT_ENOSPACE) {
+        pass_capacity_report(*pass, &err);
+        tt_recorder_record(engine->recorder, *pass);
+    }
     if (r != TT_OK) {
         log_failure(lane, key, &err);
         finish(engine, lane, key, NULL, r);

@@ -9,6 +9,7 @@
 #include "api/admission/convert.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -465,8 +466,8 @@ static int check_unwritten(struct tt_pass *pass, const struct tt_object_ref *ref
                : TT_OK;
 }
 
-int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
-                   yyjson_mut_doc *doc, struct tt_err *err)
+static int create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
+                  yyjson_mut_doc *doc, struct tt_err *err)
 {
     struct tt_object object = {
         .kind = kind, .arena = pass->arena, .doc = doc, .root = yyjson_mut_doc_get_root(doc)};
@@ -494,6 +495,42 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
     struct tt_str key;
     r = arena_key(pass, &ref, false, &key, err);
     return r != TT_OK ? r : add_put(pass, key, 0, &object, err);
+}
+
+/* The state of a pass before admission, which may add side writes. */
+struct checkpoint {
+    size_t write_count, side_write_count;
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
+};
+
+static void checkpoint_init(struct checkpoint *before, const struct tt_pass *pass)
+{
+    before->write_count = pass->write_count;
+    before->side_write_count = pass->side_write_count;
+    memcpy(before->side_writes, pass->side_writes, sizeof pass->side_writes);
+}
+
+/* Checks an admitted write, whose result so far is `r`, against the store's limits. On failure,
+ * discards its side writes, because the controller may still commit the rest of the pass. */
+static int finish_admitted(struct tt_pass *pass, const struct checkpoint *before, int r,
+                           struct tt_err *err)
+{
+    if (r == TT_OK && pass->write_count > before->write_count) {
+        r = pass_capacity_check_last(pass, err);
+    }
+    if (r != TT_OK) {
+        pass->side_write_count = before->side_write_count;
+        memcpy(pass->side_writes, before->side_writes, sizeof pass->side_writes);
+    }
+    return r;
+}
+
+int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
+                   yyjson_mut_doc *doc, struct tt_err *err)
+{
+    struct checkpoint before;
+    checkpoint_init(&before, pass);
+    return finish_admitted(pass, &before, create(pass, kind, ns, doc, err), err);
 }
 
 /* Discards the write at index `at`, if any, if it stores the same text again. Encoding normalizes
@@ -538,6 +575,8 @@ int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
                             struct tt_object *object, struct tt_err *err)
 {
     struct tt_object old;
+    struct checkpoint before;
+    checkpoint_init(&before, pass);
     int r = tt_pass_edit(pass, view, &old, err);
     if (r == TT_OK) {
         r = tt_object_prepare_update(object, &old, TT_PART_MAIN, err);
@@ -545,8 +584,9 @@ int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
     if (r == TT_OK && !tt_object_equal(object, &old)) {
         r = admit(pass, object, NULL, &old, err);
     }
-    return r == TT_OK ? tt_pass_update(pass, view, object, TT_PART_MAIN, err)
-                      : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
+    r = r == TT_OK ? tt_pass_update(pass, view, object, TT_PART_MAIN, err)
+                   : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
+    return finish_admitted(pass, &before, r, err);
 }
 
 /* Relies on the object if the pass has `before` earlier writes but added no status write. `r` is
@@ -741,53 +781,4 @@ struct tt_str tt_pass_written_name(const struct tt_pass *pass)
     bool parsed = tt_key_parse(pass->writes[pass->write_count - 1].key, &ref);
     TT_ASSERT(parsed);
     return ref.name;
-}
-
-static int encrypt_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,
-                         struct tt_err *err)
-{
-    return pass->seal != NULL ? pass->seal->close(pass->seal, key, value, pass->arena, err) : TT_OK;
-}
-
-static int encode_write(const struct tt_pass *pass, const struct tt_pass_write *write,
-                        struct tt_txn_op *ret_op, struct tt_err *err)
-{
-    *ret_op = (struct tt_txn_op){.kind = write->kind, .key = write->key};
-    if (write->kind != TT_OP_PUT) {
-        return TT_OK;
-    }
-    ret_op->value =
-        (struct tt_value){.codec = TT_CODEC_JSON, .splice = write->splice, .bytes = write->json};
-    return encrypt_value(pass, write->key, &ret_op->value, err);
-}
-
-int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
-                   struct tt_err *err)
-{
-    struct tt_compare compares[TT_TXN_COMPARES_MAX];
-    struct tt_txn_op ops[TT_TXN_OPS_MAX];
-    size_t compare_count = 0;
-    for (size_t i = 0; i < pass->write_count; i++) {
-        const struct tt_pass_write *write = &pass->writes[i];
-        compares[compare_count++] =
-            (struct tt_compare){.key = write->key, .mod_revision = write->mod_revision};
-        int r = encode_write(pass, write, &ops[i], err);
-        if (r != TT_OK) {
-            return r;
-        }
-        if (write->kind == TT_OP_PUT) {
-            tt_txn_op_to_edit(&ops[i], &compares[i], pass->version);
-        }
-    }
-    for (size_t i = 0; i < pass->relied_count; i++) {
-        compares[compare_count++] = pass->relied[i];
-    }
-    memcpy(ops + pass->write_count, pass->side_writes, pass->side_write_count * sizeof ops[0]);
-    const struct tt_txn txn = {.compares = compares,
-                               .compare_count = compare_count,
-                               .ops = ops,
-                               .op_count = pass->write_count + pass->side_write_count,
-                               .actor = actor,
-                               .verb = TT_STR("reconcile")};
-    return tt_txn_encode(&txn, ret_command, err);
 }

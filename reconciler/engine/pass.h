@@ -17,6 +17,7 @@
 #include "model/kinds/core/event_aggregator.h"
 #include "model/object/deletion.h"
 #include "model/object/keys.h"
+#include "reconciler/engine/view.h"
 #include "store/proposer.h"
 
 enum {
@@ -44,20 +45,13 @@ struct tt_pass_seal {
 bool tt_item_json(const struct tt_pass_seal *seal, const struct tt_item *item,
                   struct tt_arena *arena, struct tt_str *ret_text);
 
-/* A read-only view of a stored object. */
-struct tt_view {
-    const struct tt_item *item;   /* borrowed from the version; NULL: not found */
-    yyjson_val *root;             /* NULL if the object cannot be decrypted */
-    const struct tt_arena *arena; /* holds `root`; NULL: unknown */
-    struct tt_object_ref ref;     /* parts of item->key */
-};
-
 struct tt_pass_write {
     enum tt_txn_op_kind kind; /* put (create or update) or delete */
     struct tt_str key;        /* in the arena */
     uint64_t mod_revision;    /* compared; 0 = must be absent */
     struct tt_str json;       /* stored form, in the arena; empty for deletes */
     uint32_t splice;          /* splice offset in `json` */
+    int64_t growth;           /* bytes that an admitted write adds to the store's usage, or 0 */
 };
 
 /* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same
@@ -97,6 +91,8 @@ struct tt_pass {
     bool ns_is_terminating; /* a create failed: the namespace is terminating */
     const char *controller; /* static; recorded in effects */
     struct tt_str key;      /* borrowed; the key being reconciled */
+    struct tt_str ns;       /* borrowed; the namespace charged for the pass; "": none */
+    bool is_deletion;       /* it tears something down, which the store's limits never block */
     uint64_t term;          /* the leader's Raft term; 0 in unit tests */
     const char *component;  /* static; the source of Events */
     struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
@@ -231,20 +227,7 @@ struct tt_str tt_pass_written_name(const struct tt_pass *pass);
 int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
                    struct tt_err *err) TT_MUST_USE;
 
-/* ---- Helpers for reading objects ---- */
-
 /* Returns the kind that stores the group and resource of `ref`, or NULL if there is none. */
 const struct tt_kind *tt_pass_kind(const struct tt_pass *pass, const struct tt_object_ref *ref);
-struct tt_str tt_view_str(const struct tt_view *view, const char *dotted);
-int64_t tt_view_i64(const struct tt_view *view, const char *dotted, int64_t fallback);
-/* Reports whether two objects have equal values at the dotted field path, or both lack it. */
-bool tt_view_has_same(const struct tt_view *a, const struct tt_view *b, const char *dotted);
-bool tt_view_is_deleting(const struct tt_view *view);
-bool tt_view_has_finalizer(const struct tt_view *view, const char *finalizer);
-struct tt_str tt_view_uid(const struct tt_view *view);
-/* Stores the kind, name and uid of the object's owner reference with `controller: true`. Returns
- * false if there is none. */
-bool tt_view_controller(const struct tt_view *view, struct tt_str *ret_kind,
-                        struct tt_str *ret_name, struct tt_str *ret_uid);
 
 #endif

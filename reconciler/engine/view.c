@@ -1,5 +1,5 @@
 /* Accessors of the read-only views that a pass provides. */
-#include "reconciler/engine/pass.h"
+#include "reconciler/engine/view.h"
 
 struct tt_str tt_view_str(const struct tt_view *view, const char *dotted)
 {

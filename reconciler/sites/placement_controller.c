@@ -143,6 +143,7 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     struct placement_cache *cache = &self->cache;
     cache->since_ms = cache->since_ms > 0 ? cache->since_ms : pass->now_ms;
+    pass->ns = key;
     int r = placement_reconcile(cache, pass, key, err);
     /* A change to many sites is often followed by others. Delaying those lets each site apply them
      * in one commit. The last pass of a series writes little, which shortens the delay again. */

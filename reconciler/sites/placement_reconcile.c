@@ -478,8 +478,13 @@ static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    return delivery.view.item == NULL ? create(run, binding, &delivery, err)
-                                      : update(run, binding, &delivery, err);
+    r = delivery.view.item == NULL ? create(run, binding, &delivery, err)
+                                   : update(run, binding, &delivery, err);
+    if (r == TT_EFORBIDDEN || r == TT_EINVALID) {
+        tt_pass_event(run->pass, &run->rows.placements.views[binding->placement], TT_EVENT_WARNING,
+                      "FailedDelivery", "%s", tt_err_cause(err));
+    }
+    return r;
 }
 
 /* Returns the number of cursor positions: all bindings, once per wave. */
@@ -541,6 +546,7 @@ static int withdraw(struct placement_pass *run, const struct tt_view *view, stru
     if (r != TT_OK) {
         return r;
     }
+    run->pass->is_deletion = true;
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
                ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");

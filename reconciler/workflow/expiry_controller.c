@@ -7,9 +7,9 @@
  *                                   └── still exists: retry ───────◀─ one commit
  *
  * Early eviction starts when the total count or the size of finished executions exceeds its limit,
- * in the namespaces above an equal share. The executions closest to expiry are deleted first. Those
- * that have just finished are exempt, because a client may be about to read them; they wait in a
- * separate heap. Finished executions therefore use bounded memory.
+ * in the namespaces above an equal share, or when the store is filling. The executions closest to
+ * expiry are deleted first. Those that have just finished are exempt, because a client may be about
+ * to read them; they wait in a separate heap. Finished executions therefore use bounded memory.
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
@@ -18,6 +18,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "reconciler/engine/observer.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -30,6 +31,7 @@ enum {
     RECHECK_MS = 30 * 1000,  /* interval of the limit check */
     NAMESPACES_MAX = 1 << 20,
     KEPT_MAX = 1000000,
+    KEPT_MIN = 100,        /* per namespace, when the store is filling */
     OBJECT_SIZE = 1280,    /* bytes of a typical object */
     EXECUTION_SIZE = 2800, /* worst-case memory of a small execution with history */
 };
@@ -227,6 +229,10 @@ static struct surplus surplus_of(const struct expiry *expiry, const struct tt_pa
 {
     const struct tt_executions_kept *max = &expiry->max;
     size_t parts = tt_map_count(expiry->queues);
+    size_t finished = tt_size_min(queue->old.count, count_executions(pass, ns));
+    if (finished > KEPT_MIN && tt_pass_is_store_filling(pass, ns, parts)) {
+        return (struct surplus){.count = finished - KEPT_MIN};
+    }
     return (struct surplus){.count = beyond(count_executions(pass, TT_STR("")), max->count,
                                             count_executions(pass, ns), max->count / parts),
                             .size =

@@ -154,7 +154,7 @@ class Tutti(Cluster):
     def prepare(self):
         subprocess.run([os.path.join(ROOT, "dev"), "cluster", "start", "--dir", self.dir,
                         "--servers", str(self.count), "--agents", "0", "--base-port",
-                        str(self.base_port), *self.options], check=True,
+                        str(self.base_port), "--store-limit", "64Gi", *self.options], check=True,
                        stderr=subprocess.DEVNULL, timeout=300)
         with open(os.path.join(self.dir, "cluster.json"), encoding="utf-8") as handle:
             servers = json.load(handle)["servers"]

@@ -63,3 +63,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod}
             exp_annotations: {summary: "The CA of tutti-prod expires in 29d 22h 0m 0s, and every certificate with it."}
+  - name: a namespace approaches its share while the store has room
+    interval: 1m
+    input_series:
+      - {series: 'tutti_store_usage_bytes{job="tutti-prod", instance="s1"}', values: 500x10}
+      - {series: 'tutti_store_limit_bytes{job="tutti-prod", instance="s1"}', values: 1000x10}
+      - {series: 'tutti_namespace_store_usage_bytes{job="tutti-prod", instance="s1", namespace="shop"}', values: 90x10}
+      - {series: 'tutti_namespace_store_limit_bytes{job="tutti-prod", instance="s1", namespace="shop"}', values: 100x10}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: TuttiStoreFilling, exp_alerts: []}
+      - eval_time: 8m
+        alertname: TuttiNamespaceFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod, namespace: shop}
+            exp_annotations: {summary: Namespace shop is at 90% of its share of the store.}

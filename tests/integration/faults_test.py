@@ -265,8 +265,20 @@ class FullDisk(FaultTest):
         with cluster:
             for name in ("kept", "gone", "other"):
                 self.assertEqual(self.call(cluster, "POST", PATH, configmap(name, "1")).code, 201)
+            shop = "/api/v1/namespaces/shop"
+            cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}},
+                         codes=(201, 409))
+            resource = {"name": "a", "object": {"apiVersion": "v1", "kind": "ConfigMap"}}
+            cluster.call("POST", "/apis/infra.tutti.dev/v1/namespaces/shop/stacks",
+                         {"metadata": {"name": "app"}, "spec": {"resources": [resource]}},
+                         codes=(201, 409))
+            wait_for("the Stack has created its resource",
+                     lambda: "stack" in str(cluster.call("GET", f"{shop}/configmaps")))
             self.leave_free(200)
             self.wait_noticed(cluster, 256)
+            cluster.call("DELETE", shop)
+            wait_for("the namespace and its Stack are gone",
+                     lambda: cluster.call("GET", shop, codes=(200, 404)).get("code") == 404)
             response = self.call(cluster, "POST", PATH, configmap("new", "x"))
             self.assertEqual(response.code, 507, response.text)
             self.assertEqual(response.json["reason"], "InsufficientStorage")

@@ -1,5 +1,6 @@
 /* Gives a new Namespace the finalizer that keeps it until its content is deleted, and a label with
- * its name, for namespace selectors. */
+ * its name, for namespace selectors. Protects the annotation that sets its share of the store. */
+#include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
 #include "model/object/strategy.h"
 
@@ -17,10 +18,48 @@ static bool set_name_label(struct tt_object *ns)
                            tt_object_name(ns));
 }
 
+static yyjson_mut_val *store_limit_of(const struct tt_object *ns)
+{
+    return ns != NULL ? tt_json_member(tt_json_mut_get(ns->root, "metadata.annotations"),
+                                       TT_STR(TT_STORE_LIMIT_ANNOTATION))
+                      : NULL;
+}
+
+/* Allows only those who may change the ResourceQuotas of all namespaces to change a share. A Stack
+ * or a workflow has no subject here and cannot change it. */
+static int check_store_limit(struct tt_admission *admission, struct tt_object *ns,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    const struct tt_rbac_request request = {.verb = TT_STR("update"),
+                                            .group = TT_STR(""),
+                                            .resource = TT_STR("resourcequotas"),
+                                            .subresource = TT_STR(""),
+                                            .ns = TT_STR(""),
+                                            .name = TT_STR(""),
+                                            .every_name = true};
+    yyjson_mut_val *limit = store_limit_of(ns);
+    uint64_t bytes;
+    if (tt_json_equal(limit, store_limit_of(old))) {
+        return TT_OK;
+    }
+    if (admission->subject == NULL || !tt_admission_allows(admission, &request)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "namespaces \"%.*s\" is forbidden: only a user who may update "
+                       "resourcequotas in all namespaces can change the annotation %s",
+                       TT_STR_ARG(tt_object_name(ns)), TT_STORE_LIMIT_ANNOTATION);
+    }
+    if (limit != NULL && !tt_capacity_parse(tt_json_mut_str_of(limit), &bytes)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "Namespace \"%.*s\" is invalid: the annotation %s must be a size of at "
+                       "least 1Mi, such as 2Gi",
+                       TT_STR_ARG(tt_object_name(ns)), TT_STORE_LIMIT_ANNOTATION);
+    }
+    return TT_OK;
+}
+
 static int namespace_create(struct tt_admission *admission, struct tt_object *ns,
                             struct tt_err *err)
 {
-    (void)admission;
     yyjson_mut_val *finalizers = yyjson_mut_arr(ns->doc);
     if (!finalizers || !yyjson_mut_arr_add_str(ns->doc, finalizers, "kubernetes") ||
         !tt_json_set(ns->doc, ns->root, "spec.finalizers", finalizers) ||
@@ -28,15 +67,14 @@ static int namespace_create(struct tt_admission *admission, struct tt_object *ns
         !set_name_label(ns)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    return TT_OK;
+    return check_store_limit(admission, ns, NULL, err);
 }
 
 static int namespace_update(struct tt_admission *admission, struct tt_object *ns,
                             const struct tt_object *old, struct tt_err *err)
 {
-    (void)admission;
-    (void)old; /* the label is always reset to the name */
-    return set_name_label(ns) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    return set_name_label(ns) ? check_store_limit(admission, ns, old, err)
+                              : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 16 << 20 };
@@ -87,5 +125,6 @@ const struct tt_admission_plugin admission_namespace_plugin = {
     .resources = {ADMISSION_RESOURCE("", "namespaces")},
     .on_create = namespace_create,
     .on_update = namespace_update,
+    .on_status_update = check_store_limit, /* a status update can set annotations */
     .on_delete = namespace_delete,
 };

@@ -9,6 +9,7 @@
 #include "api/serve/selection.h"
 #include "model/crd/conversion.h"
 #include "model/object/status.h"
+#include "store/usage.h"
 
 enum { BATCH_OPS = 32, COLLECTION_ATTEMPTS = 64, BATCH_SIZE_MAX = 512 << 10 };
 
@@ -395,7 +396,7 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
                          .op_count = batch->op_count,
                          .actor = rq->subject.actor,
                          .impersonator = rq->subject.impersonator,
-                         .verb = TT_STR("deletecollection")};
+                         .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
     struct tt_bytes *command = NULL;
     r = tt_txn_encode(&txn, &command, err);
     if (r == TT_OK) {

@@ -44,6 +44,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} rejects new objects: its disk is nearly full."
+      - alert: TuttiStoreFilling
+        expr: max by (job) (tutti_store_usage_bytes / tutti_store_limit_bytes) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its limit."
+      - alert: TuttiStoreFull
+        expr: max by (job) (tutti_store_usage_bytes / tutti_store_limit_bytes) > 0.97
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} is about to reject new objects, or already does: its store is full."
+      - alert: TuttiNamespaceFilling
+        expr: max by (job, namespace) (tutti_namespace_store_usage_bytes / tutti_namespace_store_limit_bytes) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Namespace {{ $labels.namespace }} is at {{ $value | humanizePercentage }} of its share of the store."
       - alert: TuttiLeaderChanges
         expr: changes(tutti_raft_term[15m]) > 3
         labels: {severity: warning}

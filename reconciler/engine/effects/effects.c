@@ -24,6 +24,7 @@
 #include "reconciler/engine/effects/lane.h"
 #include "reconciler/engine/effects/preview.h"
 #include "store/txn.h"
+#include "store/usage.h"
 
 enum {
     RUNS_MAX = 65536, /* intents in memory; a later scan finds the others */
@@ -169,7 +170,8 @@ static struct class_lane *lane_of(struct tt_effects *effects, struct tt_str clas
 
 /* ---- the row: claims and results ---- */
 
-/* Proposes the row as `run` holds it. `done` receives the outcome. */
+/* Proposes the row as `run` holds it. `done` receives the outcome. No limit applies, because
+ * a deletion may need the call, and a lost result could leak an external resource. */
 static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), struct tt_err *err)
 {
     struct tt_effects *effects = run->effects;
@@ -179,13 +181,15 @@ static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), stru
     const struct tt_compare compare = {.key = run->key, .mod_revision = run->mod_revision};
     const struct tt_txn_op put = {.kind = TT_OP_PUT,
                                   .key = run->key,
-                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&text)}};
+                                  .value = {.codec = TT_CODEC_JSON,
+                                            .key_id = namespace_of(run),
+                                            .bytes = tt_buf_view(&text)}};
     const struct tt_txn txn = {.compares = &compare,
                                .compare_count = 1,
                                .ops = &put,
                                .op_count = 1,
                                .actor = effects->config.actor,
-                               .verb = TT_STR("effect")};
+                               .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
     struct tt_bytes *command = NULL;
     int r = tt_buf_ok(&text) ? tt_txn_encode(&txn, &command, err)
                              : TT_FAIL(err, TT_ETOOLARGE, "the effect row exceeds the size limit");

@@ -2,6 +2,7 @@
  * changes to the machine. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "store/usage.h"
 #include "tests/unit/reconciler/outcome.h"
 
 #define INFRA      "infra.tutti.dev"
@@ -270,6 +271,24 @@ static void provider_without_refresh_is_not_polled(void **state)
     tt_pass_free(pass);
 }
 
+static void server_is_deleted_when_the_store_is_full(void **state)
+{
+    struct world *world = *state;
+    char name[16];
+    end_run(world, TT_OK, CREATED);
+    for (int i = 0; i < 6; i++) { /* beyond all reserves */
+        (void)snprintf(name, sizeof name, "m%d", i);
+        char *text = tt_arena_printf(
+            world->scratch, "{\"metadata\":{\"name\":\"%s\"},\"data\":{\"a\":\"%0900000d\"}}", name,
+            0);
+        world_create(world, "v1", "ConfigMap", "default", text);
+    }
+    tt_store_set_limits(world->store, (struct tt_store_limits){1, 1});
+    world_delete(world, server_ref());
+    world_settle(world);
+    assert_runs(world, "delete", NULL);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -280,6 +299,7 @@ int main(void)
                                        TEST(missing_firewall_is_drift_of_the_server),
                                        TEST(rule_change_does_not_recreate_a_terminated_machine),
                                        TEST(timed_out_run_does_not_fail_a_running_machine),
-                                       TEST(provider_without_refresh_is_not_polled)};
+                                       TEST(provider_without_refresh_is_not_polled),
+                                       TEST(server_is_deleted_when_the_store_is_full)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* Tests how long finished executions are retained. */
 #include "tests/unit/reconciler/workflow/executions.h"
 
+#include "store/usage.h"
+
 static void expired_executions_are_deleted_in_one_commit(void **state)
 {
     struct world *world = *state;
@@ -79,6 +81,22 @@ static void short_lived_executions_do_not_block_eviction(void **state)
     assert_true(rows(world, "histories") <= 5);
 }
 
+static void executions_are_evicted_before_they_fill_the_share(void **state)
+{
+    struct world *world = *state;
+    run(world, quick, "\"stateMachine\":\"m\"");
+    for (int i = 0; i < 120; i++) {
+        finish_execution(world, i, 604800);
+    }
+    world->now_ms += 100000;
+    world_settle(world);
+    assert_int_equal(rows(world, "histories"), 121);
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1000});
+    world->now_ms += 100000;
+    world_settle(world);
+    assert_int_equal(rows(world, "histories"), 100);
+}
+
 static void size_limit_also_causes_eviction(void **state)
 {
     struct world *world = *state;
@@ -128,6 +146,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(short_lived_executions_do_not_block_eviction, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(size_limit_also_causes_eviction, setup, teardown),
+        cmocka_unit_test_setup_teardown(executions_are_evicted_before_they_fill_the_share, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(finalizer_keeps_an_execution_beyond_its_ttl, setup,
                                         teardown),
     };

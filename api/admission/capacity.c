@@ -1,0 +1,112 @@
+/* A check reads two counters and the annotations of one Namespace. It adds no compare: a limit that
+ * changes concurrently takes effect with the next write. */
+#include "api/admission/capacity.h"
+
+#include <inttypes.h>
+
+#include "lib/json/find.h"
+#include "model/schema/quantity.h"
+
+enum {
+    MIB = 1 << 20,
+    RESERVE_DIVISOR = 10,
+    RESERVE_MIN = 2 * MIB, /* the largest transaction */
+    NAMESPACE_KEY_SIZE = 96,
+};
+
+bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
+{
+    struct tt_quantity quantity;
+    int64_t bytes;
+    if (text.len == 0 || !tt_quantity_parse(text, &quantity) ||
+        !tt_quantity_value(&quantity, &bytes) || bytes < MIB) {
+        return false;
+    }
+    *ret_bytes = (uint64_t)bytes;
+    return true;
+}
+
+static struct tt_str annotation_of(const struct tt_version *version, struct tt_str ns)
+{
+    const struct tt_str prefix = TT_STR("o/core/namespaces//");
+    char key[NAMESPACE_KEY_SIZE];
+    if (prefix.len + ns.len > sizeof key) {
+        return TT_STR("");
+    }
+    memcpy(key, prefix.ptr, prefix.len);
+    memcpy(key + prefix.len, ns.ptr, ns.len);
+    const struct tt_item *item = tt_version_get(version, tt_str(key, prefix.len + ns.len));
+    const struct tt_str name = TT_STR(TT_STORE_LIMIT_ANNOTATION);
+    if (item == NULL || tt_str_find_str(item->value.bytes, name) < 0) {
+        return TT_STR("");
+    }
+    return tt_json_find_str(tt_json_find_value(item->value.bytes, TT_STR("metadata")),
+                            TT_STR("annotations"), name);
+}
+
+uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
+{
+    uint64_t bytes = 0;
+    if (ns.len == 0 || tt_capacity_parse(annotation_of(version, ns), &bytes)) {
+        return bytes;
+    }
+    bool is_system = tt_str_eq_c(ns, "kube-system") || tt_str_eq_c(ns, "kube-node-lease");
+    return is_system ? 0 : tt_usage_limits(version).per_namespace;
+}
+
+static bool fits(uint64_t used, uint64_t limit, const struct tt_capacity_request *request)
+{
+    uint64_t reserve = tt_u64_max(limit / RESERVE_DIVISOR, RESERVE_MIN);
+    return limit == 0 || used + (uint64_t)request->growth <= limit + request->priority * reserve;
+}
+
+/* The messages omit the usage, so that a controller's retries do not change its status. */
+int tt_capacity_check(const struct tt_version *version, const struct tt_capacity_request *request,
+                      struct tt_err *err)
+{
+    if (request->growth <= 0) {
+        return TT_OK;
+    }
+    uint64_t share = tt_capacity_share(version, request->ns);
+    if (share > 0 && !fits(tt_usage_in(version, request->ns), share, request)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "exceeded quota: namespace %.*s may store %" PRIu64
+                       " MiB; delete objects, or ask an administrator to raise the annotation %s",
+                       TT_STR_ARG(request->ns), share / MIB, TT_STORE_LIMIT_ANNOTATION);
+    }
+    uint64_t limit = tt_usage_limits(version).total;
+    if (!fits(tt_usage_total(version), limit, request)) {
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "the store has reached its limit of %" PRIu64
+                       " MiB; delete objects, or add memory to the servers (see --store-limit)",
+                       limit / MIB);
+    }
+    return TT_OK;
+}
+
+int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op)
+{
+    const struct tt_item *old = tt_version_get(version, op->key);
+    uint64_t before = old != NULL ? tt_usage_of_row(op->key, old->value.bytes.len) : 0;
+    uint64_t after = op->kind == TT_OP_PUT ? tt_usage_of_row(op->key, op->value.bytes.len) : 0;
+    return (int64_t)after - (int64_t)before;
+}
+
+int64_t tt_capacity_charge(const struct tt_version *version, struct tt_txn_op *ops, size_t count,
+                           struct tt_str ns)
+{
+    int64_t growth = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i].kind == TT_OP_PUT && tt_str_starts(ops[i].key, TT_STR("t/"))) {
+            ops[i].value.key_id = ns;
+        }
+        growth += tt_capacity_growth(version, &ops[i]);
+    }
+    return growth;
+}
+
+bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice)
+{
+    const struct tt_str name = TT_STR("deletionTimestamp");
+    return splice > 0 && tt_json_find_members(json, splice, &name, 1) != 0;
+}

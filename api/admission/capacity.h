@@ -1,0 +1,45 @@
+/* Decides whether a write fits within the store's limit and its namespace's share of it
+ * (docs/ops/capacity.md). A write that does not add bytes always fits. Usage excludes proposals in
+ * flight, which can therefore exceed a limit; their own bounds keep the excess small.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: TT_ENOSPACE for the store's limit, and TT_EFORBIDDEN for a share, as for a quota. */
+#ifndef API_ADMISSION_CAPACITY_H
+#define API_ADMISSION_CAPACITY_H
+
+#include "store/txn.h"
+#include "store/usage.h"
+
+/* The annotation of a Namespace that replaces its default share. */
+#define TT_STORE_LIMIT_ANNOTATION "tutti.dev/store-limit"
+
+/* Each priority may use one more reserve, a tenth of the limit, beyond the limit. */
+enum tt_write_priority {
+    TT_WRITE_NEW,      /* new objects, and larger specs or data */
+    TT_WRITE_PROGRESS, /* status and other small changes of existing objects */
+    TT_WRITE_REPORT,   /* Events, Terraform states, and objects that a teardown creates */
+};
+struct tt_capacity_request {
+    struct tt_str ns; /* "" checks only the store's limit */
+    int64_t growth;   /* bytes of usage that the write adds */
+    enum tt_write_priority priority;
+};
+int tt_capacity_check(const struct tt_version *version, const struct tt_capacity_request *request,
+                      struct tt_err *err) TT_MUST_USE;
+
+/* Returns the bytes of usage that a put or delete adds to `version`; negative if it frees some. */
+int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op);
+/* Charges the internal rows among `ops` to the namespace `ns`, which they then borrow, and returns
+ * the total growth of the puts and deletes. */
+int64_t tt_capacity_charge(const struct tt_version *version, struct tt_txn_op *ops, size_t count,
+                           struct tt_str ns);
+/* Returns the share of the namespace `ns` in bytes, or 0 if only the store's limit applies. */
+uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns);
+/* Parses a size such as "512Mi". Returns false unless it is a quantity of at least 1Mi. */
+bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes);
+/* Reports whether the stored form `json` of an object, whose metadata begins at the offset
+ * `splice`, is marked for deletion. Returns false for an internal row, whose `splice` is 0. */
+bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice);
+
+#endif

@@ -1,0 +1,91 @@
+/* Passes that serve all namespaces, such as the scheduler's, have no pass->ns and skip the check of
+ * the whole transaction: one full namespace must not block the others, and such passes add only a
+ * bounded number of bytes to each existing object. */
+#include "reconciler/engine/pass_capacity.h"
+
+#include "api/admission/capacity.h"
+
+static struct tt_txn_op op_of(const struct tt_pass_write *write)
+{
+    return (struct tt_txn_op){.kind = write->kind,
+                              .key = write->key,
+                              .value = {.codec = TT_CODEC_JSON, .bytes = write->json}};
+}
+
+int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
+{
+    struct tt_pass_write *write = &pass->writes[pass->write_count - 1];
+    const struct tt_txn_op op = op_of(write);
+    bool is_report = pass->is_deletion || tt_str_starts(op.key, TT_STR("o/core/events/"));
+    struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op.key, &op.value),
+                                          .growth = tt_capacity_growth(pass->version, &op),
+                                          .priority = is_report ? TT_WRITE_REPORT : TT_WRITE_NEW};
+    if (request.growth <= 0) {
+        return TT_OK;
+    }
+    write->growth = request.growth;
+    for (size_t i = 0; i + 1 < pass->write_count; i++) {
+        request.growth += pass->writes[i].growth;
+    }
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_capacity_check(pass->version, &request, &cause) == TT_OK) {
+        return TT_OK;
+    }
+    tt_pass_truncate(pass, pass->write_count - 1);
+    return TT_FAIL(err, TT_EFORBIDDEN, "%s", tt_err_cause(&cause));
+}
+
+/* Reports whether the pass deletes an object or writes one that is being deleted, without also
+ * creating unrelated ones. */
+static bool is_deletion(const struct tt_pass *pass)
+{
+    bool deletes = false, creates = false;
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        creates = creates || write->growth > 0;
+        deletes = deletes || (write->kind == TT_OP_DELETE
+                                  ? tt_str_starts(write->key, TT_STR("o/"))
+                                  : tt_capacity_is_deleting(write->json, write->splice));
+    }
+    return pass->is_deletion || (deletes && !creates);
+}
+
+int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
+                            struct tt_str *ret_verb, struct tt_err *err)
+{
+    bool is_essential = is_deletion(pass);
+    *ret_verb = is_essential ? TT_STR(TT_TXN_VERB_ESSENTIAL) : TT_STR("reconcile");
+    if (pass->ns.len == 0) {
+        return TT_OK;
+    }
+    const struct tt_capacity_request request = {
+        .ns = pass->ns,
+        .growth = tt_capacity_charge(pass->version, ops, count, pass->ns),
+        .priority = TT_WRITE_PROGRESS};
+    return is_essential ? TT_OK : tt_capacity_check(pass->version, &request, err);
+}
+
+void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
+{
+    pass->event_count = 0; /* they describe writes that were not made */
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_item *item = tt_version_get(pass->version, pass->writes[i].key);
+        struct tt_view view;
+        if (item != NULL && tt_str_starts(item->key, TT_STR("o/")) &&
+            tt_pass_peek(pass, item, &view, NULL) == TT_OK) {
+            tt_pass_event(pass, &view, TT_EVENT_WARNING, "StoreLimitExceeded", "%s",
+                          tt_err_cause(err));
+            return;
+        }
+    }
+}
+
+bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts)
+{
+    uint64_t usage = tt_usage_in(pass->version, ns), share = tt_capacity_share(pass->version, ns);
+    uint64_t limit = tt_usage_limits(pass->version).total;
+    return (share > 0 && usage > share / 4 * 3) ||
+           (limit > 0 && tt_usage_total(pass->version) > limit / 4 * 3 &&
+            usage > limit / 2 / parts);
+}

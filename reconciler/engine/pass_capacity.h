@@ -1,0 +1,31 @@
+/* Applies the store's limits (api/admission/capacity.h) to the writes of a pass, in two steps:
+ *   - A create, or an update on behalf of a user, is checked when it is added. The controller
+ *     receives TT_EFORBIDDEN and reports it like an exceeded ResourceQuota.
+ *   - The whole transaction is checked against the reserve before it is proposed. The engine
+ *     reports a rejection and retries with backoff.
+ * A pass that takes part in a deletion skips the second step, and is also accepted when disk space
+ * is low.
+ *
+ * Ownership: borrows the pass.
+ * Thread: the engine's loop.
+ * Errors: as documented. */
+#ifndef RECONCILER_ENGINE_PASS_CAPACITY_H
+#define RECONCILER_ENGINE_PASS_CAPACITY_H
+
+#include "reconciler/engine/pass.h"
+
+/* Checks the pass's last write, which admission has accepted, and discards it if it does not fit.
+ * Returns TT_EFORBIDDEN then. */
+int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err) TT_MUST_USE;
+/* Checks the `count` puts and deletes of the pass's transaction and charges its internal rows.
+ * Sets *ret_verb to the transaction's verb. Returns TT_EFORBIDDEN or TT_ENOSPACE. */
+int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
+                            struct tt_str *ret_verb, struct tt_err *err) TT_MUST_USE;
+/* Replaces the pass's Events with a warning about the first existing object that it would have
+ * written. */
+void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
+/* Reports whether the namespace uses 75% of its share, or the store is that full and the namespace
+ * uses more than half of an equal part among `parts` namespaces. */
+bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts);
+
+#endif

@@ -1,0 +1,272 @@
+/* The rows are t/store-limits/MEMBER_ID, with the two limits as decimal numbers. A member without a
+ * row, such as one that runs an earlier release, does not lower the limits. A server that publishes
+ * its row also deletes those of former members. */
+#include "server/limits.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "api/admission/capacity.h"
+#include "base/file.h"
+#include "base/intmath.h"
+#include "base/log.h"
+
+#define ROWS_START "t/store-limits/"
+#define ROWS_END   "t/store-limits0"
+
+enum {
+    MIB = 1 << 20,
+    BASE_MEMORY = 64 * MIB, /* code, connections and the log's cache */
+    /* The other two thirds are for the history, the reserves, and the replaced values that a
+     * snapshot or a slow reader retains. */
+    MEMORY_DIVISOR = 3,
+    LIMIT_MIN = 8 * MIB,
+    SHARE_DIVISOR = 4,
+    SHARE_MAX = 128 * MIB,
+    WARN_PERCENT = 80,
+    MEASURE_MS = 60000,
+    FILE_SIZE_MAX = 64 << 10,
+    NAMES_SIZE_MAX = 16 * MIB,
+    NAMESPACE_SERIES_MAX = 100,
+    ROW_TEXT_SIZE = 48,
+};
+
+/* ---- memory ---- */
+
+/* Returns the smallest number in `file` of the cgroup `group` and its ancestors below `mount`. In a
+ * container, only the last of these directories may exist. */
+static uint64_t smallest_limit(const char *root, const char *mount, struct tt_str group,
+                               const char *file)
+{
+    uint64_t smallest = UINT64_MAX;
+    for (size_t size = group.len + 1; size-- > 0;) {
+        char path[PATH_MAX];
+        TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
+        uint64_t bytes;
+        if (size < group.len && group.ptr[size] != '/') {
+            continue;
+        }
+        (void)snprintf(path, sizeof path, "%s%s%.*s/%s", root, mount, (int)size, group.ptr, file);
+        if (tt_file_read(path, FILE_SIZE_MAX, &text, NULL) == TT_OK &&
+            tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &bytes)) { /* not "max" */
+            smallest = tt_u64_min(smallest, bytes);
+        }
+    }
+    return smallest;
+}
+
+uint64_t server_cgroup_memory(const char *root)
+{
+    char path[PATH_MAX];
+    TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
+    uint64_t bytes = UINT64_MAX;
+    (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
+    if (tt_file_read(path, FILE_SIZE_MAX, &text, NULL) != TT_OK) {
+        return bytes;
+    }
+    struct tt_str rest = tt_buf_view(&text), group, id, controllers;
+    while (tt_str_cut(&rest, '\n', &group)) { /* ID:CONTROLLERS:PATH */
+        if (!tt_str_cut(&group, ':', &id) || !tt_str_cut(&group, ':', &controllers) ||
+            group.len == 0) {
+            continue;
+        }
+        if (controllers.len == 0) {
+            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup", group, "memory.max"));
+            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup", group, "memory.high"));
+        } else if (tt_str_find_str(controllers, TT_STR("memory")) >= 0) {
+            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup/memory", group,
+                                                     "memory.limit_in_bytes"));
+        }
+    }
+    return bytes;
+}
+
+struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured)
+{
+    struct tt_store_limits limits = configured;
+    if (limits.total == 0) {
+        uint64_t usable = (memory - tt_u64_min(memory, BASE_MEMORY)) / MEMORY_DIVISOR;
+        limits.total = tt_u64_max(usable / MIB * MIB, LIMIT_MIN);
+    }
+    if (limits.per_namespace == 0) {
+        limits.per_namespace = tt_u64_min(limits.total / SHARE_DIVISOR, SHARE_MAX);
+    }
+    return limits;
+}
+
+static void measure(struct server_limits *limits)
+{
+    uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    limits->own = server_limits_for(tt_u64_min(physical, server_cgroup_memory("")),
+                                    limits->options->store_limits);
+    limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
+}
+
+void server_limits_init(struct server_limits *limits, const struct server_options *options,
+                        struct tt_replica *replica)
+{
+    *limits = (struct server_limits){.options = options, .replica = replica};
+    measure(limits);
+    tt_store_set_limits(tt_replica_store(replica), limits->own);
+}
+
+/* ---- the members' rows ---- */
+
+static bool is_member(const struct tt_cluster_status *status, uint64_t id)
+{
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        if (status->members[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct tt_store_limits parse_row(struct tt_str text)
+{
+    struct tt_store_limits limits;
+    struct tt_str total;
+    bool is_valid = tt_str_cut(&text, ' ', &total) && tt_str_to_u64(total, &limits.total) &&
+                    tt_str_to_u64(text, &limits.per_namespace);
+    return is_valid ? limits : (struct tt_store_limits){UINT64_MAX, UINT64_MAX};
+}
+
+struct survey {
+    struct tt_store_limits smallest;
+    bool is_published;                    /* this server's row is current */
+    struct tt_txn_op ops[TT_MEMBERS_MAX]; /* deletes of former members' rows, and room for a put */
+    size_t op_count;
+};
+
+static void survey_rows(const struct server_limits *limits, struct tt_version *version,
+                        const struct tt_cluster_status *status, struct survey *ret)
+{
+    *ret = (struct survey){.smallest = limits->own};
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(version, TT_STR(ROWS_START), TT_STR(ROWS_END), 0, &scan, NULL);
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_store_limits row = parse_row(item->value.bytes);
+        uint64_t id = 0;
+        (void)tt_str_to_u64(tt_str_skip(item->key, sizeof ROWS_START - 1), &id);
+        if (id == status->self_id) {
+            ret->is_published =
+                row.total == limits->own.total && row.per_namespace == limits->own.per_namespace;
+        } else if (is_member(status, id)) {
+            ret->smallest.total = tt_u64_min(ret->smallest.total, row.total);
+            ret->smallest.per_namespace =
+                tt_u64_min(ret->smallest.per_namespace, row.per_namespace);
+        } else if (ret->op_count + 1 < TT_MEMBERS_MAX) {
+            ret->ops[ret->op_count++] = (struct tt_txn_op){.kind = TT_OP_DELETE, .key = item->key};
+        }
+    }
+}
+
+static void published(struct tt_propose_op *op)
+{
+    TT_CONTAINER_OF(op, struct server_limits, op)->is_proposing = false;
+}
+
+static void publish(struct server_limits *limits, uint64_t id, struct survey *survey,
+                    struct tt_mailbox *reply)
+{
+    char key[ROW_TEXT_SIZE], text[ROW_TEXT_SIZE];
+    (void)snprintf(key, sizeof key, ROWS_START "%" PRIu64, id);
+    (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, limits->own.total,
+                   limits->own.per_namespace);
+    survey->ops[survey->op_count++] =
+        (struct tt_txn_op){.kind = TT_OP_PUT,
+                           .key = tt_str_c(key),
+                           .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
+    const struct tt_txn txn = {
+        .ops = survey->ops, .op_count = survey->op_count, .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
+    struct tt_proposer *proposer = tt_replica_proposer(limits->replica);
+    limits->op = (struct tt_propose_op){.reply = reply, .done = published};
+    limits->is_proposing = tt_txn_encode(&txn, &limits->op.command, NULL) == TT_OK &&
+                           proposer->propose(proposer, &limits->op) == TT_OK;
+}
+
+void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply)
+{
+    if (tt_clock_ms(tt_clock_real()) >= limits->measure_ms) {
+        measure(limits);
+    }
+    struct tt_store *store = tt_replica_store(limits->replica);
+    struct tt_cluster *cluster = tt_replica_cluster(limits->replica);
+    struct tt_cluster_status status;
+    struct survey survey;
+    TT_AUTO(tt_version) version = tt_store_version(store);
+    cluster->status(cluster, &status);
+    survey_rows(limits, version, &status, &survey);
+    tt_store_set_limits(store, survey.smallest);
+    /* An empty store is still being bootstrapped or restored. */
+    if (!survey.is_published && !limits->is_proposing && status.leader_id != 0 &&
+        is_member(&status, status.self_id) && tt_version_count(version) > 0) {
+        publish(limits, status.self_id, &survey, reply);
+    }
+    bool is_high = tt_usage_total(version) > survey.smallest.total / 100 * WARN_PERCENT;
+    if (is_high && !limits->is_warned) {
+        TT_LOG(TT_LOG_WARN, "server", "the store is approaching its limit",
+               TT_F_U64("usage_bytes", tt_usage_total(version)),
+               TT_F_U64("limit_bytes", survey.smallest.total));
+    }
+    limits->is_warned = is_high;
+}
+
+/* ---- metrics ---- */
+
+static void write_head(struct tt_buf *buf, const char *name, const char *help)
+{
+    tt_buf_printf(buf, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
+}
+
+static void write_gauge(struct tt_buf *buf, const char *name, const char *help, uint64_t value)
+{
+    write_head(buf, name, help);
+    tt_buf_printf(buf, "%s %" PRIu64 "\n", name, value);
+}
+
+struct namespace_series {
+    struct tt_str name;
+    uint64_t bytes[2]; /* usage and share */
+};
+
+/* Writes series only for namespaces that use half of their share, to bound their number, and for
+ * "default", so that the metrics are never absent. */
+static void write_namespaces(const struct tt_version *version, struct tt_buf *buf)
+{
+    static const char *const metrics[][2] = {
+        {"tutti_namespace_store_usage_bytes", "Store usage of a namespace."},
+        {"tutti_namespace_store_limit_bytes", "Share of a namespace in the store."}};
+    struct namespace_series series[NAMESPACE_SERIES_MAX];
+    size_t count = 0;
+    TT_AUTO_BUF struct tt_buf names;
+    tt_buf_init(&names, NAMES_SIZE_MAX);
+    tt_usage_namespaces(version, &names);
+    struct tt_str rest = tt_buf_view(&names), name;
+    while (count < NAMESPACE_SERIES_MAX && rest.len > 0 && tt_str_cut(&rest, '\n', &name)) {
+        uint64_t usage = tt_usage_in(version, name), share = tt_capacity_share(version, name);
+        if (share > 0 && (usage >= share / 2 || tt_str_eq_c(name, "default"))) {
+            series[count++] = (struct namespace_series){name, {usage, share}};
+        }
+    }
+    for (size_t m = 0; m < 2; m++) {
+        write_head(buf, metrics[m][0], metrics[m][1]);
+        for (size_t i = 0; i < count; i++) {
+            tt_buf_printf(buf, "%s{namespace=\"%.*s\"} %" PRIu64 "\n", metrics[m][0],
+                          TT_STR_ARG(series[i].name), series[i].bytes[m]);
+        }
+    }
+}
+
+void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf)
+{
+    TT_AUTO(tt_version) version = tt_store_version(store);
+    write_gauge(buf, "tutti_store_usage_bytes", "Memory that counts towards the store's limit.",
+                tt_usage_total(version));
+    write_gauge(buf, "tutti_store_limit_bytes", "Usage at which new objects are rejected.",
+                tt_usage_limits(version).total);
+    write_namespaces(version, buf);
+}

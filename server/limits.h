@@ -1,0 +1,38 @@
+/* Determines the store's limits (docs/ops/capacity.md). Each server derives its own from its memory
+ * or its options and publishes them in a row. Every member holds all data, so the smallest limit
+ * among the members applies to all of them.
+ *
+ * Ownership: embedded in the server; borrows the options and the replica.
+ * Thread: the main loop, except for server_limits_write_metrics.
+ * Errors: none; a failed proposal is repeated at the next tick. */
+#ifndef SERVER_LIMITS_H
+#define SERVER_LIMITS_H
+
+#include "raft/replica.h"
+#include "server/server_options.h"
+#include "store/usage.h"
+
+struct server_limits {
+    const struct server_options *options;
+    struct tt_replica *replica;
+    struct tt_store_limits own; /* what this server can hold */
+    uint64_t measure_ms;        /* monotonic; when to read the memory limit again */
+    struct tt_propose_op op;    /* updates the rows; valid while is_proposing */
+    bool is_proposing;
+    bool is_warned; /* the store was above the warning threshold at the last tick */
+};
+/* Applies this server's own limits to the store. */
+void server_limits_init(struct server_limits *limits, const struct server_options *options,
+                        struct tt_replica *replica);
+/* Publishes this server's limits if they changed, and applies the smallest of all members. The
+ * outcome of a proposal is delivered to `reply`. */
+void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply);
+void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf);
+
+/* Returns the smallest memory limit, in bytes, of this process's cgroup (v1 or v2) and its
+ * ancestors, or UINT64_MAX if there is none. `root` is prepended to /proc and /sys. */
+uint64_t server_cgroup_memory(const char *root);
+/* Returns the limits for a server with `memory` bytes, unless `configured` sets them. */
+struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured);
+
+#endif

@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""Tests the store's limit and the namespaces' shares of it (docs/ops/capacity.md).
+
+Usage: capacity_test.py [--seed N] [unittest arguments]
+"""
+import json
+import re
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+
+MIB = 1 << 20
+MERGE = {"Content-Type": "application/merge-patch+json"}
+ANNOTATION = "tutti.dev/store-limit"
+NAMESPACES = "/api/v1/namespaces"
+
+
+def metric(server, name):
+    with server.client() as client:
+        text = client.call("GET", "/metrics").text
+    found = re.search(rf"^{re.escape(name)} (\d+)$", text, re.M)
+    return int(found[1]) if found else 0
+
+
+def usage_of(server, namespace):
+    return metric(server, f'tutti_namespace_store_usage_bytes{{namespace="{namespace}"}}')
+
+
+def replica_set(replicas, padding):
+    return {"replicas": replicas, "selector": {"matchLabels": {"a": "b"}},
+            "template": {"metadata": {"labels": {"a": "b"}, "annotations": {"a": padding}},
+                         "spec": {"containers": [{"name": "c", "image": "i"}]}}}
+
+
+class Capacity(unittest.TestCase):
+    def create(self, path, name, codes=(201,), **fields):
+        """Retries during elections, but unlike Cluster.call not after a 507."""
+        body = {"metadata": {"name": name, **fields.pop("metadata", {})}, **fields}
+
+        def attempt():
+            with self.cluster.client() as client:
+                response = client.call("POST", path, body)
+            return None if response.code in (503, 504) else response
+
+        response = wait_for(f"POST {path}", attempt)
+        self.assertIn(response.code, (*codes, 409), response.text)
+        return response.json
+
+    def fill(self, namespace):
+        """Creates ConfigMaps until even an empty one is rejected, and returns that response."""
+        path = f"{NAMESPACES}/{namespace}/configmaps"
+        for size in (500_000, 50_000, 4000, 0):
+            for i in range(100):
+                response = self.create(path, f"m{size}-{i}", (201, 403, 507),
+                                       data={"a": "x" * size})
+                if response.get("code") in (403, 507):
+                    break
+        return response
+
+    def annotate(self, namespace, value, user="admin", subresource=""):
+        patch = {"metadata": {"annotations": {ANNOTATION: value}}}
+        with self.cluster.client(user=user) as client:
+            return client.call("PATCH", f"{NAMESPACES}/{namespace}{subresource}", patch, MERGE)
+
+    def wait_gone(self, path):
+        wait_for(f"{path} is gone",
+                 lambda: self.cluster.call("GET", path, codes=(200, 404)).get("code") == 404)
+
+    def test_share_bounds_every_writer_and_never_blocks_deletion(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            server, shop = self.cluster.servers["s1"], f"{NAMESPACES}/shop"
+            sets = "/apis/apps/v1/namespaces/shop/replicasets"
+            stacks = "/apis/infra.tutti.dev/v1/namespaces/shop/stacks"
+            self.create(NAMESPACES, "shop")
+            self.create(f"{shop}/configmaps", "held", metadata={"finalizers": ["a.dev/b"]})
+            self.create(stacks, "app", spec={"resources": [
+                {"name": "settings", "object": {"apiVersion": "v1", "kind": "ConfigMap"}}]})
+            self.create(sets, "many", spec=replica_set(1000, "x" * 90000))
+            wait_for("the ReplicaSet reports the limit",
+                     lambda: "may store 1 MiB" in str(self.cluster.call("GET", f"{sets}/many")))
+            self.assertEqual(self.fill("shop")["code"], 403)
+            self.create(f"{NAMESPACES}/default/configmaps", "unaffected")
+            self.assertIn("namespace shop uses", self.cluster.ctl("doctor", code=2))
+
+            server.stop()
+            server.start(wait=True)
+            self.assertEqual(self.fill("shop")["code"], 403)
+            self.assertLess(usage_of(server, "shop"), 1.1 * MIB)
+
+            self.cluster.issue("user", "tenant")
+            roles = "/apis/rbac.authorization.k8s.io/v1"
+            self.create(f"{roles}/clusterroles", "namespaces", rules=[
+                {"apiGroups": [""], "resources": ["namespaces", "namespaces/status"],
+                 "verbs": ["*"]}])
+            self.create(f"{roles}/clusterrolebindings", "tenant",
+                        roleRef={"kind": "ClusterRole", "name": "namespaces"},
+                        subjects=[{"kind": "User", "name": "tenant"}])
+            for subresource in ("", "/status"):
+                response = self.annotate("shop", "1Gi", "tenant", subresource)
+                self.assertIn("resourcequotas in all namespaces", response.text)
+            self.assertEqual(self.annotate("shop", "plenty").code, 422)
+            self.assertEqual(self.annotate("shop", "5Mi").code, 200)
+            self.fill("shop")
+            self.assertGreater(usage_of(server, "shop"), 4.9 * MIB)
+
+            # Without the annotation, the namespace is beyond its share and all reserves.
+            self.assertEqual(self.annotate("shop", None).code, 200)
+            self.cluster.call("DELETE", f"{stacks}/app")
+            self.wait_gone(f"{stacks}/app")
+            self.cluster.call("DELETE", f"{shop}/configmaps/held")
+            self.cluster.call("PATCH", f"{shop}/configmaps/held",
+                              {"metadata": {"finalizers": None}}, MERGE)
+            self.cluster.call("DELETE", shop)
+            self.wait_gone(shop)
+
+    def test_namespace_pays_for_the_state_of_its_executions(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            flow = "/apis/workflow.tutti.dev/v1/namespaces/default"
+            states = {"A": {"Type": "Pass", "Result": "x" * 100_000, "Next": "B"},
+                      "B": {"Type": "Wait", "Seconds": 9999, "End": True}}
+            self.create(f"{flow}/statemachines", "large",
+                        spec={"definition": json.dumps({"StartAt": "A", "States": states})})
+
+            def is_rejected():
+                body = {"metadata": {"generateName": "e"}, "spec": {"stateMachine": "large"}}
+                return self.cluster.call("POST", f"{flow}/executions", body,
+                                         codes=(201, 403)).get("code") == 403
+
+            wait_for("executions are rejected", is_rejected)
+            items = self.cluster.call("GET", f"{flow}/executions")["items"]
+            self.assertLess(len(items), 100)
+
+    def test_controller_reports_the_limit_and_resumes(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            default, sets = f"{NAMESPACES}/default", "/apis/apps/v1/namespaces/default/replicasets"
+            self.assertEqual(self.annotate("default", "1Gi").code, 200)
+            for i in range(4):  # beyond the reserve for status, within that for Events
+                self.create(f"{default}/configmaps", f"m{i}", data={"a": "x" * 900_000})
+            self.create(sets, "one", spec=replica_set(0, ""))
+            self.assertEqual(self.annotate("default", None).code, 200)
+            self.cluster.call("PATCH", f"{sets}/one", {"spec": {"replicas": 1}}, MERGE)
+            wait_for("an Event reports the limit", lambda: "StoreLimitExceeded" in str(
+                self.cluster.call("GET", f"{default}/events")))
+            self.cluster.call("DELETE", f"{default}/configmaps")
+            wait_for("the pod exists", lambda: self.cluster.call("GET", f"{default}/pods")["items"])
+
+    def test_smallest_member_limits_the_cluster(self):
+        self.cluster = Cluster(count=2, options=["--namespace-store-limit", "1Gi"])
+        self.cluster.servers["s2"].options = ["--store-limit", "2Mi"]
+        with self.cluster:
+            for server in self.cluster.servers.values():
+                wait_for(f"{server.name} applies the limit",
+                         lambda: metric(server, "tutti_store_limit_bytes") == 2 * MIB)
+            response = self.fill("default")
+            self.assertEqual((response["code"], response["reason"]), (507, "InsufficientStorage"))
+            self.assertIn("the store uses", self.cluster.ctl("doctor", code=2))
+            self.cluster.call("DELETE", f"{NAMESPACES}/default/configmaps/m500000-0")
+            self.cluster.wait_equal()
+            self.create(f"{NAMESPACES}/default/configmaps", "fits")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
