@@ -55,6 +55,17 @@ void ctl_print(const char *fmt, ...)
     va_end(args);
 }
 
+const char *ctl_plain_name(const char *word, const char *singular)
+{
+    size_t size = strcspn(word, "./");
+    const char *slash = strchr(word, '/');
+    size -= size > 0 && word[size - 1] == 's';
+    return slash != NULL && slash[1] != '\0' &&
+                   tt_str_eq_nocase(tt_str(word, size), tt_str_c(singular))
+               ? slash + 1
+               : word;
+}
+
 static void print_help(const struct ctl_command *command, const struct tt_option_set *set)
 {
     TT_AUTO_BUF struct tt_buf text;

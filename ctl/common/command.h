@@ -102,6 +102,9 @@ struct ctl_command {
  * TT_EINTERNAL if the command has has_detailed_exit_code. */
 int ctl_command_run(const struct ctl_command *command, int argc, char **argv,
                     struct tt_err *err) TT_MUST_USE;
+/* Returns the name in `word` without a leading "TYPE/" that names `singular`, as in "stack/shop" or
+ * "stacks.infra.tutti.dev/shop". Commands print names in that form. */
+const char *ctl_plain_name(const char *word, const char *singular);
 /* Writes printf-style formatted text to standard output. */
 void ctl_print(const char *fmt, ...) TT_PRINTF(1, 2);
 

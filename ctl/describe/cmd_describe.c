@@ -213,12 +213,26 @@ static int print_events(struct inspect *inspect, const struct ctl_event_query *q
     return ctl_watch(inspect->session, &watch_request, err);
 }
 
+static int parse_events_format(const struct inspect *inspect, enum ctl_format *ret,
+                               struct tt_err *err)
+{
+    int r = ctl_format_parse(inspect->output, ret, err);
+    if (r == TT_OK && *ret == CTL_FORMAT_NAME) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
+    }
+    if (r == TT_OK && inspect->watch && (*ret == CTL_FORMAT_JSON || *ret == CTL_FORMAT_YAML)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--watch cannot be used with -o; use \"tuttictl get events --watch\"");
+    }
+    return r;
+}
+
 static int run_events(const struct ctl_args *args, struct tt_err *err)
 {
     struct inspect *inspect = args->state;
 
     enum ctl_format format = CTL_FORMAT_TABLE;
-    int r = ctl_format_parse(inspect->output, &format, err);
+    int r = parse_events_format(inspect, &format, err);
     if (r == TT_OK) {
         r = inspect_open(inspect, args, err);
     }

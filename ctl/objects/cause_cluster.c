@@ -85,7 +85,10 @@ static void find_in_service(yyjson_val *service, const struct ctl_lookup *lookup
                             struct ctl_cause *cause)
 {
     struct tt_str type = tt_json_get_str(service, "spec.type");
-    if (!tt_str_eq_c(type, "ExternalName")) {
+    /* Nodes route the Service of the API to their servers, whether or not it lists endpoints. */
+    bool is_api = tt_str_eq_c(tt_json_get_str(service, "metadata.namespace"), "default") &&
+                  tt_str_eq_c(tt_json_get_str(service, "metadata.name"), "kubernetes");
+    if (!tt_str_eq_c(type, "ExternalName") && !is_api) {
         find_in_endpoints_of(service, lookup, cause);
     }
     if (tt_str_eq_c(type, "LoadBalancer") && !has_address(service)) {

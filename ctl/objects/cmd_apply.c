@@ -420,6 +420,8 @@ static int wait_ready(struct apply *apply, const struct ctl_manifest *manifest, 
 {
     int r = TT_OK;
     apply->progress.session = apply->session;
+    apply->progress.uses_stderr =
+        apply->format != CTL_FORMAT_TABLE && apply->format != CTL_FORMAT_WIDE;
     for (size_t i = 0; r == TT_OK && i < manifest->count; i++) {
         struct subject subject = {.object = &manifest->items[i]};
         struct ctl_target target = {.name = ctl_object_str(subject.object, "metadata.name")};

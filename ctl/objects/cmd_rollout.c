@@ -202,7 +202,11 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
 static int prepare_status(const struct ctl_args *args, struct tt_err *err)
 {
     struct rollout *rollout = args->state;
-    return ctl_deadline_parse(rollout->timeout_text, TIMEOUT_S_DEFAULT, &rollout->deadline_ms, err);
+    const char *text = rollout->timeout_text;
+    if (tt_str_eq_c(tt_str_c(text), "0") || tt_str_eq_c(tt_str_c(text), "0s")) {
+        text = "168h"; /* in kubectl, zero disables the timeout */
+    }
+    return ctl_deadline_parse(text, TIMEOUT_S_DEFAULT, &rollout->deadline_ms, err);
 }
 
 static int run_status(const struct ctl_args *args, struct tt_err *err)
@@ -223,6 +227,7 @@ static int restart_one(void *ctx, const struct ctl_target *target, struct tt_err
 {
     struct ctl_workload *workload = ctx;
     char now[TT_TIME_TEXT_SIZE];
+    CTL_AUTO_RESPONSE struct ctl_response current = {0};
     TT_AUTO_BUF struct tt_buf path = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
     int r = ctl_workload_check_rollout(workload, target, err);
@@ -231,6 +236,12 @@ static int restart_one(void *ctx, const struct ctl_target *target, struct tt_err
     }
     (void)tt_time_format(tt_clock_wall_ms(tt_clock_real()), now);
     ctl_workload_path(workload, target, &path);
+    /* The patch reports other errors; a user may be allowed to patch but not to read. */
+    if (ctl_get(workload->session, tt_buf_view(&path), &current, NULL) == TT_OK &&
+        yyjson_is_true(tt_json_get(yyjson_doc_get_root(current.doc), "spec.paused"))) {
+        return TT_FAIL(err, TT_ECONFLICT, "%s is paused: run \"kubectl rollout resume\" first",
+                       workload->label.ptr);
+    }
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_buf_printf(&body,
                   "{\"spec\":{\"template\":{\"metadata\":{\"annotations\":{"
@@ -267,7 +278,7 @@ static const struct ctl_option status_options[] = {
     CTL_OPTION(struct rollout, watch, "watch", 'w', NULL,
                "Watch the rollout until it completes (default: true)"),
     CTL_OPTION(struct rollout, timeout_text, "timeout", 0, "DURATION",
-               "Time to wait, such as 30s or 5m (default: 10m)"),
+               "Time to wait, such as 30s or 5m; 0 waits for a week (default: 10m)"),
     {.name = NULL},
 };
 

@@ -37,7 +37,9 @@ static void print_line(const struct tracker *tracker, unsigned depth, struct tt_
     tt_buf_c(&line, message.len > 0 && step.len > 0 ? ", " : "");
     (void)ctl_write_printable(&line, message);
     tt_buf_char(&line, '\n');
-    ctl_print_buf(&line);
+    FILE *out = tracker->progress->uses_stderr ? stderr : stdout;
+    (void)fprintf(out, "%.*s", TT_STR_ARG(tt_buf_view(&line)));
+    (void)fflush(out); /* a CI log shows each step when it happens */
 }
 
 /* Returns the status entry of the resource `name`, or NULL. */

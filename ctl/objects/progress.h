@@ -13,9 +13,10 @@ struct ctl_progress {
     struct ctl_session *session; /* borrowed */
     uint64_t began_ms;           /* monotonic */
     uint64_t deadline_ms;        /* monotonic; shared by all objects */
+    bool uses_stderr;            /* standard output holds JSON, YAML or names */
 };
 /* Waits until the named object `target` in namespace `ns` ("" if cluster-scoped) is ready, and
- * prints its progress to standard output. Returns TT_ENOTFOUND if it does not exist or is deleted,
+ * prints its progress. Returns TT_ENOTFOUND if it does not exist or is deleted,
  * TT_EINVALID if its current generation was rolled back, and TT_ETIMEOUT at the deadline. */
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
                         struct tt_str ns, struct tt_err *err) TT_MUST_USE;

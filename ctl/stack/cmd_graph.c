@@ -30,9 +30,10 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
     if (args->word_count + (options->files.count > 0) != 1) {
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
-    int r =
-        request_plan(args, &options->files,
-                     args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &response, err);
+    int r = request_plan(args, &options->files,
+                         args->word_count > 0 ? tt_str_c(ctl_plain_name(args->words[0], "stack"))
+                                              : TT_STR(""),
+                         &response, err);
     const struct ctl_graph_headers headers = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
     yyjson_val *changes = yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes");
     return r == TT_OK ? ctl_graph_print(changes, &headers, options->output, err) : r;

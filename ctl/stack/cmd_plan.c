@@ -7,6 +7,7 @@
 #include "ctl/common/status_error.h"
 #include "ctl/stack/drift.h"
 #include "ctl/stack/plan.h"
+#include "lib/http/uri.h"
 #include "lib/json/json.h"
 
 enum { TEXT_SIZE_MAX = 64 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 1 << 30 };
@@ -204,8 +205,10 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     struct tt_err cause;
     tt_err_init(&cause);
     int planned = plan_stacks(session, &drift, &response, &cause);
-    int r =
-        show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL, &drift);
+    int r = planned == TT_ENOTFOUND && stack.len > 0
+                ? planned
+                : show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL,
+                             &drift);
     warn_unchecked(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
@@ -226,11 +229,29 @@ static int prepare_drift(const struct ctl_args *args, struct tt_err *err)
     return parse_format(planning, err);
 }
 
+/* Returns TT_ENOTFOUND if the session's namespace is known not to exist. A misspelled namespace must
+ * not pass as one without drift. */
+static int check_namespace(struct ctl_session *session, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, 4096);
+    tt_buf_c(&path, "/api/v1/namespaces/");
+    tt_uri_encode(&path, ctl_session_namespace(session));
+    if (ctl_get(session, tt_buf_view(&path), &response, err) == TT_ENOTFOUND) {
+        return TT_ENOTFOUND;
+    }
+    tt_err_init(err);
+    return TT_OK;
+}
+
 static int run_drift(const struct ctl_args *args, struct tt_err *err)
 {
     struct planning *planning = args->state;
+    const char *stack = args->word_count > 0 ? ctl_plain_name(args->words[0], "stack") : "";
     planning->session = args->session;
-    return find_drift(planning, args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), err);
+    int r = planning->all_namespaces ? TT_OK : check_namespace(args->session, err);
+    return r != TT_OK ? r : find_drift(planning, tt_str_c(stack), err);
 }
 
 static const struct ctl_option plan_options[] = {

@@ -142,7 +142,7 @@ static int run_rollback(const struct ctl_args *args, struct tt_err *err)
 {
     struct rollback *rollback = args->state;
     rollback->session = args->session;
-    rollback->name = tt_str_c(args->words[0]);
+    rollback->name = tt_str_c(ctl_plain_name(args->words[0], "stack"));
     int r = roll_back(rollback, err);
     ctl_response_fini(&rollback->revisions);
     ctl_response_fini(&rollback->stack);

@@ -31,6 +31,8 @@ void ctl_call_object_path(const struct ctl_call *call, const char *plural, struc
 int ctl_call_resolve(struct ctl_call *call, const char *plural, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, BODY_SIZE_MAX * 8);
+    TT_AUTO_FREE char *singular = tt_xstrndup(plural, strlen(plural) - 1);
+    call->name = ctl_plain_name(call->name, singular);
     struct tt_str name = tt_str_c(call->name);
     int r = ctl_workflow_name(call->session, arena, tt_str_c(plural), &name, err);
     if (name.ptr != call->name && name.len < sizeof call->resolved) {
@@ -331,6 +333,7 @@ static int complete_task(struct ctl_call *call, const struct result *result, str
 static int run_complete_task(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_call call = ctl_call_of(args);
+    call.name = ctl_plain_name(call.name, "task");
     return complete_task(&call, args->state, err);
 }
 
@@ -394,6 +397,7 @@ static int run_decide(const struct ctl_args *args, struct tt_err *err)
 {
     const struct decision_options *options = args->state;
     struct ctl_call call = ctl_call_of(args);
+    call.name = ctl_plain_name(call.name, "approval");
     int r = ctl_call_resolve(&call, "executions", err);
     return r != TT_OK ? r : decide(&call, options->decision, options->comment, err);
 }

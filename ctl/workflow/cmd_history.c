@@ -208,6 +208,9 @@ static int run_history(const struct ctl_args *args, struct tt_err *err)
     struct ctl_call call = ctl_call_of(args);
     enum ctl_format format = CTL_FORMAT_YAML;
     int r = ctl_format_parse(options->output, &format, err);
+    if (r == TT_OK && (format == CTL_FORMAT_NAME || format == CTL_FORMAT_WIDE)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
+    }
     if (r == TT_OK) {
         r = ctl_call_resolve(&call, "executions", err);
     }

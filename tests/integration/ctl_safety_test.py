@@ -141,7 +141,7 @@ class Misuse(InNamespace):
         ).returncode  # fmt: skip
 
     def test_deletion_lists_contents_and_asks(self):
-        self.apply(STACK, "--wait")
+        self.assertEqual(json.loads(self.apply(STACK, "--wait", "-o", "json"))["kind"], "Stack")
         said = ctl.run("delete", "ns", self.ns, "--dry-run").stderr
         self.assertIn("stacks.infra.tutti.dev (1): shop\n", said)
         self.assertIn(f"  ConfigMap {self.ns}/settings\n  ConfigMap {self.ns}/archive (ret", said)
@@ -170,6 +170,8 @@ class Misuse(InNamespace):
         for ns in (self.ns, other):
             ctl.ok("apply", "-n", ns, "-f", "-", "--wait", stdin=STACK)
             ctl.ok("delete", "cm", "settings", "-n", ns)
+        self.fails(2, "^$", "drift", "stack.infra.tutti.dev/shop")
+        self.assertIn("not found", ctl.fails(1, "drift", "-n", "misspelled"))
         done = ctl.run("drift", "-A", "-o", "json")
         plan = json.loads(done.stdout)
         self.assertEqual(done.returncode, 2, done.stderr)
@@ -239,7 +241,8 @@ class Why(InNamespace):
 
     def test_execution_names_its_approval(self):
         self.apply(machine("ask", "approval"))
-        self.ok("workflow", "start", "ask", "--name", "one")
+        created = self.ok("workflow", "start", "ask", "--name", "one").split()[0]
+        self.ok("workflow", "show", created)
         self.explains("in the state A\n└ Approval .* on Refund by finance", "execution", "one")
 
     def test_unreadable_objects_are_skipped(self):
