@@ -23,6 +23,12 @@ kind: RoleBinding
 metadata: {name: NAME, namespace: default}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
 subjects: [{kind: ServiceAccount, name: NAME, namespace: default}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: NAME-tasks, namespace: default}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "tutti:worker"}
+subjects: [{kind: ServiceAccount, name: NAME, namespace: default}]
 """
 
 
