@@ -327,7 +327,7 @@ class StatesTasksTest(StatesCase):
             {**params, "kind.$": "$.kind"},
             {**params, "kind": "Node"},
             {"apiVersion": "coordination.k8s.io/v1", "kind": "Nothing"},
-            {**params, "apiVersion": "infra.tutti.dev/v1", "kind": "Server"},
+            {**params, "apiVersion": "infra.tutti.dev/v1", "kind": "Provider"},
         ):
             definition = task("object:apply", Parameters=bad)
             made = {"name": "bad", "definition": definition, "roleArn": ROLE}
