@@ -342,6 +342,15 @@ class StatesTest(StatesCase):
         self.states.good("SendTaskSuccess", taskToken=token, output='"read"')
         self.assertEqual(self.end(started)["output"], '"read"')
 
+    def test_state_machine_with_a_dotted_object_name_is_found(self):
+        path = "/apis/workflow.tutti.dev/v1/namespaces/default/statemachines"
+        self.cluster.call("POST", path, {"metadata": {"name": "orders.v2"},
+                                         "spec": {"definition": PASS}}, codes=(201,))  # fmt: skip
+        arn = "arn:aws:states:us-east-1:111111111111:stateMachine:orders.v2"
+        started = self.states.good("StartExecution", stateMachineArn=arn)
+        found = self.states.good("DescribeExecution", executionArn=started["executionArn"])
+        self.assertEqual(found["stateMachineArn"], arn)
+
     def test_failed_execution_can_be_redriven(self):
         activity = self.states.good("CreateActivity", name="Frail")["activityArn"]
         parameters = {"redrives.$": "$$.Execution.RedriveCount"}
