@@ -235,6 +235,9 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     }
     write_link(chain, id, more, tt_buf_view(&cause->text));
     chain->last = *id;
+    if (tt_str_eq_c(id->kind, "Pod") && cause->next.kind.len > 0) {
+        write_warning(chain); /* the agent reports volume and network failures as Events */
+    }
     return TT_OK;
 }
 

@@ -229,8 +229,8 @@ static int prepare_drift(const struct ctl_args *args, struct tt_err *err)
     return parse_format(planning, err);
 }
 
-/* Returns TT_ENOTFOUND if the session's namespace is known not to exist. A misspelled namespace must
- * not pass as one without drift. */
+/* Returns TT_ENOTFOUND if the session's namespace is known not to exist. A misspelled namespace
+ * must not pass as one without drift. */
 static int check_namespace(struct ctl_session *session, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
