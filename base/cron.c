@@ -51,6 +51,7 @@ static bool read_part(struct tt_str part, const struct range *range, uint64_t *b
         if (!tt_str_to_u64(tt_str_skip(part, (size_t)slash + 1), &step) || step == 0) {
             return false;
         }
+        step = step < 64 ? step : 64; /* exceeds every range, without overflowing below */
         part = tt_str_head(part, (size_t)slash);
     }
     ptrdiff_t dash = tt_str_find(part, '-');

@@ -437,7 +437,9 @@ int tt_json_read_strict(struct tt_arena *arena, struct tt_str text, yyjson_doc *
 int tt_json_mutable(struct tt_arena *arena, yyjson_val *val, yyjson_mut_doc **ret_doc,
                     struct tt_err *err)
 {
-    TT_ASSERT(val != NULL);
+    if (val == NULL) {
+        return TT_FAIL(err, TT_EINVALID, "a required JSON value is missing");
+    }
     struct thaw t = {.arena = arena, .err = err};
     return thaw_root(&t, val, ret_doc);
 }

@@ -348,7 +348,8 @@ static int parse_term(struct parser *p, const struct filter **ret)
     return r;
 }
 
-/* Parses terms joined by one operator; "&&" binds tighter than "||". */
+/* Parses terms joined by one operator; "&&" binds tighter than "||". The chain grows through
+ * `second`, which `passes` follows without recursion. */
 static int parse_chain(struct parser *p, enum filter_kind kind, const struct filter **ret)
 {
     bool is_or = kind == FILTER_OR;
@@ -361,8 +362,9 @@ static int parse_chain(struct parser *p, enum filter_kind kind, const struct fil
         }
         both->kind = kind;
         both->first = *ret;
-        r = is_or ? parse_chain(p, FILTER_AND, &both->second) : parse_term(p, &both->second);
         *ret = both;
+        ret = &both->second;
+        r = is_or ? parse_chain(p, FILTER_AND, ret) : parse_term(p, ret);
         skip_space(p);
     }
     return r;
@@ -625,14 +627,20 @@ static bool compares(const struct filter *filter, yyjson_mut_val *left, yyjson_m
 
 static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val)
 {
+    for (; !s->is_full && (filter->kind == FILTER_OR || filter->kind == FILTER_AND);
+         filter = filter->second) {
+        bool is_or = filter->kind == FILTER_OR;
+        if (passes(s, filter->first, val) == is_or) {
+            return is_or;
+        }
+    }
     if (s->is_full) {
         return false;
     }
     switch (filter->kind) {
     case FILTER_OR:
-        return passes(s, filter->first, val) || passes(s, filter->second, val);
     case FILTER_AND:
-        return passes(s, filter->first, val) && passes(s, filter->second, val);
+        return false; /* handled above */
     case FILTER_NOT:
         return !passes(s, filter->first, val);
     case FILTER_EXISTS:

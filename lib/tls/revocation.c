@@ -109,8 +109,8 @@ void tt_revocation_format(uint64_t wall_ms, struct tt_str actor, const char *sto
                           char out[TT_REVOCATION_TEXT_SIZE])
 {
     int size = snprintf(out, TT_REVOCATION_TEXT_SIZE, "%llu %.*s %s", (unsigned long long)wall_ms,
-                        TT_STR_ARG(actor), store_id);
-    TT_ASSERT(size > 0 && size < TT_REVOCATION_TEXT_SIZE); /* a URI has at most 255 characters */
+                        TT_STR_ARG(tt_utf8_head(actor, 255)), store_id); /* user names are longer */
+    TT_ASSERT(size > 0 && size < TT_REVOCATION_TEXT_SIZE);
 }
 
 struct tt_revocation tt_revocation_read(struct tt_str id, uint64_t revision, struct tt_str text)

@@ -57,7 +57,9 @@ static void on_end(void *ctx, const char *name)
 {
     struct reader *in = ctx;
     (void)name;
-    TT_ASSERT(in->depth > 0);
+    if (in->rejection != NULL) {
+        return; /* Expat ends an empty element even if its start stopped the parser */
+    }
     struct xml_node *node = in->open[--in->depth];
     if (node->first == NULL) {
         node->text = copy(in, tt_str_trim(tt_buf_view(&in->text)));

@@ -36,7 +36,9 @@ static int append(struct tt_buf *buf, const struct tt_str *parts, size_t count, 
 
 int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt_err *err)
 {
-    TT_ASSERT(ref->resource.len > 0);
+    if (ref->resource.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a resource is required");
+    }
     if (ref->name.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "a name is required for an object of %.*s",
                        TT_STR_ARG(ref->resource));
@@ -48,7 +50,9 @@ int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt
 
 int tt_key_list_prefix(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt_err *err)
 {
-    TT_ASSERT(ref->resource.len > 0);
+    if (ref->resource.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "a resource is required");
+    }
     /* A trailing empty part ends the prefix with '/', so that "pod" never matches "pods". */
     const struct tt_str parts[] = {TT_STR("o"), stored_group(ref->group), ref->resource,
                                    ref->ns.len > 0 ? ref->ns : TT_STR(""), TT_STR("")};

@@ -29,10 +29,9 @@ static struct tt_str *slot_of(const struct name_set *set, struct tt_str name)
 
 bool name_set_add(struct name_set *set, struct tt_str name)
 {
-    if (set->slots == NULL || name_set_has(set, name)) {
+    if (set->slots == NULL || set->count == set->count_max || name_set_has(set, name)) {
         return false;
     }
-    TT_ASSERT(set->count < set->count_max);
     *slot_of(set, name) = name.ptr != NULL ? name : TT_STR("");
     set->count++;
     return true;

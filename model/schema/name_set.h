@@ -20,8 +20,8 @@ struct name_set {
 /* Initializes an empty set in the arena. The caller must not add more than count_max distinct
  * names. */
 void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_max);
-/* Adds a name, which the set borrows. Returns false if it was already present or the set could not
- * be allocated. Exceeding count_max fails an assertion. */
+/* Adds a name, which the set borrows. Returns false if it was already present or the set is full or
+ * could not be allocated. */
 bool name_set_add(struct name_set *set, struct tt_str name);
 /* Reports whether the name was added. Always returns true if the set could not be allocated. */
 bool name_set_has(const struct name_set *set, struct tt_str name);

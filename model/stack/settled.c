@@ -82,8 +82,9 @@ static void find_edits(struct tt_settled *settled, const struct tt_stack_change 
     {
         struct tt_str name = tt_json_mut_get_str(item, "name");
         const struct tt_stack_resource *resource = tt_graph_find(graph, name);
-        TT_ASSERT(resource != NULL);
-        settled->is_edited[resource - graph->resources] = !tt_str_eq(name, change->kept);
+        if (resource != NULL) {
+            settled->is_edited[resource - graph->resources] = !tt_str_eq(name, change->kept);
+        }
     }
 }
 

@@ -8,7 +8,8 @@
 
 void tt_observe_add(struct tt_observer *observer, struct tt_str key, uint64_t delay_ms)
 {
-    if (!tt_key_queue_add_at(observer->queue, key, observer->now_ms + delay_ms)) {
+    if (key.len > 0 && /* keys come from fields of objects, which may be empty */
+        !tt_key_queue_add_at(observer->queue, key, observer->now_ms + delay_ms)) {
         observer->overflow = true;
     }
 }

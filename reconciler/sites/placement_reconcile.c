@@ -744,7 +744,6 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
  * starts a new pass. */
 static int report_failure(struct placement_pass *run, struct tt_err *err)
 {
-    TT_ASSERT(run->bindings.processed < run->rows.placements.count);
     struct tt_str name = run->rows.placements.views[run->bindings.processed].ref.name;
     struct tt_str cause = tt_str_c(tt_err_cause(err)); /* may be truncated within a character */
     const char *failure =
@@ -768,7 +767,7 @@ static int reconcile_all(struct placement_pass *run, struct tt_err *err)
     run->tallies = tally_begin(run->pass->arena, run->rows.placements.count);
     r = run->tallies != NULL ? decide(run, err)
                              : TT_TOO_LARGE(err, "the namespace's placement data");
-    if (r == TT_EBADREQUEST) {
+    if (r == TT_EBADREQUEST && run->bindings.processed < run->rows.placements.count) {
         return report_failure(run, err);
     }
     r = r == TT_OK ? apply_all(run, err) : r;

@@ -399,6 +399,10 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
                     struct tf_member *member, struct tt_err *err)
 {
     char fingerprint[DIGEST_SIZE];
+    if (desired->settings.len > TT_SEAL_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the configuration and its Secrets exceed %d MiB",
+                       TT_SEAL_SIZE_MAX >> 20);
+    }
     fingerprint_of(desired, fingerprint);
     struct tf_session *session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
     int r = session == NULL ? new_session(host, desired, fingerprint, &session, err) : TT_OK;

@@ -12,6 +12,9 @@ foreach(fuzzer ${fuzzers})
   add_executable(${name} ${fuzzer})
   # The libraries are static, so a program contains only what it calls.
   target_link_libraries(${name} PRIVATE tt_flags tt_server tt_agent)
+  if(name MATCHES "^controllers_")
+    target_link_libraries(${name} PRIVATE PkgConfig::cmocka) # for the unit tests' world
+  endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
   add_dependencies(fuzzers ${name})
   file(GLOB seeds CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}/*)

@@ -264,8 +264,7 @@ static bool is_taken(const struct resources *used, struct tt_str port)
     uint64_t value = 0;
     bool is_key = tt_str_cut(&rest, ' ', &protocol) && tt_str_cut(&rest, ' ', &number) &&
                   tt_str_to_u64(number, &value);
-    TT_ASSERT(is_key);
-    if (rest.len == 0) {
+    if (!is_key || rest.len == 0) {
         return false; /* ANY_PORT: the key with the address is checked instead */
     }
     bool everywhere = tt_str_eq_c(rest, EVERYWHERE);

@@ -188,7 +188,7 @@ static int64_t int_annotation(const struct tt_view *set, const char *name)
     int64_t number = -1; /* if absent */
     yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
     (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, name)), &number);
-    return number;
+    return number < INT64_MAX ? number : INT64_MAX - 1; /* callers add 1 to a revision */
 }
 
 static bool has_current_size(const struct deployment_pass *rec, const struct tt_view *set)

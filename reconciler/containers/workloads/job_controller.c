@@ -242,7 +242,8 @@ static void check_failure(struct job_pass *rec)
 {
     int64_t most = tt_json_get_i64(rec->spec, "backoffLimit", 6);
     int64_t most_indexes = tt_json_get_i64(rec->spec, "maxFailedIndexes", INT64_MAX);
-    int64_t limit_ms = tt_json_get_i64(rec->spec, "activeDeadlineSeconds", 0) * 1000;
+    int64_t limit_s = tt_json_get_i64(rec->spec, "activeDeadlineSeconds", 0);
+    int64_t limit_ms = (limit_s < UINT32_MAX ? limit_s : UINT32_MAX) * 1000; /* 136 years */
     uint64_t start_ms = 0;
     if (rec->failed > most ||
         (rec->restarts > 0 && (most == 0 || rec->failed + rec->restarts >= most))) {

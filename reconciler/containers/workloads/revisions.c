@@ -49,6 +49,9 @@ static int collect_revision(void *ctx, const struct tt_view *view, struct tt_err
         return TT_FAIL(err, TT_ETOOLARGE, "more than %d revisions", REVISIONS_MAX);
     }
     yyjson_val *data = yyjson_obj_get(view->root, "data");
+    if (data == NULL) {
+        return TT_OK; /* users can create revisions too */
+    }
     yyjson_val *labels = tt_json_get(view->root, "metadata.labels");
     int r = tt_json_mutable(history->pass->arena, data, &copy, err); /* must outlive the peek */
     if (r != TT_OK) {
@@ -215,10 +218,11 @@ int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
     for (size_t i = 0; i < ret->count; i++) {
         highest = ret->items[i].number > highest ? ret->items[i].number : highest;
     }
+    int64_t next = highest < INT64_MAX ? highest + 1 : highest; /* users can set any number */
     if (r == TT_OK && ret->newest.name.len == 0) {
-        r = create(&history, highest + 1, err);
+        r = create(&history, next, err);
     } else if (r == TT_OK && ret->newest.number < highest) {
-        r = renumber(&history, highest + 1, err);
+        r = renumber(&history, next, err);
     }
     return r == TT_OK ? trim(&history, is_used, ctx, err) : r;
 }

@@ -7,6 +7,7 @@
 #include "reconciler/containers/workloads/rollout.h"
 
 #include "base/err.h"
+#include "base/intmath.h"
 #include "base/str.h"
 
 static int64_t least(int64_t a, int64_t b)
@@ -104,8 +105,10 @@ static void scale_in_proportion(const struct rollout_limits *limits, struct roll
         sets[i].next = sets[i].replicas > 0 ? -1 : 0;
     }
     while ((at = next_to_scale(sets, count, to_give > 0)) < count) {
-        int64_t now = sets[at].replicas, before = limits->max_before;
-        int64_t share = (2 * now * whole + before) / (2 * before) - now; /* rounded */
+        int64_t now = sets[at].replicas;
+        tt_i128 before = limits->max_before; /* from an annotation, so it can be any number */
+        tt_i128 scaled = (2 * (tt_i128)now * whole + before) / (2 * before); /* rounded */
+        int64_t share = (int64_t)(scaled < INT32_MAX ? scaled : INT32_MAX) - now;
         int64_t left = to_give - given;
         share = (to_give > 0) == (share < left) ? share : left;
         sets[at].next = not_negative(now + share);

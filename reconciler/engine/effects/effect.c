@@ -10,7 +10,9 @@ static int row_id(struct tt_pass *pass, const struct tt_view *about, const char 
                   struct tt_str *ret_id, struct tt_err *err)
 {
     struct tt_str uid = tt_view_uid(about);
-    TT_ASSERT(uid.len > 0);
+    if (uid.len == 0) {
+        return TT_FAIL(err, TT_EINVALID, "effect %s: its object is missing or unreadable", name);
+    }
     char *id = tt_arena_printf(pass->arena, "%.*s.%s", TT_STR_ARG(uid), name);
     if (id == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "effect %s: memory limit exceeded", name);
@@ -117,7 +119,9 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     struct tt_str id = TT_STR_NONE;
     char token[TT_UUID_TEXT_SIZE];
     int r = tt_effect_get(pass, about, effect->name, &previous, err);
-    TT_ASSERT(r != TT_OK || previous.state != TT_EFFECT_OPEN);
+    if (r == TT_OK && previous.state == TT_EFFECT_OPEN) {
+        return TT_FAIL(err, TT_EINVALID, "effect %s is still running", effect->name);
+    }
     TT_ASSERT(pass->controller != NULL && pass->key.len > 0);
     struct tt_effect_row row = {.state = TT_EFFECT_OPEN,
                                 .class = tt_str_c(effect->class),

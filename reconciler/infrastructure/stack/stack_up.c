@@ -47,7 +47,10 @@ static int set_aside(struct stack_pass *stack, const struct tt_stack_resource *r
         resource->is_retained && !entry->is_retained && is_predecessor(resource, entry);
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
-    TT_ASSERT(row.len > 2 && row.ptr[row.len - 1] == '}');
+    if (!tt_str_ends(row, TT_STR("}"))) {
+        return TT_FAIL(err, TT_ECORRUPT, "the inventory row %.*s is damaged",
+                       TT_STR_ARG(entry->id));
+    }
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
     tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(entry->id), /* unique per object */

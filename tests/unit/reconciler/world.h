@@ -20,7 +20,7 @@
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 
-enum { WORLD_CONTROLLERS_MAX = 8, WORLD_PASSES_MAX = 5000, WORLD_SOON_MS = 2000 };
+enum { WORLD_CONTROLLERS_MAX = 64, WORLD_PASSES_MAX = 5000, WORLD_SOON_MS = 2000 };
 
 struct world {
     struct tt_store *store;
@@ -51,7 +51,8 @@ static inline uint64_t world_wall(void *ctx)
     return ((struct world *)ctx)->now_ms;
 }
 
-static inline struct world *world_new(void)
+/* Creates a world that takes `registry`. */
+static inline struct world *world_new_with(struct tt_registry *registry)
 {
     struct world *world = TT_NEW(struct world);
     world->store = tt_store_new();
@@ -60,8 +61,15 @@ static inline struct world *world_new(void)
     world->scratch = tt_arena_new(64 << 10, 16 << 20);
     world->cursor.next_revision = 1;
     tt_buf_init(&world->events, 1 << 20);
-    assert_int_equal(tt_registry_new(&world->registry, NULL), 0);
+    world->registry = registry;
     return world;
+}
+
+static inline struct world *world_new(void)
+{
+    struct tt_registry *registry = NULL;
+    assert_int_equal(tt_registry_new(&registry, NULL), 0);
+    return world_new_with(registry);
 }
 
 static inline void world_add(struct world *world, struct tt_controller *controller)

@@ -129,6 +129,25 @@ static void expensive_paths_are_rejected(void **state)
                      TT_EBADREQUEST);
 }
 
+static void long_chains_do_not_overflow_the_stack(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, 512 << 20);
+    TT_AUTO_BUF struct tt_buf text;
+    const struct tt_json_path *path = NULL;
+    struct tt_json_found found;
+    size_t budget = SIZE_MAX;
+    tt_buf_init(&text, 4 << 20);
+    tt_buf_c(&text, ".shop.books[?(");
+    for (size_t i = 0; i < 200000; i++) {
+        tt_buf_c(&text, "1==2||");
+    }
+    tt_buf_c(&text, "@.isbn)]");
+    assert_int_equal(tt_json_path_parse(arena, tt_buf_view(&text), &path, NULL), TT_OK);
+    assert_int_equal(tt_json_path_find(arena, path, f->root, &budget, &found, NULL), TT_OK);
+    assert_int_equal(found.count, 1);
+}
+
 static void assert_puts(struct fixture *f, const char *text, int code, const char *expected)
 {
     const struct tt_json_path *path = NULL;
@@ -172,6 +191,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(filters_choose_values, setup, teardown),
         cmocka_unit_test_setup_teardown(syntax_errors_report_their_position, setup, teardown),
         cmocka_unit_test_setup_teardown(expensive_paths_are_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(long_chains_do_not_overflow_the_stack, setup, teardown),
         cmocka_unit_test_setup_teardown(references_place_a_value_into_a_copy, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

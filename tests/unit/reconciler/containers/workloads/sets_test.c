@@ -184,6 +184,27 @@ static void sets_of_one_name_and_template_have_revisions_of_their_own(void **sta
     assert_int_equal(tally_pods(world).count, 2);
 }
 
+static void revision_without_data_is_ignored(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref ref = world_ref("apps", "statefulsets", NS, "x");
+    struct tt_view set;
+    char json[512];
+    world_create(world, "apps/v1", "StatefulSet", NS,
+                 "{\"metadata\":{\"name\":\"x\"},\"spec\":{" TEMPLATE "}}");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &set, NULL), TT_OK);
+    (void)snprintf(
+        json, sizeof json,
+        "{\"metadata\":{\"name\":\"r\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+        "\"kind\":\"StatefulSet\",\"name\":\"x\",\"uid\":\"%.*s\",\"controller\":true}]},"
+        "\"revision\":1}",
+        TT_STR_ARG(tt_view_uid(&set)));
+    world_create(world, "apps/v1", "ControllerRevision", NS, json);
+    settle_all(world);
+    assert_int_equal(tally_pods(world).count, 1);
+}
+
 static void allow_one(struct tt_object *quota)
 {
     assert_true(tt_json_set_str(quota->doc, quota->root, "status.used.pods", TT_STR("0")));
@@ -594,6 +615,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_stateful_set_starts_and_ends_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(recreated_set_adopts_orphans, setup, teardown),
+        cmocka_unit_test_setup_teardown(revision_without_data_is_ignored, setup, teardown),
         cmocka_unit_test_setup_teardown(budget_limits_evictions, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

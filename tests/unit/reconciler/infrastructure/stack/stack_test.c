@@ -70,6 +70,20 @@ static void existing_object_is_adopted_only_on_request(void **state)
     assert_string_equal(text_at(world, map_ref("config"), "data.more"), "x");
 }
 
+static void stack_cannot_manage_itself(void **state)
+{
+    struct world *world = *state;
+    world_create(world, STACK, "Stack", "default",
+                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":["
+                 "{\"name\":\"shop\",\"adopt\":true,\"object\":{\"apiVersion\":\"" STACK "\","
+                 "\"kind\":\"Stack\",\"spec\":{\"resources\":[" CONFIG "]}}}]}}");
+    world_settle(world);
+    assert_string_equal(steps(world), "shop:Failed");
+    world_delete(world, stack_ref());
+    world_settle(world);
+    assert_false(exists(world, stack_ref()));
+}
+
 static void change_size(struct tt_object *config)
 {
     assert_true(tt_json_set_str(config->doc, config->root, "data.size", TT_STR("7")));
@@ -736,6 +750,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(retain_survives_an_unreadable_spec, setup, teardown),
         cmocka_unit_test_setup_teardown(adoption_does_not_replace_an_object, setup, teardown),
         cmocka_unit_test_setup_teardown(new_resource_waits_for_a_pending_change, setup, teardown),
+        cmocka_unit_test_setup_teardown(stack_cannot_manage_itself, setup, teardown),
         cmocka_unit_test_setup_teardown(only_the_newest_revisions_are_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(superseded_object_is_deleted_once_all_is_ready, setup,
                                         teardown),

@@ -62,6 +62,8 @@ static void malformed_or_expanding_xml_is_rejected(void **state)
     }
     assert_int_equal(xml_read(*state, tt_buf_view(&deep), &root, NULL), TT_ETOOLARGE);
     assert_null(root);
+    TT_AUTO(tt_arena) full = tt_arena_new(1, 1); /* rejects the root, which Expat still ends */
+    assert_int_equal(xml_read(full, TT_STR("<a/>"), &root, NULL), TT_ETOOLARGE);
 }
 
 #define INSTANCE(id, is, begun)                                                                    \
