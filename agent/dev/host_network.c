@@ -108,6 +108,23 @@ static int check_interfaces(bool *ret_is_stale, struct tt_err *err)
     return r;
 }
 
+/* Fails if a DNS server, such as dnsmasq, listens on every address of the host. */
+static int check_dns_port(struct tt_err *err)
+{
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(53), .sin_addr = {htonl(node_address())}};
+    const int on = 1;
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on); /* the address is added later */
+    bool is_used =
+        bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 && errno == EADDRINUSE;
+    (void)close(fd); /* carries no data */
+    return is_used ? TT_FAIL(err, TT_ECONFLICT,
+                             "cluster DNS needs port 53, on which another program listens for "
+                             "all addresses; restrict that program to specific addresses")
+                   : TT_OK;
+}
+
 static int claim(struct dev_network *network, struct tt_err *err)
 {
     const struct sockaddr_un name = {.sun_family = AF_UNIX, .sun_path = "\0tutti-dev-node"};
@@ -124,6 +141,10 @@ static int claim(struct dev_network *network, struct tt_err *err)
     }
     if (is_stale) {
         remove_all();
+    }
+    r = check_dns_port(err);
+    if (r != TT_OK) {
+        return r;
     }
     network->was_forwarding = tt_file_read(IP_FORWARD, 4096, &forwarding, NULL) != TT_OK ||
                               !tt_str_starts(tt_buf_view(&forwarding), TT_STR("0"));

@@ -99,7 +99,8 @@ static int check_dir(const char *dir, struct tt_err *err)
 static int create_dirs(struct dev_state *state, const char *dir, struct tt_err *err)
 {
     char resolved[PATH_MAX];
-    int r = tt_dir_create(dir, 0755, err); /* the user who ran sudo reads the kubeconfig */
+    (void)umask(022); /* the user who ran sudo must reach the kubeconfig */
+    int r = tt_dir_create(dir, 0755, err);
     if (r != TT_OK) {
         return r;
     }

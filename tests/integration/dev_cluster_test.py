@@ -216,6 +216,13 @@ class NodeTest(Case):
         self.stop(process)
         self.assert_clean(network, cgroups)
 
+    def test_dns_port_in_use_is_reported(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as dns:
+            dns.bind(("0.0.0.0", 53))
+            self.spawn = {"umask": 0o077}
+            self.assertIn("needs port 53", self.start("--data-dir", self.dir)[1])
+        self.assertEqual(os.stat(self.dir).st_mode & 0o777, 0o755)
+
     def test_network_of_another_cluster_is_left_alone(self):
         run("ip", "address", "add", "10.244.3.1/32", "dev", "lo")
         network = host_network()
