@@ -263,6 +263,7 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
     struct gc_pass rec = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_object_ref ref;
+    pass->is_essential = true; /* orphaning updates objects that are not being deleted */
     if (!tt_key_parse(key, &ref)) {
         return uids_has(rec.self->uids, key) ? TT_OK : tt_effect_remove_all(pass, key, err);
     }

@@ -92,7 +92,7 @@ struct tt_pass {
     const char *controller; /* static; recorded in effects */
     struct tt_str key;      /* borrowed; the key being reconciled */
     struct tt_str ns;       /* borrowed; the namespace charged for the pass; "": none */
-    bool is_deletion;       /* it tears something down, which the store's limits never block */
+    bool is_essential;      /* a deletion may depend on it, so no limit blocks its commit */
     uint64_t term;          /* the leader's Raft term; 0 in unit tests */
     const char *component;  /* static; the source of Events */
     struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */

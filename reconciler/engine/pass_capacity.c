@@ -16,7 +16,7 @@ int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
 {
     struct tt_pass_write *write = &pass->writes[pass->write_count - 1];
     const struct tt_txn_op op = op_of(write);
-    bool is_report = pass->is_deletion || tt_str_starts(op.key, TT_STR("o/core/events/"));
+    bool is_report = pass->is_essential || tt_str_starts(op.key, TT_STR("o/core/events/"));
     struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op.key, &op.value),
                                           .growth = tt_capacity_growth(pass->version, &op),
                                           .priority = is_report ? TT_WRITE_REPORT : TT_WRITE_NEW};
@@ -48,7 +48,7 @@ static bool is_deletion(const struct tt_pass *pass)
                                   ? tt_str_starts(write->key, TT_STR("o/"))
                                   : tt_capacity_is_deleting(write->json, write->splice));
     }
-    return pass->is_deletion || (deletes && !creates);
+    return pass->is_essential || (deletes && !creates);
 }
 
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,

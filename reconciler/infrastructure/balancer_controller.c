@@ -600,7 +600,8 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
                               const struct tt_view *view, struct tt_err *err)
 {
     struct balancer_pass rec = {.pass = pass, .view = *view};
-    (void)self; /* the controller has no state */
+    (void)self;                /* the controller has no state */
+    pass->is_essential = true; /* a ServerPool drains a member before it deletes it */
     if (view->item == NULL) {
         return reconcile_servers(&rec, err); /* backends may refer to it */
     }

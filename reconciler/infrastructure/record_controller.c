@@ -543,7 +543,8 @@ static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass
                                 const struct tt_view *view, struct tt_err *err)
 {
     struct record_pass record = {.pass = pass, .view = *view};
-    (void)self; /* the controller has no state */
+    (void)self;                /* the controller has no state */
+    pass->is_essential = true; /* a ServerPool withdraws an address before it deletes a member */
     record.generation = tt_view_i64(&record.view, "metadata.generation", 0);
     int r = tt_pass_edit(pass, &record.view, &record.object, err);
     if (r == TT_OK) {

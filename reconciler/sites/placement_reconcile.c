@@ -546,7 +546,7 @@ static int withdraw(struct placement_pass *run, const struct tt_view *view, stru
     if (r != TT_OK) {
         return r;
     }
-    run->pass->is_deletion = true;
+    run->pass->is_essential = true;
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
                ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");

@@ -147,7 +147,7 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_effect_write(&row, TT_STR_NONE, &text);
-    pass->is_deletion |= tt_view_is_deleting(about);
+    pass->is_essential |= tt_view_is_deleting(about);
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 

@@ -317,7 +317,7 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
     }
     stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
     if (tt_view_is_deleting(&stack->view)) {
-        stack->pass->is_deletion = true;
+        stack->pass->is_essential = true;
         return reconcile_deletion(stack, err);
     }
     if (yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"))) {

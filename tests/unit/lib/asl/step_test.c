@@ -157,6 +157,21 @@ static void result_is_accepted_once_for_pending_task(void **state)
     end(&t);
 }
 
+static void string_split_separates_by_characters(void **state)
+{
+    (void)state;
+    struct harness t;
+    begin(&t,
+          "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Pass\",\"End\":true,"
+          "\"Parameters\":{\"parts.$\":\"States.StringSplit($.text, $.by)\"}}}}",
+          "{\"text\":\"りんご、みかん,é\",\"by\":\",、\"}");
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 100);
+    tt_json_mut_write(&text, t.now.output);
+    assert_true(tt_str_eq_c(tt_buf_view(&text), "{\"parts\":[\"りんご\",\"みかん\",\"é\"]}"));
+    end(&t);
+}
+
 static void steps_are_deterministic(void **state)
 {
     (void)state;
@@ -467,6 +482,7 @@ int main(void)
         cmocka_unit_test(jitter_shortens_a_delay_by_the_seed),
         cmocka_unit_test(heartbeats_keep_a_task_until_its_deadline),
         cmocka_unit_test(result_is_accepted_once_for_pending_task),
+        cmocka_unit_test(string_split_separates_by_characters),
         cmocka_unit_test(steps_are_deterministic),
         cmocka_unit_test(cutting_a_run_into_steps_changes_nothing),
         cmocka_unit_test(map_state_is_compatible_with_older_servers),
