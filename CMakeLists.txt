@@ -41,6 +41,10 @@ target_link_options(tutti-cni PRIVATE -Wl,--as-needed) # starts four times per p
 set_property(TARGET tutti-cni APPEND PROPERTY BUILD_RPATH /usr/lib/tutti)
 # tuttid executes tutti-node, which installs tutti-cni and, for `tuttid dev`, runs tuttictl.
 add_dependencies(tuttid tutti-node tutti-cni tuttictl)
+# This copy of base/os.c takes precedence over the one in the library.
+target_sources(tuttictl PRIVATE base/os.c)
+target_compile_definitions(tuttictl PRIVATE TT_PORTABLE)
+include(TuttiStatic)
 
 # The reference for kinds and commands. The schemas are part of tuttid.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -130,6 +130,23 @@ CRC_TARGET static uint32_t crc_by_cpu(uint32_t crc, const uint8_t *bytes, size_t
     }
     return crc;
 }
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+
+__attribute__((target("+crc"))) static uint32_t crc_by_cpu(uint32_t crc, const uint8_t *bytes,
+                                                           size_t size)
+{
+    for (; size >= 8; bytes += 8, size -= 8) {
+        uint64_t word;
+        memcpy(&word, bytes, sizeof word);
+        crc = __crc32cd(crc, word);
+    }
+    for (; size > 0; bytes++, size--) {
+        crc = __crc32cb(crc, *bytes);
+    }
+    return crc;
+}
 #endif
 
 uint32_t tt_crc32c_portable(uint32_t crc, const void *bytes, size_t size)
@@ -141,6 +158,10 @@ uint32_t tt_crc32c(uint32_t crc, const void *bytes, size_t size)
 {
 #if defined(__x86_64__)
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
+        return ~crc_by_cpu(~crc, bytes, size);
+    }
+#elif defined(__aarch64__)
+    if ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0) {
         return ~crc_by_cpu(~crc, bytes, size);
     }
 #endif

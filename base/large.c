@@ -13,6 +13,7 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/err.h"
 #include "base/intmath.h"
@@ -81,6 +82,9 @@ void tt_large_start(void)
 {
     const size_t size = (size_t)UNIT_SIZE * UNIT_COUNT;
     TT_ASSERT(range == NULL);
+    if (sysconf(_SC_PAGESIZE) != UNIT_SIZE) {
+        return; /* madvise cannot release single units; some arm64 kernels use 16 or 64 KiB pages */
+    }
     void *start = mmap(NULL, size, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (start == MAP_FAILED) {

@@ -4,11 +4,11 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/os.h"
 
 /* Happy path:
  *   NEW --start/run_here--> RUNNING --stop--> STOPPING --no handle left--> DONE --free--> freed
@@ -16,7 +16,7 @@
  * mailbox, and the watchdog (check handle). on_turn therefore runs after every batch of callbacks
  * and before the loop can block. Messages posted meanwhile are run, followed by on_turn, before the
  * next poll, up to ROUNDS_MAX times, so an awake loop needs no wakeup.
- * The mailbox wakes the loop through an eventfd. (With libuv's async handle, the woken thread spins
+ * The mailbox wakes the loop through a wakeup. (With libuv's async handle, the woken thread spins
  * until the waker returns from its system call; with more threads than cores, the waker is often
  * the thread that it just preempted.) After a stop request, the loop's own handles no longer keep
  * it alive, so it exits once the owner has closed its handles. Messages posted until then are run;
@@ -31,8 +31,8 @@ enum { ROUNDS_MAX = 8, STALL_MS_DEFAULT = 10, STALL_REPORT_MS_MIN = 1000, LOOP_N
 
 struct tt_loop {
     uv_loop_t uv;                 /* owned */
-    int wake_fd;                  /* owned eventfd, written by the mailbox */
-    uv_poll_t waker;              /* polls wake_fd */
+    struct tt_wakeup wakeup;      /* owned; written by the mailbox */
+    uv_poll_t waker;              /* polls wakeup */
     uv_prepare_t prepare;         /* runs on_turn */
     uv_check_t check;             /* watchdog */
     struct tt_mailbox *box;       /* owned */
@@ -61,9 +61,9 @@ static void wake(void *ctx)
     const uint64_t one = 1;
     ssize_t r;
     do {
-        r = write(loop->wake_fd, &one, sizeof one);
+        r = write(loop->wakeup.write_fd, &one, sizeof one);
     } while (r < 0 && errno == EINTR);
-    TT_ASSERT(r == sizeof one); /* the counter is drained long before it can overflow */
+    TT_ASSERT(r == sizeof one || errno == EAGAIN); /* a full pipe wakes the loop too */
 }
 
 /* Starts the shutdown, after which only the owner's handles keep the loop alive. */
@@ -89,7 +89,7 @@ static void on_wake(uv_poll_t *waker, int status, int events)
     struct tt_loop *loop = waker->data;
     uint64_t count;
     TT_ASSERT(status == 0 && events != 0);
-    TT_IGNORE(read(loop->wake_fd, &count, sizeof count) < 0); /* drain even if the counter is 0 */
+    TT_IGNORE(read(loop->wakeup.read_fd, &count, sizeof count) < 0); /* drain in any case */
     tt_mailbox_drain_awake(loop->box);
 }
 
@@ -164,13 +164,13 @@ static void on_prepare(uv_prepare_t *prepare)
 
 static int init_handles(struct tt_loop *loop, struct tt_err *err)
 {
-    loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (loop->wake_fd < 0) {
-        return TT_FAIL_ERRNO(err, errno, "create event descriptor");
+    int r = tt_wakeup_open(&loop->wakeup, err);
+    if (r != TT_OK) {
+        return r;
     }
-    int r = uv_poll_init(&loop->uv, &loop->waker, loop->wake_fd);
+    r = uv_poll_init(&loop->uv, &loop->waker, loop->wakeup.read_fd);
     if (r != 0) {
-        (void)close(loop->wake_fd); /* nothing was written */
+        tt_wakeup_close(&loop->wakeup);
         return TT_FAIL_UV(err, r, "poll the event descriptor");
     }
     r = uv_poll_start(&loop->waker, UV_READABLE, on_wake);
@@ -236,8 +236,8 @@ static void finish(struct tt_loop *loop)
     uv_close((uv_handle_t *)&loop->check, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int r = uv_loop_close(&loop->uv);
-    TT_ASSERT(r == 0);          /* on_stop must have closed every handle */
-    (void)close(loop->wake_fd); /* the mailbox is closed, so there are no writers */
+    TT_ASSERT(r == 0);              /* on_stop must have closed every handle */
+    tt_wakeup_close(&loop->wakeup); /* the mailbox is closed, so there are no writers */
     loop->ran = true;
 }
 
@@ -280,7 +280,7 @@ int tt_loop_start(struct tt_loop *loop, struct tt_err *err)
         return TT_FAIL_ERRNO(err, r, "start thread %s", loop->name);
     }
     loop->started = true;
-    (void)pthread_setname_np(loop->thread, loop->name); /* the name is cosmetic */
+    tt_thread_set_name(loop->thread, loop->name);
     return TT_OK;
 }
 

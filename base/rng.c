@@ -1,6 +1,5 @@
 #include "base/rng.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -8,7 +7,7 @@
 #include "base/err.h"
 #include "base/str.h"
 
-/* Uses xoshiro256** (Blackman, Vigna) for reproducible values and getrandom(2) for unpredictable
+/* Uses xoshiro256** (Blackman, Vigna) for reproducible values and getentropy for unpredictable
  * ones.
  * Failure modes: keys and tokens must not be generated without entropy, so the process aborts. */
 
@@ -96,13 +95,11 @@ void tt_random_bytes(void *out, size_t size)
 {
     uint8_t *to = out;
     while (size > 0) {
-        ssize_t count = getrandom(to, size, 0);
-        if (count < 0 && errno == EINTR) {
-            continue;
-        }
-        TT_ASSERT(count > 0);
+        size_t count = size < 256 ? size : 256; /* the limit of getentropy */
+        int r = getentropy(to, count);
+        TT_ASSERT(r == 0);
         to += count;
-        size -= (size_t)count;
+        size -= count;
     }
 }
 

@@ -7,6 +7,10 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # With strict aliasing, gcc 12 moves loads of a list head past stores to it (ADR 0032).
 add_compile_options(-fno-strict-aliasing)
+# char is unsigned on arm64. Members of different architectures must compute the same results.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+  add_compile_options(-fsigned-char -mbranch-protection=standard)
+endif()
 set(TT_SANITIZE "" CACHE STRING "address,undefined | thread | empty")
 option(TT_COVERAGE "instrument for coverage" OFF)
 option(TT_FUZZ "build the fuzzers (clang, libFuzzer)" OFF)
@@ -58,6 +62,9 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebI
   # Omit local paths, so that the build is reproducible in any directory.
   # The link step needs the option too: it recompiles (LTO), and its output determines the build ID.
   set(prefix_map -ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
+  if(CMAKE_SYSROOT)
+    list(APPEND prefix_map -ffile-prefix-map=${CMAKE_SYSROOT}=sysroot)
+  endif()
   add_compile_options(${prefix_map})
   add_link_options(${prefix_map})
   # Link-time optimisation saves 5 to 10 % of CPU per write. -O3 adds nothing to that.

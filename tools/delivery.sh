@@ -61,7 +61,17 @@ delivery_all() {
     else
         log "skipping Ubuntu: its archive is not responding" && tally 0 0 1
     fi
+    tally_run artifacts delivery_artifacts || status=1
     return "$status"
+}
+
+# delivery_artifacts: builds a release for both architectures and runs each of its artifacts.
+delivery_artifacts() {
+    need release run
+    source tools/release.sh
+    (release_make . build/artifacts amd64 arm64) || return 1
+    as_root unshare --net --mount /usr/bin/python3 -B tests/delivery/artifacts_test.py \
+        build/artifacts "$SYSROOT_CACHE"
 }
 
 # delivery_run [OPTIONS] [STEP…]: packages the build and installs it on the system named by
@@ -72,7 +82,7 @@ delivery_run() {
     source tools/release.sh
     root=$(delivery_root ${DELIVERY_SYSTEM:+"$DELIVERY_SYSTEM"}) || return 1
     rm -rf build/delivery
-    release_pack build build/delivery
+    release_pack . build/delivery "$(dpkg --print-architecture)"
     log=$(mktemp)
     as_root /usr/bin/python3 tests/delivery/delivery_test.py --root "$root" \
         --package "$(realpath build/delivery/*.deb)" "$@" 2>&1 | tee "$log" || status=$?

@@ -43,6 +43,13 @@ packages_of() {
     release)
         echo binutils python3 zstd
         ;;
+    cross)
+        echo qemu-user
+        case $(dpkg --print-architecture) in
+        amd64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;;
+        *) echo gcc-x86-64-linux-gnu libc6-dev-amd64-cross ;;
+        esac
+        ;;
     ansible)
         echo ansible-core python3-yaml openssh-client
         ;;

@@ -271,7 +271,11 @@ static int handle_version(struct api_request *rq, struct tt_err *err)
     tt_json_c(&w, "buildDate", "1970-01-01T00:00:00Z");
     tt_json_c(&w, "goVersion", "none");
     tt_json_c(&w, "compiler", "gcc");
+#ifdef __aarch64__
+    tt_json_c(&w, "platform", "linux/arm64");
+#else
     tt_json_c(&w, "platform", "linux/amd64");
+#endif
     tt_json_object_end(&w);
     return respond_buf(rq, buf, err);
 }

@@ -109,7 +109,13 @@ class Testbed:
 def install(testbed):
     """Three bare machines form one cluster."""
     testbed.control.inventory(SERVERS)
-    testbed.play("site")
+    release = f"{testbed.control.dir}/release"  # the playbook must select by architecture
+    os.mkdir(release)
+    for architecture in ("amd64", "arm64"):
+        name = re.sub("_[a-z0-9]*.deb$", f"_{architecture}.deb", testbed.control.package)
+        os.symlink(name if os.path.exists(name) else os.path.abspath(__file__),
+                   f"{release}/{os.path.basename(name)}")  # fmt: skip
+    testbed.play("site", tutti_package=release)
     spent = testbed.control.spent
     packaging = sum(spent.get(task, 0) for task in PACKAGING)
     rest = sum(spent.values()) - packaging

@@ -98,4 +98,5 @@ tt_integration_test(sites_example 60)
 
 # Development tools
 tt_integration_test(dev 5)
+tt_integration_test(portability 1)
 tt_integration_test(reference 5)

@@ -39,8 +39,14 @@ tutti_staged_backup: /var/cache/tutti.backup
 tutti_restoring: /var/lib/tutti/restoring.backup
 tutti_backup_file: "{{ [tutti_started_in, tutti_backup] | path_join }}"
 tutti_backup_sum: "{{ lookup('ansible.builtin.pipe', 'sha1sum <' ~ tutti_backup_file | quote) | split | first }}"
-tutti_package_file: "{{ [tutti_started_in, tutti_package] | path_join }}"
-tutti_deb_sum: "{{ lookup('ansible.builtin.pipe', 'sha1sum <' ~ tutti_package_file | quote) | split | first }}"
+# tutti_package is a .deb file, or a directory with one for each architecture.
+tutti_package_path: "{{ [tutti_started_in, tutti_package] | path_join }}"
+tutti_package_files: >-
+  {{ [tutti_package_path] if tutti_package_path.endswith('.deb')
+     else query('ansible.builtin.fileglob', tutti_package_path ~ '/tutti_*.deb') }}
+tutti_deb_sums: >-
+  {{ lookup('ansible.builtin.pipe', 'sha1sum -- ' ~ (tutti_package_files or [tutti_package_path]) | map('quote') | join(' '))
+     | regex_findall('(?m)^[0-9a-f]{40}') }}
 tutti_pki: /var/lib/tutti/pki
 # Comma-separated names of the servers whose data is discarded.
 tutti_replaced: "{{ (tutti_replace | default('')).split(',') | map('trim') | select | list }}"

@@ -19,7 +19,7 @@
       [ "${was:-{{ inventory_hostname }}}" = {{ inventory_hostname }} ] || echo name
       df -Pk /usr /var/lib | awk 'NR > 1 && $4 < 524288 { print "disk" }'
       [ "$(dpkg-query -W -f '${db:Status-Status}' tutti 2>/dev/null)" = installed ] &&
-        [ -e {{ tutti_deb }} ] && [ "$(sum <{{ tutti_deb }})" = {{ tutti_deb_sum }} ] &&
+        [ -e {{ tutti_deb }} ] && sum <{{ tutti_deb }} | grep -qx -e {{ tutti_deb_sums | join(' -e ') }} &&
         dpkg-deb --ctrl-tarfile {{ tutti_deb }} | tar -xO ./md5sums | cmp -s - /var/lib/dpkg/info/tutti.md5sums ||
         echo package
       {{ tutti_has_certificate }} || echo certificate

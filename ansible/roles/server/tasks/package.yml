@@ -1,8 +1,26 @@
 ---
 # Installs the package without starting or restarting services.
+- name: Read the architecture of the host
+  ansible.builtin.command: dpkg --print-architecture
+  register: tutti_architecture
+  changed_when: false
+  check_mode: false
+
+- name: Select the package for the architecture
+  ansible.builtin.set_fact:
+    tutti_candidates: >-
+      {{ tutti_package_files | reject('search', '_(?!' ~ tutti_architecture.stdout ~ ')(amd64|arm64)[.]deb$') | list }}
+
+- name: Require exactly one package for the architecture
+  ansible.builtin.fail:
+    msg: >-
+      {{ inventory_hostname }} needs one package for {{ tutti_architecture.stdout }}, but {{ tutti_package }} has
+      {{ tutti_candidates | length }}. Set tutti_package to the directory that ./dev release writes.
+  when: tutti_candidates | length != 1
+
 - name: Copy the package
   ansible.builtin.copy:
-    src: "{{ tutti_package_file }}"
+    src: "{{ tutti_candidates | first }}"
     dest: "{{ tutti_deb }}"
     mode: "0644"
 

@@ -1,0 +1,49 @@
+/* Implements a wakeup with an eventfd on Linux and with a pipe elsewhere. Opening one fails only if
+ * the process has no descriptors left. */
+#include "base/os.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#ifdef TT_PORTABLE
+int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
+{
+    int ends[2];
+    if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "create wakeup pipe");
+    }
+    *ret_wakeup = (struct tt_wakeup){ends[0], ends[1]};
+    return TT_OK;
+}
+
+void tt_thread_set_name(pthread_t thread, const char *name)
+{
+    (void)thread, (void)name; /* POSIX has no thread names */
+}
+#else
+#include <sys/eventfd.h>
+
+int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
+{
+    int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "create event descriptor");
+    }
+    *ret_wakeup = (struct tt_wakeup){fd, fd};
+    return TT_OK;
+}
+
+void tt_thread_set_name(pthread_t thread, const char *name)
+{
+    (void)pthread_setname_np(thread, name); /* the name is cosmetic */
+}
+#endif
+
+void tt_wakeup_close(const struct tt_wakeup *wakeup)
+{
+    (void)close(wakeup->read_fd); /* no data can be lost */
+    if (wakeup->write_fd != wakeup->read_fd) {
+        (void)close(wakeup->write_fd);
+    }
+}

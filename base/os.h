@@ -1,0 +1,26 @@
+/* Operating system calls for which Linux has a better interface than POSIX. tuttictl uses the POSIX
+ * variants, which TT_PORTABLE selects, so that it contains no Linux-only call.
+ *
+ * Ownership: the caller closes a wakeup.
+ * Thread: any.
+ * Errors: TT_E… codes. */
+#ifndef BASE_OS_H
+#define BASE_OS_H
+
+#include <pthread.h>
+
+#include "base/err.h"
+
+/* Non-blocking descriptors with which one thread wakes another: writing a uint64_t of 1 to write_fd
+ * makes read_fd readable. The two may be the same descriptor. */
+struct tt_wakeup {
+    int read_fd;
+    int write_fd;
+};
+int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err) TT_MUST_USE;
+void tt_wakeup_close(const struct tt_wakeup *wakeup);
+
+/* Sets the name that debuggers and top show for a thread, if the system supports that. */
+void tt_thread_set_name(pthread_t thread, const char *name);
+
+#endif
