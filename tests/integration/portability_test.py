@@ -13,7 +13,7 @@ LINUX_ONLY = re.compile(
     r"epoll_.*|eventfd.*|[fi][a]?notify_.*|signalfd|timerfd_.*|memfd_create|pidfd_.*|prctl|syscall"
     r"|getrandom|gettid|getauxval|clone|unshare|setns|u?mount2?|statx|renameat2|fallocate|mremap"
     r"|splice|sendfile|copy_file_range|syncfs|sync_file_range|sched_[gs]etaffinity|prlimit"
-    r"|.*xattr|pthread_.*_np|posix_spawn.*_np|secure_getenv|execvpe|program_invocation_.*")
+    r"|.*xattr|pthread_.*_np|posix_spawn.*_np|secure_getenv|execvpe")
 
 
 def linux_only(program):

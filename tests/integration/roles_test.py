@@ -20,6 +20,7 @@ PIPELINE = "system:serviceaccount:ci:pipeline"
 NOT_CREATED = {
     "a controller writes it": "approvals controllerrevisions csistoragecapacities deliveries "
                               "endpoints endpointslices networkisolations tasks",
+    "a server writes it when it crashes": "quarantines",
     "it limits the users of a namespace": "limitranges resourcequotas",
     "it decides which clusters receive Secrets": "sites",
     "Kubernetes' roles omit it": "podtemplates",
@@ -27,6 +28,7 @@ NOT_CREATED = {
 # Kinds that none of ROLES can list.
 NOT_LISTED = {
     "it carries the Secrets of other namespaces": "deliveries",
+    "it names objects of every namespace, for cluster administrators": "quarantines",
     "Kubernetes' roles omit it": "csistoragecapacities podtemplates",
 }
 
