@@ -81,8 +81,7 @@ int admission_chain_delete(struct tt_admission *admission, struct tt_object *obj
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_object_ref ref = {object->kind->group, object->kind->plural,
-                                      tt_object_namespace(object), tt_object_name(object)};
+    const struct tt_object_ref ref = admission_ref(object);
     return admission_chain_check_unused(admission, &ref, err);
 }
 

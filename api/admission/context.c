@@ -104,6 +104,26 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
            admission_rely_on_grant(admission, &rows);
 }
 
+bool admission_allows_verb(struct tt_admission *admission, const char *verb,
+                           const struct tt_object_ref *ref)
+{
+    bool is_create = strcmp(verb, "create") == 0; /* a create request has no name */
+    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
+                                            .group = ref->group,
+                                            .resource = ref->resource,
+                                            .subresource = TT_STR(""),
+                                            .ns = ref->ns,
+                                            .name = is_create ? TT_STR("") : ref->name,
+                                            .every_name = !is_create && ref->name.len == 0};
+    return tt_admission_allows(admission, &request);
+}
+
+struct tt_object_ref admission_ref(const struct tt_object *object)
+{
+    return (struct tt_object_ref){object->kind->group, object->kind->plural,
+                                  tt_object_namespace(object), tt_object_name(object)};
+}
+
 bool admission_is_superuser(struct tt_admission *admission)
 {
     const struct tt_rbac_request request = {.verb = TT_STR("*"),

@@ -24,7 +24,7 @@ int admission_read(struct tt_admission *admission, const struct tt_item *item,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Looks up the stored object `ref`, which must not be encrypted, parses it into *ret_root, and
  * makes the write being admitted conditional on that object staying unchanged. If it does not
- * exist, sets *ret_root to NULL and returns TT_OK without adding a condition. */
+ * exist, sets *ret_root to NULL and makes the write conditional on its absence. */
 int admission_find(struct tt_admission *admission, const struct tt_object_ref *ref,
                    yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Sets *ret_name to the name of the default class (such as a StorageClass): the most recently
@@ -41,6 +41,12 @@ bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rba
  * cluster-wide. If so, makes the write conditional on the granting role and binding staying
  * unchanged. Returns false if admission->subject is NULL. */
 bool admission_is_superuser(struct tt_admission *admission);
+/* Reports whether admission->subject, which must not be NULL, may use `verb` on the object `ref`,
+ * or on every name if ref->name is empty. Adds conditions as tt_admission_allows does. */
+bool admission_allows_verb(struct tt_admission *admission, const char *verb,
+                           const struct tt_object_ref *ref);
+/* Returns the reference of `object`, which borrows from it. */
+struct tt_object_ref admission_ref(const struct tt_object *object);
 /* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
  * arena is full. */
 yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value);

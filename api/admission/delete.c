@@ -3,6 +3,7 @@
  *
  * Failure: a failed precondition is a conflict. The built-in Namespaces cannot be deleted. */
 #include "api/admission/chain.h"
+#include "api/admission/protection.h"
 #include "base/intmath.h"
 #include "model/object/strategy.h"
 
@@ -124,6 +125,9 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
     int r = check_preconditions(object, mod_revision, options, err);
     if (r == TT_OK) {
         r = check_protected(object, err);
+    }
+    if (r == TT_OK && !tt_object_is_deleting(object)) {
+        r = tt_admit_cascade(admission, object, err);
     }
     if (r == TT_OK) {
         r = admission_chain_delete(admission, object, options, err);

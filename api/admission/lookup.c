@@ -45,7 +45,12 @@ int admission_find(struct tt_admission *admission, const struct tt_object_ref *r
     const struct tt_item *item =
         r == TT_OK ? tt_version_get(admission->version, tt_buf_view(&key)) : NULL;
     *ret_root = NULL;
-    return item == NULL ? r : admission_read(admission, item, ret_root, err);
+    if (item != NULL || r != TT_OK) {
+        return item != NULL ? admission_read(admission, item, ret_root, err) : r;
+    }
+    struct tt_str absent = admission_key(admission, ref);
+    return absent.len > 0 ? tt_admission_compare(admission, absent, 0, err)
+                          : TT_TOO_LARGE(err, "the request");
 }
 
 yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value)

@@ -5,6 +5,8 @@
 
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
+#include "api/admission/deputy.h"
+#include "api/admission/plugins/owners.h"
 #include "api/admission/review.h"
 #include "model/crd/crd.h"
 
@@ -238,10 +240,29 @@ static int check_finalizers(const struct tt_object *object, const struct tt_obje
     return TT_OK;
 }
 
+/* Requires permission to delete an object in order to change its owners, like Kubernetes' admission
+ * plugin OwnerReferencesPermissionEnforcement, whose message this is. */
+static int authorize_owners(struct tt_admission *admission, const struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err)
+{
+    if (!admission_has_new_owners(object, old)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = admission_ref(old);
+    return admission_writer_may(admission, "delete", &ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: cannot set an ownerRef on a resource you can't delete",
+                         admission_title(old, admission->arena));
+}
+
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
     int r = admission_chain_update(admission, object, old, err);
+    if (r == TT_OK) {
+        r = authorize_owners(admission, object, old, err);
+    }
     if (r == TT_OK) {
         r = tt_admit_own_event_update(admission, old, err);
     }

@@ -16,6 +16,7 @@
 #include "model/object/keys.h"
 #include "store/txn.h"
 
+struct tt_deputy;
 struct tt_reviews;
 enum {
     TT_ADMISSION_COMPARES_MAX = 224, /* mostly for the objects that a saved plan read */
@@ -25,6 +26,7 @@ struct tt_admission {
     struct tt_version *version;       /* borrowed */
     struct tt_arena *arena;           /* borrowed */
     const struct tt_subject *subject; /* borrowed; NULL for the control plane itself */
+    const struct tt_deputy *deputy;   /* borrowed (deputy.h); for whom a controller writes */
     const struct tt_rbac *rbac;       /* borrowed; index for `version`; NULL grants nothing */
     const struct tt_kinds *kinds;     /* borrowed; used by Stacks and webhooks */
     struct tt_reviews *reviews;       /* borrowed (review.h); NULL skips webhooks */

@@ -67,6 +67,7 @@ struct tt_admission_plugin {
     X(admission_definition_plugin)                                                                 \
     X(admission_webhook_configuration_plugin)                                                      \
     X(admission_provider_plugin)                                                                   \
+    X(admission_secret_reference_plugin)                                                           \
     X(admission_stack_plugin)                                                                      \
     X(admission_state_machine_plugin)                                                              \
     X(admission_version_plugin)                                                                    \

@@ -209,7 +209,10 @@ bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_reque
                                       .name = attributes->name};
     struct tt_auth_grant grant = {0};
     bool is_allowed;
-    if (attributes->path.len == 0 && tt_verb_parse(attributes->verb, &request.verb)) {
+    bool is_routed = attributes->path.len == 0 && tt_verb_parse(attributes->verb, &request.verb);
+    /* A routed request cannot express every_name, and would match resourceNames: [""]. */
+    if (is_routed &&
+        (!attributes->every_name || !tt_auth_uses_rbac(subject) || is_self_review(&request))) {
         is_allowed = resource_allowed(subject, &request, basis, &grant);
     } else {
         is_allowed =

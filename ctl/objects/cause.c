@@ -751,11 +751,24 @@ static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
     }
 }
 
+/* Returns the condition that reports a pause, as its type or as its reason, or NULL. */
+static yyjson_val *pause_of(yyjson_val *object)
+{
+    yyjson_val *ready = tt_condition_with_status(object, "Ready", "False");
+    return !tt_str_ends(group_of(object), TT_STR(".tutti.dev")) ? NULL
+           : tt_str_eq_c(tt_json_get_str(ready, "reason"), "Paused")
+               ? ready
+               : tt_condition_with_status(object, "Paused", "True");
+}
+
 void ctl_cause_find(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause)
 {
     const struct finder *finder = finder_of(object);
     if (tt_json_get_str(object, "metadata.deletionTimestamp").len > 0) {
         find_in_deletion(object, cause);
+    } else if (pause_of(object) != NULL) {
+        tt_buf_printf(&cause->text, "is %.*s",
+                      TT_STR_ARG(tt_json_get_str(pause_of(object), "message")));
     } else if (finder->find != NULL) {
         finder->find(object, lookup, cause);
     } else {

@@ -10,6 +10,7 @@
 #include "model/crd/crd.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/deputy.h"
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
 
@@ -26,7 +27,13 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (rec->pass->write_count >= DELETE_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
-    return tt_pass_delete(rec->pass, view, -1, err);
+    int r = tt_pass_check_protection(rec->pass, view, NULL);
+    if (r == TT_ECONFLICT) {
+        return TT_OK; /* it was protected after the deletion had been admitted */
+    }
+    return r == TT_OK
+               ? tt_pass_delete(rec->pass, view, -1, err)
+               : TT_FAIL(err, r, "check whether %.*s is protected", TT_STR_ARG(view->ref.name));
 }
 
 static int reconcile_deletion(struct definition_pass *rec, struct tt_err *err)

@@ -13,17 +13,21 @@
  * An owner is identified by kind, name and uid. A cluster-scoped dependent can have only
  * cluster-scoped owners; a namespaced one can also have owners in its namespace.
  *
+ * A protected object is not collected, nor is a Stack or Placement that is paused.
+ *
  * Uncertainty never deletes: an owner counts as deleted only if it is not found by name and no
  * object has its uid. An unresolvable reference (an unknown kind, a namespaced owner of a
  * cluster-scoped object, an owner in another namespace) keeps its object and causes an Event. */
 #include "reconciler/core/core.h"
 
 #include "reconciler/core/uids.h"
+#include "reconciler/engine/deputy.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
+enum { BLOCKED_RETRY_MS = 10000 };
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -31,6 +35,7 @@ struct gc_controller {
     struct tt_index *owners;   /* owned; owner uid to dependent keys */
     struct uids *uids;         /* owned; all objects */
     struct uids *with_effects; /* owned; objects that have or had effects */
+    struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
 };
 
 struct gc_pass {
@@ -133,6 +138,47 @@ static int drop_references(struct tt_pass *pass, const struct tt_view *dependent
     return tt_pass_update(pass, dependent, &object, TT_PART_MAIN, err);
 }
 
+/* Checks that the identity of a Stack or Placement may still delete what it manages. Returns TT_OK
+ * for other kinds. */
+static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent,
+                            struct tt_err *err)
+{
+    struct tt_identity identity;
+    struct tt_object object;
+    const struct tt_object_ref *ref = &dependent->ref;
+    bool is_stack =
+        tt_str_eq_c(ref->resource, "stacks") && tt_str_eq_c(ref->group, "infra.tutti.dev");
+    if (!is_stack &&
+        !(tt_str_eq_c(ref->resource, "placements") && tt_str_eq_c(ref->group, "site.tutti.dev"))) {
+        return TT_OK;
+    }
+    int r = tt_pass_identity(rec->pass, &rec->self->rbac, ref->ns, dependent->root, &identity, err);
+    if (r != TT_OK || !identity.is_restricted) {
+        return r;
+    }
+    if (is_stack) {
+        return tt_authorize_stack_spec(&identity.admission, ref->ns,
+                                       yyjson_obj_get(dependent->root, "spec"), err);
+    }
+    r = tt_pass_edit(rec->pass, dependent, &object, err);
+    return r == TT_OK ? tt_authorize_placement(&identity.admission, &object, err) : r;
+}
+
+/* Deletes a dependent, or reports why it stays. */
+static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct tt_err *err)
+{
+    struct tt_err why;
+    tt_err_init(&why);
+    if (tt_pass_check_protection(rec->pass, dependent, &why) == TT_OK &&
+        authorize_deputy(rec, dependent, &why) == TT_OK) {
+        return tt_pass_delete(rec->pass, dependent, -1, err);
+    }
+    tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING, "DeletionBlocked",
+                  "its owners are deleted, but it is not collected: %s", tt_err_cause(&why));
+    tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
+    return TT_OK;
+}
+
 /* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
  * waiting owners. */
 static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *dependent,
@@ -164,7 +210,7 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
         return TT_OK;
     }
     return held > 0 ? drop_references(rec->pass, dependent, left, left_count, err)
-                    : tt_pass_delete(rec->pass, dependent, -1, err);
+                    : collect(rec, dependent, err);
 }
 
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
@@ -388,6 +434,7 @@ static void free_gc(struct tt_controller *base)
     tt_index_free(self->owners);
     uids_free(self->uids);
     uids_free(self->with_effects);
+    tt_rbac_unref(self->rbac);
     tt_free(self);
 }
 

@@ -2,15 +2,16 @@
  * finalizer, which deletes it.
  *
  * Objects are deleted kind by kind as DELETE requests would, respecting finalizers and grace
- * periods. An object that cannot be deleted yet (a Terraform state that manages resources) stays,
- * and so do the Secrets. When a pass can make no progress, the conditions NamespaceContentRemaining
- * and NamespaceFinalizersRemaining list what remains.
+ * periods. An object that cannot be deleted yet (a protected one, or a Terraform state that manages
+ * resources) stays, and so do the Secrets. When a pass can make no progress, the conditions
+ * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains.
  *
  * Admission rejects creates in a terminating namespace and compares the namespace's row, so no
  * object can be created between the last scan and the removal. */
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/deputy.h"
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 
@@ -49,7 +50,8 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_pass_delete(rec->pass, view, -1, &why);
+    int r = tt_pass_check_protection(rec->pass, view, &why);
+    r = r == TT_OK ? tt_pass_delete(rec->pass, view, -1, &why) : r;
     if (r == TT_ECONFLICT) {
         rec->rejection = tt_arena_printf(rec->pass->arena, "%s", tt_err_cause(&why));
         return rec->rejection != NULL

@@ -437,6 +437,7 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .arena = pass->arena,
                                      .kinds = pass->kinds,
                                      .reviews = pass->reviews,
+                                     .deputy = pass->deputy,
                                      .causes = &causes,
                                      .now_ms = pass->now_ms,
                                      .extra_op_count = pass->side_write_count};
@@ -543,6 +544,24 @@ static void drop_if_unchanged(struct tt_pass *pass, const struct tt_view *view, 
     }
 }
 
+static int add_update(struct tt_pass *pass, const struct tt_view *view,
+                      const struct tt_object *object, const struct tt_object *old,
+                      struct tt_err *err)
+{
+    if (tt_object_deletion_complete(object)) {
+        const struct tt_pass_write write = {
+            .kind = TT_OP_DELETE, .key = view->item->key, .mod_revision = view->item->mod_revision};
+        return add_write(pass, &write, err);
+    }
+    if (tt_object_equal(object, old)) {
+        return TT_OK;
+    }
+    size_t before = pass->write_count;
+    int r = add_put(pass, view->item->key, view->item->mod_revision, object, err);
+    drop_if_unchanged(pass, view, before);
+    return r;
+}
+
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    enum tt_object_part part, struct tt_err *err)
 {
@@ -557,18 +576,7 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
     if (r != TT_OK) {
         return TT_WRAP(err, r, "update %.*s", TT_STR_ARG(view->item->key));
     }
-    if (tt_object_deletion_complete(object)) {
-        const struct tt_pass_write write = {
-            .kind = TT_OP_DELETE, .key = view->item->key, .mod_revision = view->item->mod_revision};
-        return add_write(pass, &write, err);
-    }
-    if (tt_object_equal(object, &old)) {
-        return TT_OK;
-    }
-    size_t before = pass->write_count;
-    r = add_put(pass, view->item->key, view->item->mod_revision, object, err);
-    drop_if_unchanged(pass, view, before);
-    return r;
+    return add_update(pass, view, object, &old, err);
 }
 
 int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
@@ -584,7 +592,7 @@ int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
     if (r == TT_OK && !tt_object_equal(object, &old)) {
         r = admit(pass, object, NULL, &old, err);
     }
-    r = r == TT_OK ? tt_pass_update(pass, view, object, TT_PART_MAIN, err)
+    r = r == TT_OK ? add_update(pass, view, object, &old, err)
                    : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
     return finish_admitted(pass, &before, r, err);
 }

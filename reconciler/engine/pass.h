@@ -71,6 +71,7 @@ struct tt_pass {
     struct tt_str edited_text;          /* its text, in the arena */
     struct tt_arena *peeked;            /* owned; holds the peeked view; NULL: none yet */
     const struct tt_pass_seal *seal;    /* borrowed; NULL: encrypted objects are opaque */
+    const struct tt_deputy *deputy;     /* borrowed (deputy.h); NULL: acts for no user */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
     struct tt_rng rng;                  /* for names */

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "lib/curl/client.h"
 #include "lib/curl/url.h"
+#include "model/kinds/workflow/resource.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
 
@@ -176,13 +177,8 @@ static enum tt_web_auth auth_of(const struct tt_web_request *request)
 static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
                             struct tt_web_request *request, struct tt_err *err)
 {
-    struct tt_str name = tt_json_get_str(input, "Authentication.ConnectionArn"), part;
-    ptrdiff_t slash = tt_str_find(name, '/');
-    if (slash >= 0) {
-        name = tt_str_skip(name, (size_t)slash + 1);
-        (void)tt_str_cut(&name, '/', &part); /* cannot fail here */
-        name = part;
-    }
+    struct tt_str name =
+        tt_connection_secret(tt_json_get_str(input, "Authentication.ConnectionArn"));
     bool is_signed = request->scope.len > 0;
     if (name.len == 0 && !is_signed) {
         return TT_OK;

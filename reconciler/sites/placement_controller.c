@@ -4,6 +4,7 @@
 #include "model/kinds/site/placed.h"
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/deputy.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/sites/placement_reconcile.h"
@@ -32,6 +33,14 @@ static void enqueue_namespace(void *ctx, struct tt_str key)
     struct tt_str ns, name;
     if (tt_object_key_split(key, &ns, &name)) {
         tt_observe_add(ctx, ns, 0);
+    }
+}
+
+static void enqueue_namespace_later(void *ctx, struct tt_str key)
+{
+    struct tt_str ns, name;
+    if (tt_object_key_split(key, &ns, &name)) {
+        tt_observe_add(ctx, ns, BATCH_MS);
     }
 }
 
@@ -128,6 +137,8 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
                (tt_str_eq_c(ref->resource, "namespaces") &&
                 tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE)))) {
         tt_index_each(self->placements, ALL, enqueue_namespace, observer);
+    } else if (tt_predicate_revokes(change, ref, observer)) {
+        tt_index_each(self->placements, ALL, enqueue_namespace_later, observer);
     } else if (placed != NULL && tt_str_eq_c(ref->group, placed->group)) {
         tt_index_each(self->placements, ref->ns, set_found, &is_placed);
         if (is_placed) {
@@ -161,6 +172,7 @@ static void free_caches(struct placement_controller *self)
 {
     tt_index_free(self->placements);
     settled_free(self->cache.settled);
+    tt_rbac_unref(self->cache.rbac);
 }
 
 static void placement_reset(struct tt_controller *base)

@@ -90,12 +90,11 @@ bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed)
     return yyjson_arr_size(kinds) == 0 && strcmp(placed->kind, "Deployment") == 0;
 }
 
-/* Reports whether spec.siteNames allows the site. The author was authorized for those names only
+/* The author was authorized for the names in spec.siteNames only
  * (api/admission/plugins/placement.c), so later label changes must not add sites. */
-static bool is_site_allowed(yyjson_val *placement, yyjson_val *site)
+bool placement_allows_site(yyjson_val *placement, struct tt_str site_name)
 {
     yyjson_val *names = tt_json_get(placement, "spec.siteNames"), *name;
-    struct tt_str site_name = name_of(site);
     size_t index, count;
     yyjson_arr_foreach(names, index, count, name)
     {
@@ -111,7 +110,7 @@ int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson
 {
     int r = selects(arena, tt_json_get(placement, "spec.sites"), site, ret_selects, err);
     if (r == TT_OK) {
-        *ret_selects = *ret_selects && is_site_allowed(placement, site);
+        *ret_selects = *ret_selects && placement_allows_site(placement, name_of(site));
     }
     return r;
 }

@@ -80,6 +80,8 @@ int placement_decide(const struct placement_input *input, struct placement_bindi
  * spec.siteNames is not empty, that list has the Site's name. */
 int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
                            bool *ret_selects, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the Placement's spec.siteNames is empty or lists the site. */
+bool placement_allows_site(yyjson_val *placement, struct tt_str site_name);
 /* Reports whether the Placement's spec.kinds lists the kind that `placed` describes. An empty or
  * absent list means Deployment only. */
 bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);

@@ -125,3 +125,18 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
     r = r == TT_OK ? read_functions(pass, ns, lists, rows, err) : r;
     return r == TT_OK ? read_workloads(pass, ns, rows, err) : r;
 }
+
+bool placement_is_same_text(yyjson_val *stored, yyjson_mut_val *desired)
+{
+    TT_AUTO_BUF struct tt_buf before;
+    TT_AUTO_BUF struct tt_buf now;
+    tt_buf_init(&before, TT_OBJECT_GROWN_MAX);
+    tt_buf_init(&now, TT_OBJECT_GROWN_MAX);
+    if (stored == NULL || desired == NULL) {
+        return false;
+    }
+    tt_json_write(&before, stored);
+    tt_json_mut_write(&now, desired);
+    return tt_buf_ok(&before) && tt_buf_ok(&now) &&
+           tt_str_eq(tt_buf_view(&before), tt_buf_view(&now));
+}

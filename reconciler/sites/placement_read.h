@@ -30,5 +30,7 @@ struct placement_rows {
  * PLACEMENT_ROWS_MAX. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
+/* Reports whether two manifests exist and serialize identically, as equal manifests do. */
+bool placement_is_same_text(yyjson_val *stored, yyjson_mut_val *desired);
 
 #endif

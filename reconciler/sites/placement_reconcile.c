@@ -15,6 +15,7 @@
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
 #include "reconciler/sites/hold.h"
+#include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_read.h"
 #include "reconciler/sites/tally.h"
 #include "reconciler/sites/unreachable.h"
@@ -56,6 +57,7 @@ struct placement_pass {
     struct placement_bindings bindings; /* the desired state */
     struct location *locations;         /* by binding */
     struct settled *settled;            /* borrowed; bindings that can be skipped */
+    struct tt_rbac **rbac;              /* borrowed; for pause_evaluate */
     size_t cursor;                      /* cursor; from cursor_end on, all were visited */
     struct tally *tallies;              /* by Placement */
     enum comparison *results;           /* by binding */
@@ -266,22 +268,6 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
     return tt_pass_create(run->pass, kind, ref->ns, doc, err);
 }
 
-/* Compares serialized manifests; equal manifests serialize identically. */
-static bool is_same_text(yyjson_val *stored, yyjson_mut_val *desired)
-{
-    TT_AUTO_BUF struct tt_buf before;
-    TT_AUTO_BUF struct tt_buf now;
-    tt_buf_init(&before, TT_OBJECT_GROWN_MAX);
-    tt_buf_init(&now, TT_OBJECT_GROWN_MAX);
-    if (stored == NULL || desired == NULL) {
-        return false;
-    }
-    tt_json_write(&before, stored);
-    tt_json_mut_write(&now, desired);
-    return tt_buf_ok(&before) && tt_buf_ok(&now) &&
-           tt_str_eq(tt_buf_view(&before), tt_buf_view(&now));
-}
-
 /* Reports whether the workload has failed over. A returning site sees spec.moved and reports its
  * state. */
 static bool is_moved(const struct placement_binding *binding)
@@ -297,7 +283,7 @@ static bool is_delivered(const struct placement_pass *run, const struct tt_view 
     return tt_json_get(view->root, "spec.remove") == NULL &&
            (local == delivered || yyjson_equals(local, delivered)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
-           is_same_text(tt_json_get(view->root, "spec.object"), desired);
+           placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
 }
 
 /* Records an Event on the Placement for a failover or failback. */
@@ -409,10 +395,11 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
 {
     yyjson_mut_val *pods = tt_json_mut_get(binding->object, "spec.template");
     yyjson_val *before = tt_json_get(view->root, "spec.object");
-    if (view->item == NULL || binding->object == NULL) {
+    if (view->item == NULL || binding->object == NULL || run->tallies[binding->placement].paused) {
         return;
     }
-    bool replaces_pods = pods != NULL && !is_same_text(tt_json_get(before, "spec.template"), pods);
+    bool replaces_pods =
+        pods != NULL && !placement_is_same_text(tt_json_get(before, "spec.template"), pods);
     bool may_scale_to_zero =
         binding->has_no_share || placement_has_local_replicas(local_of(run, binding));
     struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
@@ -458,11 +445,12 @@ static int compare(struct placement_pass *run, size_t at, struct delivery *deliv
     return r;
 }
 
-/* Reports whether the binding's wave has started and its site is not held. */
+/* Reports whether the binding's wave has started and nothing holds or pauses it. */
 static bool may_deliver(const struct placement_pass *run, const struct placement_binding *binding)
 {
     const struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    return binding->wave <= run->tallies[binding->placement].wave && !hold->is_held;
+    const struct tally *tally = &run->tallies[binding->placement];
+    return binding->wave <= tally->wave && !hold->is_held && tally->paused == NULL;
 }
 
 static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
@@ -572,6 +560,9 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
                        tt_view_i64(view, "metadata.generation", 0);
     if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
         return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
+    }
+    if (pause_keeps(run->pass, &run->rows.placements, run->tallies, hold->site, view)) {
+        return TT_OK;
     }
     if (tt_map_get(run->returned, view->ref.name) != NULL) {
         return withdraw(run, view, err);
@@ -709,6 +700,7 @@ static int init_holds(struct placement_pass *run, struct tt_err *err)
 static int apply_all(struct placement_pass *run, struct tt_err *err)
 {
     struct delivery delivery;
+    pause_evaluate(run->pass, run->rbac, &run->rows.placements, &run->bindings, run->tallies);
     int r = init_holds(run, err);
     r = r == TT_OK ? find_locations(run, err) : r;
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
@@ -781,6 +773,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
                                  .ns = key,
                                  .clock = {pass->now_ms, cache->since_ms},
                                  .settled = cache->settled,
+                                 .rbac = &cache->rbac,
                                  .cursor = settled_cursor(cache->settled, key)};
     run.scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     tt_arena_hold_secret(run.scratch);

@@ -13,6 +13,7 @@
 struct placement_cache {
     uint64_t since_ms;       /* Unix time of this leader's first pass; 0: none yet */
     struct settled *settled; /* owned by the controller */
+    struct tt_rbac *rbac;    /* owned by the controller; for tt_pass_identity */
 };
 /* Reconciles the Placements of the namespace `key` into Deliveries, the objects that carry each
  * workload to a site. `cache` is the state that the leader keeps between passes. Also writes each

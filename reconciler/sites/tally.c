@@ -1,6 +1,7 @@
 #include "reconciler/sites/tally.h"
 
 #include "lib/json/build.h"
+#include "reconciler/engine/deputy.h"
 
 enum { REJECTION_SIZE_MAX = 4096, UNREACHABLE_MAX = 32, NAME_SIZE_MAX = 253 };
 
@@ -182,6 +183,9 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
 {
     if (tally->failure != NULL) {
         return (struct tt_condition){"Ready", "False", "PlacementFailed", tt_str_c(tally->failure)};
+    }
+    if (tally->paused != NULL) {
+        return (struct tt_condition){"Ready", "False", TT_REASON_PAUSED, tt_str_c(tally->paused)};
     }
     if (held != NULL) {
         return (struct tt_condition){"Ready", "False", "Held", tt_str_c(held)};

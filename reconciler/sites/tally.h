@@ -16,6 +16,7 @@ struct tally {
     int64_t sites, objects, applied, replicas, ready; /* as in the status */
     size_t wave;                       /* the first unsettled wave; later ones wait */
     const char *failure;               /* why the namespace is blocked */
+    const char *paused;                /* which permission its identity lacks */
     const char *rejection;             /* the first object that a site rejected */
     const char *lagging;               /* an object that is not up to date yet */
     const char *unreachable;           /* an unreachable site */

@@ -15,6 +15,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_WORKFLOWS, .create = tt_execution_controller_new},
     {TT_ENGINE_WORKFLOWS, .create = create_expiry},
     {TT_ENGINE_WORKFLOWS, .create = tt_state_machine_controller_new},
+    {TT_ENGINE_WORKFLOWS, .create = tt_machine_pause_controller_new},
     {TT_ENGINE_WORKFLOWS, .create_with_env = create_event_log},
     {TT_ENGINE_INFRASTRUCTURE, .create = tt_http_controller_new},
 };

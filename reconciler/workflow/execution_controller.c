@@ -159,6 +159,7 @@ static int compile_machine(struct execution_step *step, yyjson_val *machine, str
                                 &diagnostics, &step->machine, err);
     yyjson_mut_val *variables = tt_json_mut_get(step->object.root, "spec.variables");
     variables = variables != NULL ? tt_json_copy(step->object.doc, variables) : NULL;
+    step->source = machine;
     step->limits = tt_journal_limits(machine);
     step->run = (struct tt_asl_run){.machine = step->machine,
                                     .info = tt_journal_context(&step->object, machine),
@@ -366,6 +367,10 @@ static int commit(struct execution_step *step, struct tt_err *err)
                            TT_STR("the input of the pending tasks exceeds the size limit"), err);
     }
     r = r == TT_OK ? tasks_sync(step, err) : r;
+    if (r == TT_OK && !workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
+                                           &step->has_stepped)) {
+        r = TT_TOO_LARGE(err, "the execution status");
+    }
     if (r != TT_OK || !step->has_stepped) {
         return r;
     }
@@ -510,6 +515,7 @@ struct execution_controller {
     struct tt_controller base; /* first member */
     /* From a root execution (namespace/name) to its descendants at depth 2 or more. */
     struct tt_index *nested;
+    struct tt_rbac *rbac; /* owned; for tt_pass_identity */
 };
 
 static struct execution_controller *self_of(struct tt_controller *base)
@@ -557,7 +563,8 @@ static void index_nested(const struct execution_controller *self, const struct t
 static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
                                const struct tt_view *view, struct tt_err *err)
 {
-    struct execution_step step = {.pass = pass, .view = *view, .nested = self_of(self)->nested};
+    struct execution_step step = {
+        .pass = pass, .view = *view, .nested = self_of(self)->nested, .rbac = &self_of(self)->rbac};
     int r = tt_pass_edit(pass, &step.view, &step.object, err);
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
     r = r == TT_OK ? sync_execution(&step, err) : r;
@@ -617,6 +624,7 @@ static void execution_reset(struct tt_controller *base)
 static void execution_free(struct tt_controller *base)
 {
     tt_index_free(self_of(base)->nested);
+    tt_rbac_unref(self_of(base)->rbac);
     tt_free(self_of(base));
 }
 

@@ -9,6 +9,7 @@
  * A child Execution is owned by its parent and is stopped and deleted with it. */
 #include "lib/json/build.h"
 #include "model/kinds/workflow/lookup.h"
+#include "model/kinds/workflow/resource.h"
 #include "reconciler/workflow/step.h"
 
 enum {
@@ -30,9 +31,7 @@ static size_t executor_of(struct tt_str resource)
     struct tt_str rest = tt_str_skip(resource, sizeof NESTED - 1);
     bool is_nested = tt_str_starts(resource, TT_STR(NESTED)) &&
                      (rest.len == 0 || tt_str_eq_c(rest, ".sync") || tt_str_eq_c(rest, ".sync:2"));
-    if (tt_str_starts(resource, TT_STR("object:create")) ||
-        tt_str_starts(resource, TT_STR("object:apply")) ||
-        tt_str_starts(resource, TT_STR("object:delete"))) {
+    if (tt_object_task_action(resource).len > 0) {
         return BUILTIN;
     }
     return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? APPROVER : WORKER;
@@ -115,13 +114,35 @@ static yyjson_mut_val *task_spec(const struct execution_step *step, const struct
         TT_IN(deadline));
 }
 
+static struct tt_str serialize(const struct execution_step *step, yyjson_mut_val *val);
+
+static bool add_assignee(const struct execution_step *step, yyjson_mut_val *list,
+                         yyjson_mut_val *val)
+{
+    struct tt_str name = yyjson_mut_is_str(val) ? tt_json_mut_str_of(val) : serialize(step, val);
+    return yyjson_mut_arr_add_strncpy(step->object.doc, list, name.ptr, name.len);
+}
+
+/* Returns the assignees as a list of names, or NULL if the arena is full. An empty list lets anyone
+ * decide, so a value that is not a list becomes one name instead of being dropped. */
+static yyjson_mut_val *assignees_of(const struct execution_step *step, yyjson_mut_val *input)
+{
+    yyjson_mut_val *given = tt_json_member(input, TT_STR("assignees")), *item;
+    yyjson_mut_val *list = yyjson_mut_arr(step->object.doc);
+    size_t i, count;
+    bool ok = given == NULL || yyjson_mut_is_arr(given) || add_assignee(step, list, given);
+    yyjson_mut_arr_foreach(given, i, count, item)
+    {
+        ok = ok && add_assignee(step, list, item);
+    }
+    return ok ? list : NULL;
+}
+
 static yyjson_mut_val *approval_spec(const struct execution_step *step,
                                      const struct tt_asl_task *task, struct tt_str deadline)
 {
     yyjson_mut_doc *doc = step->object.doc;
-    yyjson_mut_val *assignees = tt_json_member(task->input, TT_STR("assignees"));
-    yyjson_mut_val *list =
-        yyjson_mut_is_arr(assignees) ? tt_json_copy(doc, assignees) : yyjson_mut_arr(doc);
+    yyjson_mut_val *list = assignees_of(step, task->input);
     return TT_JSON_BUILD(doc,
                          "{execution: %, state: %, title: %?, reason: %?, assignees: %, input: %,"
                          " deadline: %?}",

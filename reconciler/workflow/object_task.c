@@ -6,10 +6,10 @@
  *   with .sync      waits until the object is ready (model/object/ready.h) or deleted; a
  *                   failed Job fails the state
  *
- * The author's permissions were checked when the state machine was written
- * (api/admission/plugins/state_machine.c), so kind and namespace never come from execution data. A
+ * Each task is authorized for the state machine's identity before it is executed (pause.c). A
  * rejected write fails the task and is not retried automatically. */
 #include "lib/json/build.h"
+#include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
 #include "reconciler/workflow/step.h"
 
@@ -34,8 +34,7 @@ yyjson_mut_val *object_task_record(const struct execution_step *step,
                                    const struct tt_asl_task *task)
 {
     yyjson_mut_doc *doc = step->object.doc;
-    struct tt_str what = tt_str_skip(task->resource, sizeof "object:" - 1);
-    bool is_sync = tt_str_ends(what, TT_STR(".sync"));
+    bool is_sync = tt_str_ends(task->resource, TT_STR(".sync"));
     return TT_JSON_BUILD(doc,
                          "{number: %, kind: %, name: %, apiVersion: %, of: %, do: %, sync: %?, "
                          "make: %}",
@@ -43,7 +42,7 @@ yyjson_mut_val *object_task_record(const struct execution_step *step,
                          TT_IN(tt_json_mut_get_str(task->input, "metadata.name")),
                          TT_IN(tt_json_mut_get_str(task->input, "apiVersion")),
                          TT_IN(tt_json_mut_get_str(task->input, "kind")),
-                         TT_IN(tt_str_head(what, what.len - (is_sync ? 5 : 0))),
+                         TT_IN(tt_object_task_action(task->resource)),
                          TT_IN(is_sync ? ".sync" : ""), TT_IN(tt_json_copy(doc, task->input)));
 }
 
@@ -77,6 +76,14 @@ static int update(const struct execution_step *step, const struct tt_view *view,
     return r == TT_OK ? tt_pass_update_admitted(step->pass, view, &object, err) : r;
 }
 
+static int delete_object(const struct execution_step *step, const struct tt_view *view,
+                         struct tt_err *err)
+{
+    int r = tt_pass_check_protection(step->pass, view, err);
+    r = r == TT_OK ? tt_pass_check_delete(step->pass, &view->ref, err) : r;
+    return r == TT_OK ? tt_pass_delete(step->pass, view, -1, err) : r;
+}
+
 static int execute(const struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
     const struct tt_object_ref ref = object_task_ref(step, task);
@@ -97,8 +104,7 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
         return r;
     }
     if (tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete")) {
-        r = view.item != NULL ? tt_pass_check_delete(step->pass, &ref, err) : TT_OK;
-        return r == TT_OK && view.item != NULL ? tt_pass_delete(step->pass, &view, -1, err) : r;
+        return view.item != NULL ? delete_object(step, &view, err) : TT_OK;
     }
     if (view.item != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "do"), "create")) {
         return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(ref.resource),
@@ -151,6 +157,31 @@ static bool is_settled(const struct execution_step *step, yyjson_mut_val *task,
     return true;
 }
 
+/* Returns the object as the task's result, which the history stores unencrypted and shows to every
+ * reader of the execution. For a kind that may contain Secrets, this omits the spec and the
+ * annotations, which hold a copy of it. */
+static struct tt_str result_of(const struct execution_step *step, const struct tt_kind *kind,
+                               const struct tt_view *view)
+{
+    if (kind != NULL && !tt_kind_is_sealed(kind)) {
+        return step_json(step, view->root);
+    }
+    yyjson_alc alc;
+    tt_json_alc(step->pass->arena, &alc);
+    yyjson_mut_val *summary = TT_JSON_BUILD(
+        step->object.doc,
+        "{apiVersion: %, kind: %, metadata: {name: %, namespace: %, uid: %, generation: %, "
+        "labels: %?}, status: {observedGeneration: %?, progress: %?, outputs: %?}}",
+        TT_IN(tt_view_str(view, "apiVersion")), TT_IN(tt_view_str(view, "kind")),
+        TT_IN(view->ref.name), TT_IN(view->ref.ns), TT_IN(tt_view_uid(view)),
+        TT_IN(tt_view_i64(view, "metadata.generation", 0)),
+        TT_IN(tt_json_get(view->root, "metadata.labels")),
+        TT_IN(tt_view_i64(view, "status.observedGeneration", 0)),
+        TT_IN(tt_view_str(view, "status.progress")),
+        TT_IN(tt_json_get(view->root, "status.outputs")));
+    return step_json(step, yyjson_doc_get_root(yyjson_mut_val_imut_copy(summary, &alc)));
+}
+
 bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
                       const struct tt_view *view, struct tt_asl_signal *signal)
 {
@@ -171,6 +202,7 @@ bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task,
         return true;
     }
     signal->kind = TT_ASL_TASK_SUCCEEDED;
-    signal->output = is_delete || view->root == NULL ? TT_STR("{}") : step_json(step, view->root);
+    signal->output =
+        is_delete || view->root == NULL ? TT_STR("{}") : result_of(step, kind_of(step, task), view);
     return true;
 }

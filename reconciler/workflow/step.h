@@ -8,6 +8,7 @@
 
 #include "model/execution/journal.h"
 #include "model/kinds/workflow/workflow.h"
+#include "reconciler/engine/deputy.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/pass.h"
 
@@ -18,6 +19,9 @@ struct execution_step {
     struct tt_pass *pass;           /* borrowed */
     struct tt_view view;            /* the Execution */
     const struct tt_index *nested;  /* borrowed; for step_may_start_child */
+    struct tt_rbac **rbac;          /* borrowed from the controller; for tt_pass_identity */
+    yyjson_val *source;             /* the StateMachine, version or Execution that it runs */
+    struct tt_str paused;           /* why a task cannot start; "": none is waiting */
     struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
     struct tt_asl_limits limits;
@@ -68,6 +72,17 @@ int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
  * Cancels the tasks marked for removal (executor_cancel) and removes them from step->tasks. Sets
  * step->is_unfinished if not all fit in the pass. */
 int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
+
+/* Authorizes the start of `task`, an entry of step->tasks, for the state machine's identity, which
+ * it stores in *ret_deputy if it was needed. Returns false and sets step->paused if the identity
+ * lacks a permission. */
+bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_deputy **ret_deputy);
+/* Sets the condition Paused of `object`, the edited copy of `view`, to `message`, or removes it if
+ * the message is empty. Sets *ret_changed if that changes the object. Returns false if the arena is
+ * full. */
+bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                         struct tt_str message, bool *ret_changed) TT_MUST_USE;
 
 /* Builds the JSON entry of a newly scheduled task for the execution's list of open tasks. Its field
  * `make` holds the spec of the API object to create. Returns NULL if the arena is full. */

@@ -218,6 +218,21 @@ static bool is_written(const struct execution_step *step, yyjson_mut_val *task)
     return found;
 }
 
+/* Starts a task, unless the state machine's identity lacks a permission for it. */
+static int start_task(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
+{
+    const struct tt_deputy *deputy;
+    if (!task_authorize(step, task, &deputy)) {
+        return TT_OK;
+    }
+    step->has_stepped = true;
+    step->pass->deputy = deputy;
+    int r = executor_is_builtin(task) ? object_task_execute(step, task, err)
+                                      : create_object(step, task, err);
+    step->pass->deputy = NULL;
+    return r;
+}
+
 int tasks_sync(struct execution_step *step, struct tt_err *err)
 {
     struct tt_pass *pass = step->pass;
@@ -234,18 +249,16 @@ int tasks_sync(struct execution_step *step, struct tt_err *err)
             step->is_unfinished = true;
             continue;
         }
-        if (!is_dropped && executor_is_builtin(task)) {
-            r = object_task_execute(step, task, err);
-        } else if (!is_dropped) {
-            r = create_object(step, task, err);
+        if (!is_dropped) {
+            r = start_task(step, task, err);
         } else if (is_created) {
             r = remove_object(step, task, err);
         }
         if (r != TT_OK) {
             return r;
         }
-        step->has_stepped = true;
         if (is_dropped) {
+            step->has_stepped = true;
             tt_json_remove_item(&it);
         }
     }

@@ -28,6 +28,9 @@ struct tt_executions_kept tt_executions_kept_max(void);
 /* Creates the controller that deletes the stored copy of an old StateMachine revision once no
  * execution uses it. */
 struct tt_controller *tt_state_machine_controller_new(void);
+/* Creates the controller that sets the condition Paused on a StateMachine whose identity lacks a
+ * permission for its object tasks. */
+struct tt_controller *tt_machine_pause_controller_new(void);
 /* Creates the controller that logs execution events to executions.log in `dir`, if the StateMachine
  * enables logging. Copies `dir`. */
 struct tt_controller *tt_event_log_controller_new(const char *dir);

@@ -77,6 +77,7 @@ tt_integration_test(openstack 30 FULL NEEDS terraform openstack) # its provider 
 tt_integration_test(pool 70 ISOLATED NEEDS bind haproxy sshd)
 tt_integration_test(servers 60 ISOLATED NEEDS sshd)
 tt_integration_test(servers_example 20 ISOLATED NEEDS sshd)
+tt_integration_test(deputy 30)
 tt_integration_test(stack 20)
 tt_integration_test(terraform 70 ISOLATED NEEDS terraform)
 tt_integration_test(terraform_plans 30 NEEDS terraform)

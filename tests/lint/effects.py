@@ -21,7 +21,7 @@ READERS = {
                 "reconciler/containers", "api/admission", "model/kinds/core/pod_account"],
     "": ["agent", "reconciler/containers", "reconciler/core",
          "reconciler/engine/drift", "reconciler/sites", "reconciler/infrastructure",
-         "reconciler/engine/quarantine", "reconciler/provider",
+         "reconciler/engine/quarantine", "reconciler/engine/deputy", "reconciler/provider",
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "api/auth", "api/routes", "api/serve",
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",

@@ -268,23 +268,9 @@ static int execution_create(struct tt_admission *admission, struct tt_object *ex
     return write_step(admission, execution, item, &now, err);
 }
 
-static int execution_status(struct tt_admission *admission, struct tt_object *execution,
-                            const struct tt_object *old, struct tt_err *err)
-{
-    static const char field[] = "status.machineRevision";
-    yyjson_mut_val *revision = tt_json_mut_get(old->root, field);
-    (void)admission;
-    (void)tt_json_remove_path(execution->root, field); /* may be absent */
-    return revision == NULL || tt_json_set(execution->doc, execution->root, field,
-                                           tt_json_copy(execution->doc, revision))
-               ? TT_OK
-               : too_large(err);
-}
-
 const struct tt_admission_plugin admission_execution_plugin = {
     .name = "Execution",
     .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "executions")},
     .on_create = execution_create,
     .on_update = execution_update,
-    .on_status_update = execution_status,
 };

@@ -1,26 +1,29 @@
 /* A Placement sends workloads and the Secrets they reference to other clusters, whose operators can
- * read them. Its writer therefore needs:
+ * read them. Its ServiceAccount or its writer therefore needs:
  *
  * - The verb `place` on the sites in spec.siteNames, or otherwise on all sites, because a label
  *   selector may come to match any site.
  * - For an update or delete, also `place` on the sites targeted before, which lose workloads.
  * - Permission to read the namespace's Secrets and, when placing Stacks, its Stacks, which may
  *   contain secrets.
+ * - For overrides, permission to update the placed kinds, and to write the patched Stacks and
+ *   StateMachines. The result of a patch depends on the object, so the controller checks that.
  */
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
 #include "model/kinds/site/placed.h"
 
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
 
-static bool has_stacks(const struct tt_object *placement)
+static bool has_kind(const struct tt_object *placement, const char *name)
 {
-    yyjson_mut_val *kind;
+    yyjson_mut_val *kinds = tt_json_mut_get(placement->root, "spec.kinds"), *kind;
     size_t index, count;
-    bool has = false;
-    yyjson_mut_arr_foreach(tt_json_mut_get(placement->root, "spec.kinds"), index, count, kind)
+    bool has = yyjson_mut_arr_size(kinds) == 0 && strcmp(name, "Deployment") == 0;
+    yyjson_mut_arr_foreach(kinds, index, count, kind)
     {
-        has |= tt_str_eq_c(tt_json_mut_str_of(kind), "Stack");
+        has |= tt_str_eq_c(tt_json_mut_str_of(kind), name);
     }
     return has;
 }
@@ -91,46 +94,142 @@ static int authorize_old_sites(struct tt_admission *admission, const struct tt_o
                          admission_title(old, admission->arena));
 }
 
+int tt_authorize_overridden(struct tt_admission *admission, struct tt_str ns,
+                            yyjson_mut_val *manifest, struct tt_err *err)
+{
+    yyjson_val *spec = admission_freeze(admission, yyjson_mut_obj_get(manifest, "spec"));
+    struct tt_str account = tt_json_get_str(spec, "serviceAccountName");
+    if (spec == NULL) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "the overridden spec is missing or too large");
+    }
+    if (account.len > 0) { /* the site authorizes the ServiceAccount's actions */
+        return tt_authorize_account(admission, ns, account, err);
+    }
+    return tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Stack")
+               ? tt_authorize_stack_spec(admission, ns, spec, err)
+               : tt_authorize_definition(admission, ns, tt_json_get_str(spec, "definition"), err);
+}
+
+/* Rejects an override that is forbidden whatever it is applied to. */
+static int authorize_patch(struct tt_admission *admission, const struct tt_object *placement,
+                           yyjson_mut_val *patch, struct tt_err *err)
+{
+    struct tt_str ns = tt_object_namespace(placement);
+    struct tt_str account = tt_json_mut_get_str(patch, "serviceAccountName");
+    struct tt_str definition = tt_json_mut_get_str(patch, "definition");
+    if (account.len > 0) {
+        return tt_authorize_account(admission, ns, account, err);
+    }
+    if (definition.len > 0) {
+        return tt_authorize_definition(admission, ns, definition, err);
+    }
+    if (yyjson_mut_obj_get(patch, "resources") == NULL) {
+        return TT_OK;
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_authorize_stack_spec(admission, ns, admission_freeze(admission, patch), &why);
+    return r == TT_OK || r == TT_EINVALID /* a patch may be incomplete */
+               ? TT_OK
+               : TT_FAIL(err, r, "spec.overrides: %s", tt_err_cause(&why));
+}
+
+static int authorize_overrides(struct tt_admission *admission, const struct tt_object *placement,
+                               struct tt_err *err)
+{
+    yyjson_mut_val *overrides = tt_json_mut_get(placement->root, "spec.overrides"), *item;
+    size_t index, count;
+    int r = TT_OK;
+    yyjson_mut_arr_foreach(overrides, index, count, item)
+    {
+        r = r == TT_OK
+                ? authorize_patch(admission, placement, yyjson_mut_obj_get(item, "spec"), err)
+                : r;
+    }
+    for (size_t i = 0; r == TT_OK && count > 0 && i < TT_PLACED_COUNT; i++) {
+        const struct tt_object_ref all = {tt_str_c(tt_placed[i].group),
+                                          tt_str_c(tt_placed[i].plural),
+                                          tt_object_namespace(placement), TT_STR("")};
+        if (has_kind(placement, tt_placed[i].kind) &&
+            !admission_allows_verb(admission, "update", &all)) {
+            r = TT_FAIL(err, TT_EFORBIDDEN,
+                        "%s is forbidden: spec.overrides requires permission to update %s in the "
+                        "namespace",
+                        admission_title(placement, admission->arena), tt_placed[i].plural);
+        }
+    }
+    return r;
+}
+
+int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
+                           struct tt_err *err)
+{
+    struct tt_str ns = tt_object_namespace(placement);
+    const struct tt_object_ref secrets = {TT_STR(""), TT_STR("secrets"), ns, TT_STR("")};
+    const struct tt_object_ref stacks = {TT_STR("infra.tutti.dev"), TT_STR("stacks"), ns,
+                                         TT_STR("")};
+    int r = authorize_sites(admission, placement, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return admission_allows_verb(admission, "get", &secrets) &&
+                   (!has_kind(placement, "Stack") ||
+                    admission_allows_verb(admission, "get", &stacks))
+               ? authorize_overrides(admission, placement, err)
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: the user needs permission to get secrets in the "
+                         "namespace, and to get stacks in order to place them",
+                         admission_title(placement, admission->arena));
+}
+
+/* A write of a Placement, for authorize_write. */
+struct write {
+    struct tt_admission *admission;
+    const struct tt_object *placement; /* NULL for a deletion */
+    const struct tt_object *old;       /* NULL for a creation */
+};
+
+static int authorize_write(void *ctx, struct tt_err *err)
+{
+    const struct write *write = ctx;
+    if (write->admission->subject == NULL) {
+        return TT_OK;
+    }
+    int r = write->placement != NULL
+                ? tt_authorize_placement(write->admission, write->placement, err)
+                : TT_OK;
+    return r == TT_OK ? authorize_old_sites(write->admission, write->old, err) : r;
+}
+
+/* Authorizes a deletion with the user's own permissions or those of the ServiceAccount. */
+static int admit_deletion(struct tt_admission *admission, const struct tt_object *placement,
+                          struct tt_err *err)
+{
+    struct write write = {admission, NULL, placement};
+    return authorize_write(&write, NULL) == TT_OK
+               ? TT_OK
+               : admission_run_as(admission, placement, authorize_write, &write, err);
+}
+
 static int placement_delete(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_delete_options *options, struct tt_err *err)
 {
     (void)options;
-    return admission->subject == NULL || tt_object_is_deleting(placement)
-               ? TT_OK
-               : authorize_old_sites(admission, placement, err);
+    return tt_object_is_deleting(placement) ? TT_OK : admit_deletion(admission, placement, err);
 }
 
 static int placement_update(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_rbac_request read = {.verb = TT_STR("get"),
-                                         .group = TT_STR(""),
-                                         .resource = TT_STR("secrets"),
-                                         .subresource = TT_STR(""),
-                                         .ns = tt_object_namespace(placement),
-                                         .name = TT_STR(""),
-                                         .every_name = true};
-    struct tt_rbac_request stacks = read;
-    stacks.group = TT_STR("infra.tutti.dev");
-    stacks.resource = TT_STR("stacks");
-    bool is_same = old != NULL && !admission_has_new_owners(placement, old) &&
-                   tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
-                                 yyjson_mut_obj_get(old->root, "spec"));
-    if (is_same || admission->subject == NULL) {
-        return TT_OK;
+    struct write write = {admission, placement, old};
+    if (old != NULL && !admission_is_reauthorized(placement, old) &&
+        tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
+                      yyjson_mut_obj_get(old->root, "spec"))) {
+        return admission_has_new_owners(placement, old) ? admit_deletion(admission, old, err)
+                                                        : TT_OK;
     }
-    int r = authorize_sites(admission, placement, err);
-    r = r == TT_OK ? authorize_old_sites(admission, old, err) : r;
-    if (r != TT_OK) {
-        return r;
-    }
-    return tt_admission_allows(admission, &read) &&
-                   (!has_stacks(placement) || tt_admission_allows(admission, &stacks))
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: the user needs permission to get secrets in the "
-                         "namespace, and to get stacks in order to place them",
-                         admission_title(placement, admission->arena));
+    int r = admission_run_as(admission, placement, authorize_write, &write, err);
+    return r != TT_OK ? r : admission_record_author(admission, placement, err);
 }
 
 static int placement_create(struct tt_admission *admission, struct tt_object *placement,

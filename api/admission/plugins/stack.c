@@ -1,4 +1,4 @@
-/* A Stack manages objects on behalf of the user who writes it. That user must be allowed to get,
+/* A Stack manages objects on behalf of its ServiceAccount or writer, who must be allowed to get,
  * create, update and delete each object, to read the external objects it references, and to grant
  * the permissions of its roles and bindings. To make this checkable, an object's location, kind and
  * granted permissions cannot be references.
@@ -10,6 +10,7 @@
  * 422 with the field, or 403 with the resource and the missing permission. */
 #include "api/admission/plugins/stack.h"
 
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
 #include "api/admission/policies.h"
@@ -25,6 +26,7 @@ struct checker {
     struct tt_arena *scratch;       /* borrowed */
     struct tt_graph graph;
     const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
+    bool ignores_protection;              /* authorizes a deletion that may happen later */
     struct tt_err *err;                   /* may be NULL */
 };
 
@@ -48,15 +50,8 @@ static int forbid(const struct checker *checker, const char *verb, const struct 
 static int authorize_verb(const struct checker *checker, const char *verb,
                           const struct tt_object_ref *ref, struct tt_err *err)
 {
-    bool is_create = strcmp(verb, "create") == 0;
-    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
-                                            .group = ref->group,
-                                            .resource = ref->resource,
-                                            .subresource = TT_STR(""),
-                                            .ns = ref->ns,
-                                            .name = is_create ? TT_STR("") : ref->name};
-    return tt_admission_allows(checker->admission, &request) ? TT_OK
-                                                             : forbid(checker, verb, ref, err);
+    return admission_allows_verb(checker->admission, verb, ref) ? TT_OK
+                                                                : forbid(checker, verb, ref, err);
 }
 
 /* A reference to an object outside the stack requires permission to read that object. */
@@ -302,13 +297,31 @@ static int authorize_stack(struct tt_admission *admission, struct tt_arena *scra
     return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
+int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
+                       yyjson_val *outputs, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct checker checker = {
+        .admission = admission, .scratch = scratch, .graph = *graph, .err = err};
+    tt_arena_hold_secret(scratch);
+    return authorize_graph(&checker, outputs, err);
+}
+
+int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
+                            struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(scratch);
+    return authorize_stack(admission, scratch, ns, spec, err);
+}
+
 static int authorize_delete(struct checker *before, const struct tt_stack_resource *part,
                             struct tt_err *err)
 {
     const struct tt_object_ref ref = scope_of(part);
     before->part = part;
     int r = authorize_verb(before, "delete", &ref, err);
-    return r != TT_OK || !part->is_protected
+    return r != TT_OK || !part->is_protected || before->ignores_protection
                ? r
                : TT_FAIL(
                      err, TT_EFORBIDDEN,
@@ -320,23 +333,61 @@ static int authorize_delete(struct checker *before, const struct tt_stack_resour
 static int authorize_removals(struct checker *before, const struct tt_graph *after,
                               struct tt_err *err);
 
+/* Authorizes removals from the inventory of a stack whose spec is unreadable, as it is once one of
+ * its kinds has been deleted. `after` is the new graph, or NULL if the stack is deleted. The
+ * objects of a nested stack are unknown here, so removing one requires a superuser. */
+static int authorize_inventory(struct checker *checker, const struct tt_stack_id *stack,
+                               const struct tt_graph *after, struct tt_err *err)
+{
+    struct tt_admission *admission = checker->admission;
+    struct tt_inventory rows = {0};
+    int r = tt_inventory_read(admission->version, checker->scratch, stack, &rows, err);
+    for (size_t i = 0; r == TT_OK && i < rows.count; i++) {
+        const struct tt_inventory_entry *entry = &rows.items[i];
+        const struct tt_stack_resource part = {
+            .name = entry->name, .ref = entry->ref, .is_protected = entry->is_protected};
+        struct tt_object_ref listed = entry->ref;
+        listed.name = entry->base_name;
+        struct tt_str key = admission_key(admission, &entry->ref);
+        if ((after != NULL && tt_graph_find_object(after, &listed) != NULL) ||
+            (key.len > 0 && tt_version_get(admission->version, key) == NULL)) {
+            continue;
+        }
+        r = authorize_delete(checker, &part, err);
+        if (r == TT_OK && tt_str_eq_c(entry->kind, "Stack") && !admission_is_superuser(admission)) {
+            r = forbid(checker, "delete the objects of", &entry->ref, err);
+        }
+        checker->part = NULL;
+    }
+    return r;
+}
+
 /* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
  * or NULL if it is removed. */
 static int authorize_nested(const struct checker *outer, const struct tt_stack_resource *part,
                             const struct tt_stack_resource *kept, struct tt_err *err)
 {
-    struct checker before = {.admission = outer->admission, .scratch = outer->scratch};
+    struct checker before = {.admission = outer->admission,
+                             .scratch = outer->scratch,
+                             .ignores_protection = outer->ignores_protection};
     struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
     bool is_retained =
         kept == NULL &&
         (part->is_retained || tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
-    if (is_retained || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
-        return TT_OK; /* an unreadable stack has created nothing */
+    if (is_retained) {
+        return TT_OK;
     }
     int r = kept != NULL ? read_graph(&now, kept->ref.ns, yyjson_obj_get(kept->object, "spec"), err)
                          : TT_OK;
-    return r == TT_OK ? authorize_removals(&before, kept != NULL ? &now.graph : NULL, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_stack_id id = {part->ref.ns, part->ref.name};
+    const struct tt_graph *after = kept != NULL ? &now.graph : NULL;
+    return read_graph(&before, part->ref.ns, spec, NULL) == TT_OK
+               ? authorize_removals(&before, after, err)
+               : authorize_inventory(&before, &id, after, err);
 }
 
 /* Authorizes the deletion of each resource that is missing from `after`, or of all resources if
@@ -417,29 +468,80 @@ static struct tt_str owner_of(const struct tt_object *stack)
                                              TT_STR(TT_STACK_ANNOTATION)));
 }
 
-/* Authorizes a user's write. Not called when the controller writes a nested stack, because the
- * outer stack's writer was authorized. */
-static int authorize_writer(struct checker *now, const struct tt_object *object,
-                            yyjson_val *outputs, struct tt_err *err)
+/* A write of a stack, for authorize_write. */
+struct write {
+    struct checker *now;
+    struct checker *before;         /* NULL for a new stack */
+    bool is_known;                  /* before->graph was read */
+    const struct tt_object *object; /* the stack */
+    yyjson_val *outputs;            /* may be NULL */
+};
+
+/* Authorizes the resources and the removals of a user's write. A resource whose entry is unchanged
+ * is not removed, nor is anything nested in it. */
+static int authorize_write(void *ctx, struct tt_err *err)
 {
-    int r = owner_of(object).len == 0 ? check_parameters(now) : TT_OK;
-    return r ? r : authorize_graph(now, outputs, err);
+    const struct write *write = ctx;
+    const struct tt_graph *graph = &write->now->graph;
+    const struct tt_stack_id id = {graph->ns, tt_object_name(write->object)};
+    int r = owner_of(write->object).len == 0 ? check_parameters(write->now) : TT_OK;
+    r = r ? r : authorize_graph(write->now, write->outputs, err);
+    if (r || !write->before) {
+        return r;
+    }
+    return write->is_known ? authorize_removals(write->before, graph, err)
+                           : authorize_inventory(write->before, &id, graph, err);
 }
 
-/* Authorizes the removal of resources and records those to be retained. A resource whose entry is
- * unchanged is not removed, nor is anything nested in it. */
-static int admit_removals(const struct checker *now, struct checker *before,
-                          struct tt_object *object, const struct tt_object *old, struct tt_err *err)
+/* Records which of the removed resources are retained. */
+static int record_removals(const struct checker *now, const struct checker *before,
+                           struct tt_object *object, const struct tt_object *old,
+                           struct tt_err *err)
 {
-    struct tt_admission *admission = now->admission;
-    const struct tt_retention_edit edit = {.version = admission->version,
+    const struct tt_retention_edit edit = {.version = now->admission->version,
                                            .arena = now->scratch,
                                            .stack = {now->graph.ns, tt_object_name(object)},
-                                           .is_by_user = admission->subject != NULL,
+                                           .is_by_user = now->admission->subject != NULL,
                                            .before = &before->graph,
                                            .after = &now->graph};
-    int r = admission->subject ? authorize_removals(before, &now->graph, err) : TT_OK;
-    return r ? r : tt_retention_record(&edit, old, object, err);
+    return tt_retention_record(&edit, old, object, err);
+}
+
+/* The deletion of a stack, for authorize_deletion. */
+struct deletion {
+    struct tt_admission *admission;
+    const struct tt_object *stack;
+    bool ignores_protection;
+};
+
+static int authorize_deletion(void *ctx, struct tt_err *err)
+{
+    const struct deletion *deletion = ctx;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    struct checker checker = {.admission = deletion->admission,
+                              .scratch = scratch,
+                              .ignores_protection = deletion->ignores_protection};
+    const struct tt_stack_id id = {tt_object_namespace(deletion->stack),
+                                   tt_object_name(deletion->stack)};
+    yyjson_val *stored = NULL;
+    tt_arena_hold_secret(scratch);
+    int r = spec_of(deletion->stack, scratch, &stored, err);
+    if (r) {
+        return r;
+    }
+    return read_graph(&checker, id.ns, stored, NULL) == TT_OK
+               ? authorize_removals(&checker, NULL, err)
+               : authorize_inventory(&checker, &id, NULL, err);
+}
+
+/* Authorizes a user's deletion with their own permissions or those of the stack's
+ * ServiceAccount. */
+static int admit_deletion(struct deletion *deletion, struct tt_err *err)
+{
+    return authorize_deletion(deletion, NULL) == TT_OK
+               ? TT_OK
+               : admission_run_as(deletion->admission, deletion->stack, authorize_deletion,
+                                  deletion, err);
 }
 
 static bool is_unchanged(const struct tt_admission *admission, const struct tt_object *object,
@@ -447,14 +549,20 @@ static bool is_unchanged(const struct tt_admission *admission, const struct tt_o
 {
     return tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
                          yyjson_mut_obj_get(old->root, "spec")) &&
-           (!admission->subject ||
-            (tt_str_eq(owner_of(object), owner_of(old)) && !admission_has_new_owners(object, old)));
+           (!admission->subject || tt_str_eq(owner_of(object), owner_of(old)));
 }
 
 static int stack_update(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_object *old, struct tt_err *err)
 {
-    if (old && is_unchanged(admission, object, old)) {
+    if (old && admission->subject && admission_has_new_owners(object, old)) {
+        /* The garbage collector enforces protection. */
+        int r = admit_deletion(&(struct deletion){admission, old, true}, err);
+        if (r) {
+            return r;
+        }
+    }
+    if (old && is_unchanged(admission, object, old) && !admission_is_reauthorized(object, old)) {
         return tt_retention_keep(old, object, err);
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
@@ -465,7 +573,8 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
     int r = spec_of(object, scratch, &spec, err);
     r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
     edit.outputs = yyjson_obj_get(spec, "outputs");
-    return r ? r : admission_stack_edit(admission, object, old, &edit, err);
+    r = r ? r : admission_stack_edit(admission, object, old, &edit, err);
+    return r ? r : admission_record_author(admission, object, err);
 }
 
 int admission_stack_edit(struct tt_admission *admission, struct tt_object *object,
@@ -483,13 +592,17 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     /* Its kinds may no longer exist. */
     bool is_known = !r && old && !read_from(&before, stored, NULL);
     r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
-    r = r || !admission->subject ? r : authorize_writer(&now, object, edit->outputs, err);
+    /* A nested stack's resources were authorized with those of the outer stack. */
+    struct write write = {&now, old ? &before : NULL, is_known, object, edit->outputs};
+    r = r ? r
+          : admission_run_as(admission, object, admission->subject ? authorize_write : NULL, &write,
+                             err);
     if (r || !old) {
         return r;
     }
     return !is_known || is_unchanged(admission, object, old)
                ? tt_retention_keep(old, object, err)
-               : admit_removals(&now, &before, object, old, err);
+               : record_removals(&now, &before, object, old, err);
 }
 
 /* Orphan deletion of a stack also retains its objects. */
@@ -510,15 +623,7 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
         tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain")) {
         return TT_OK; /* none of its objects is deleted */
     }
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct checker checker = {.admission = admission, .scratch = scratch};
-    yyjson_val *stored = NULL;
-    tt_arena_hold_secret(scratch);
-    int r = spec_of(object, scratch, &stored, err);
-    if (r || read_graph(&checker, tt_object_namespace(object), stored, NULL)) {
-        return r;
-    }
-    r = authorize_removals(&checker, NULL, err);
+    int r = admit_deletion(&(struct deletion){admission, object, false}, err);
     return r ? r : tt_retention_record_deletion(admission->version, admission->kinds, object, err);
 }
 

@@ -1,12 +1,14 @@
-/* A StateMachine creates and deletes objects (`object:apply`, `object:delete`) on behalf of the
- * user who writes it, so that user needs the permissions. To make this checkable, the kind must be
+/* A StateMachine creates and deletes objects (`object:apply`, `object:delete`) on behalf of its
+ * ServiceAccount or its writer, who needs the permissions. To make this checkable, the kind must be
  * literal, and the namespace is always the state machine's own.
  *
  * Workflows cannot create kinds whose admission depends on the writer (roles, bindings, access
  * keys, placements, other state machines). The exception is a Stack, which requires a superuser
  * because its content is not known yet. Workflows also cannot touch kinds that clients cannot
  * create, which are written by the system or have their own API. */
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/kinds/workflow/resource.h"
 #include "model/schema/registry.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
@@ -36,7 +38,11 @@ static int authorize_verb(const struct machine_checker *checker, const struct tt
                                             .every_name = true};
     return checker->admission->subject && tt_admission_allows(checker->admission, &request)
                ? TT_OK
-               : forbid(checker, kind->kind, "requires permissions that the user does not have");
+               : TT_FAIL(checker->err, TT_EFORBIDDEN,
+                         "statemachines.workflow.tutti.dev: its task on a %.*s requires "
+                         "permissions that the user does not have: %s %.*s in %.*s",
+                         TT_STR_ARG(kind->kind), verb, TT_STR_ARG(kind->plural),
+                         TT_STR_ARG(checker->ns));
 }
 
 /* Executions must be started with startExecution, which limits nesting. Otherwise a workflow that
@@ -54,32 +60,44 @@ static bool is_forbidden_kind(const struct tt_kind *kind, bool is_delete)
            (is_execution && !is_delete);
 }
 
+int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
+                             const struct tt_kind *kind, bool is_delete, struct tt_err *err)
+{
+    static const char *const verbs[] = {"get", "create", "patch", "delete"};
+    const struct machine_checker checker = {admission, ns, err};
+    if (is_forbidden_kind(kind, is_delete)) {
+        return forbid(&checker, kind->kind, "is not allowed: workflows cannot manage this kind");
+    }
+    if (admission_plugin_applies(&admission_stack_plugin, kind) &&
+        !admission_is_superuser(admission)) {
+        return forbid(&checker, kind->kind, "requires all permissions");
+    }
+    int r = TT_OK;
+    for (size_t i = is_delete ? 3 : 0; r == TT_OK && i < (is_delete ? 4 : 3); i++) {
+        r = authorize_verb(&checker, kind, verbs[i]);
+    }
+    return r;
+}
+
 static int authorize_task(const struct machine_checker *checker, yyjson_val *task,
                           struct tt_str resource)
 {
-    static const char *const verbs[] = {"get", "create", "patch", "delete"};
     yyjson_val *params = yyjson_obj_get(task, "Parameters");
     struct tt_str version = tt_json_get_str(params, "apiVersion"),
-                  name = tt_json_get_str(params, "kind");
+                  name = tt_json_get_str(params, "kind"), action = tt_object_task_action(resource);
     const struct tt_kind *kind = tt_kinds_kind(checker->admission->kinds, version, name);
-    bool is_delete = tt_str_starts(resource, TT_STR("object:delete"));
+    if (action.len == 0) {
+        return forbid(checker, name,
+                      "must have the Resource object:create, object:apply or object:delete, "
+                      "optionally with .sync");
+    }
     if (kind == NULL || !kind->namespaced || yyjson_obj_get(params, "kind.$") != NULL ||
         yyjson_obj_get(params, "apiVersion.$") != NULL) {
         return forbid(checker, name,
                       "must specify a namespaced kind in its Parameters, as a literal");
     }
-    if (is_forbidden_kind(kind, is_delete)) {
-        return forbid(checker, name, "is not allowed: workflows cannot manage this kind");
-    }
-    if (admission_plugin_applies(&admission_stack_plugin, kind) &&
-        !admission_is_superuser(checker->admission)) {
-        return forbid(checker, name, "requires all permissions");
-    }
-    int r = TT_OK;
-    for (size_t i = is_delete ? 3 : 0; r == TT_OK && i < (is_delete ? 4 : 3); i++) {
-        r = authorize_verb(checker, kind, verbs[i]);
-    }
-    return r;
+    return tt_authorize_object_task(checker->admission, checker->ns, kind,
+                                    tt_str_eq_c(action, "delete"), checker->err);
 }
 
 /* The document depth limit bounds the recursion. */
@@ -103,11 +121,10 @@ static int authorize_all(const struct machine_checker *checker, yyjson_val *valu
     return r;
 }
 
-static int machine_create(struct tt_admission *admission, struct tt_object *machine,
-                          struct tt_err *err)
+int tt_authorize_definition(struct tt_admission *admission, struct tt_str ns, struct tt_str text,
+                            struct tt_err *err)
 {
-    const struct machine_checker checker = {admission, tt_object_namespace(machine), err};
-    struct tt_str text = tt_json_mut_get_str(machine->root, "spec.definition");
+    const struct machine_checker checker = {admission, ns, err};
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     yyjson_doc *doc = NULL;
     if (tt_str_find_str(text, TT_STR("object:")) < 0 && tt_str_find(text, '\\') < 0) {
@@ -119,11 +136,41 @@ static int machine_create(struct tt_admission *admission, struct tt_object *mach
                : TT_OK;
 }
 
+/* A write of a state machine, for authorize_write. */
+struct write {
+    struct tt_admission *admission;
+    const struct tt_object *machine;
+};
+
+static int authorize_write(void *ctx, struct tt_err *err)
+{
+    const struct write *write = ctx;
+    return tt_authorize_definition(write->admission, tt_object_namespace(write->machine),
+                                   tt_json_mut_get_str(write->machine->root, "spec.definition"),
+                                   err);
+}
+
+static int machine_create(struct tt_admission *admission, struct tt_object *machine,
+                          struct tt_err *err)
+{
+    struct write write = {admission, machine};
+    int r = admission_run_as(admission, machine, authorize_write, &write, err);
+    return r != TT_OK ? r : admission_record_author(admission, machine, err);
+}
+
+static bool has_same(const struct tt_object *machine, const struct tt_object *old,
+                     const char *field)
+{
+    return tt_str_eq(tt_json_mut_get_str(machine->root, field),
+                     tt_json_mut_get_str(old->root, field));
+}
+
 static int machine_update(struct tt_admission *admission, struct tt_object *machine,
                           const struct tt_object *old, struct tt_err *err)
 {
-    return tt_str_eq(tt_json_mut_get_str(machine->root, "spec.definition"),
-                     tt_json_mut_get_str(old->root, "spec.definition"))
+    return has_same(machine, old, "spec.definition") &&
+                   has_same(machine, old, "spec.serviceAccountName") &&
+                   !admission_is_reauthorized(machine, old)
                ? TT_OK
                : machine_create(admission, machine, err);
 }

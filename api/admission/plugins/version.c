@@ -181,11 +181,11 @@ static yyjson_mut_val *copy_of(const struct tt_object *version, yyjson_val *mach
     size_t i, count;
     yyjson_val *key, *value;
     yyjson_mut_val *spec = TT_JSON_BUILD(
-        doc, "{stateMachine: %, description: %?, generation: %, version: %, title: %}",
+        doc, "{stateMachine: %, description: %?, generation: %, version: %, title: %, author: %?}",
         TT_IN(tt_json_get_str(machine, "metadata.name")),
         TT_IN(tt_json_mut_get_str(version->root, "spec.description")),
         TT_IN(tt_json_get_i64(machine, "metadata.generation", 1)), TT_IN(number),
-        TT_IN(tt_workflow_title(machine)));
+        TT_IN(tt_workflow_title(machine)), TT_IN(tt_json_get(machine, "status.author")));
     bool ok = spec != NULL;
     yyjson_obj_foreach(yyjson_obj_get(machine, "spec"), i, count, key, value)
     {
@@ -226,8 +226,11 @@ static int record_latest(struct tt_admission *admission, const struct tt_item *i
     yyjson_mut_val *status = NULL;
     if (doc != NULL) {
         status = TT_JSON_BUILD(
-            doc, "{latestVersion: %, specGeneration: %, specRevision: %}", TT_IN(number),
-            TT_IN(tt_json_get_i64(machine, "metadata.generation", 1)), TT_IN((int64_t)since));
+            doc,
+            "{latestVersion: %, specGeneration: %, specRevision: %, author: %?, conditions: %?}",
+            TT_IN(number), TT_IN(tt_json_get_i64(machine, "metadata.generation", 1)),
+            TT_IN((int64_t)since), TT_IN(tt_json_get(machine, "status.author")),
+            TT_IN(tt_json_get(machine, "status.conditions")));
     }
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
@@ -267,16 +270,22 @@ int admission_machine_read(struct tt_admission *admission, const struct tt_objec
                          TT_STR_ARG(name));
 }
 
-/* Rejects the publication if the newest version already has this generation, according to
- * status.specGeneration (record_latest). */
+/* Rejects the publication if the newest version already has this generation and author. */
 static int check_new(const struct tt_admission *admission, struct tt_str ns, yyjson_val *machine,
                      struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(machine, "metadata.name");
     int64_t latest = tt_json_get_i64(machine, "status.latestVersion", 0);
-    bool is_same = tt_json_get_i64(machine, "status.specGeneration", 0) ==
-                   tt_json_get_i64(machine, "metadata.generation", 1);
-    return latest > 0 && is_same && admission_machine(admission, ns, name, latest) != NULL
+    const struct tt_item *item = latest > 0 ? admission_machine(admission, ns, name, latest) : NULL;
+    yyjson_doc *doc = NULL;
+    if (item == NULL || tt_json_read(admission->arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    yyjson_val *spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
+    return tt_json_get_i64(spec, "generation", 0) ==
+                       tt_json_get_i64(machine, "metadata.generation", 1) &&
+                   tt_json_get_i64(spec, "author.revision", 0) ==
+                       tt_json_get_i64(machine, "status.author.revision", 0)
                ? TT_FAIL(err, TT_ECONFLICT,
                          "%.*s has not changed since version %lld: there is nothing to publish",
                          TT_STR_ARG(name), (long long)latest)

@@ -7,6 +7,8 @@
  * written. Removing the last finalizer from an object that is being deleted removes the object.
  * Failure: a stale resourceVersion is a conflict; without one, the write is admitted again against
  * the newer object. */
+#include "api/admission/protection.h"
+#include "api/admission/review.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "model/object/renames.h"
@@ -133,6 +135,21 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }
 
+static int review_finalize(struct api_write *op, const struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_review review = {.operation = TT_REVIEW_UPDATE,
+                               .kind = object->kind,
+                               .subresource = TT_STR("finalize"),
+                               .ns = TT_STR(""),
+                               .name = tt_object_name(old),
+                               .doc = object->doc,
+                               .object = object->root,
+                               .old = old->root};
+    int r = op->action == API_WRITE_DELETE ? tt_admit_cascade(&op->admission, old, err) : TT_OK;
+    return r ? r : tt_review_readonly(&op->admission, &review, err);
+}
+
 /* Applies only the body's spec.finalizers, which the Namespace's deletion waits for. */
 static int admit_finalize(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
@@ -149,10 +166,12 @@ static int admit_finalize(struct api_request *rq, struct api_write *op, struct t
     if (r == TT_OK) {
         r = check_revision(rq, op, &body, err);
     }
+    if (r == TT_OK) {
+        r = api_write_stored(rq, tt_version_get(op->admission.version, rq->key), &object, err);
+    }
     if (r) {
         return r;
     }
-    object = old;
     yyjson_mut_val *finalizers = tt_json_mut_get(body.root, "spec.finalizers");
     yyjson_mut_val *copy =
         finalizers ? tt_json_copy(object.doc, finalizers) : yyjson_mut_arr(object.doc);
@@ -160,7 +179,8 @@ static int admit_finalize(struct api_request *rq, struct api_write *op, struct t
         return api_no_memory(err);
     }
     op->action = tt_object_deletion_complete(&object) ? API_WRITE_DELETE : API_WRITE_PUT;
-    return api_write_encode(rq, op, &object, err);
+    r = review_finalize(op, &object, &old, err);
+    return r ? r : api_write_encode(rq, op, &object, err);
 }
 
 static int handle_update(struct api_request *rq, struct tt_err *err)

@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "model/stack/change.h"
 #include "model/stack/retention.h"
+#include "reconciler/engine/deputy.h"
 #include "reconciler/engine/drift.h"
 
 /* A resource's step, as reported in status.resources. */
@@ -46,12 +47,15 @@ struct stack_pass {
     struct tt_stack_world world; /* its arena holds one resource at a time */
     struct tt_map *caches;       /* borrowed from the controller; stack_memory.h */
     bool *is_cached;             /* cached as ready, by resource index; may be NULL */
+    uint64_t *authorized_at;     /* cached RBAC revision that allowed the spec; may be NULL */
+    struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
     int64_t generation;    /* of the Stack */
     int64_t last_ready;    /* last fully ready generation; 0: none */
     struct tt_str failure; /* why this generation was rolled back, or "" */
     bool is_rollback;      /* this Stack or a parent Stack is rolling back */
+    bool is_paused;        /* its identity lacks a permission */
     bool has_moved;        /* a resource changed objects: prune the old one next pass */
     bool awaits_parent;    /* deletions wait for a parent Stack */
     size_t ready_count;    /* READY resources */
@@ -79,6 +83,8 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
  * number whose removal is still pending, which excludes objects that are kept deliberately, such as
  * protected ones. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the spec of the Stack object `stack` protects a resource, at any depth. */
+bool stack_spec_protects(yyjson_val *stack);
 /* Sets stack->spec to the Stack's own spec or, if its current generation has failed, to that of the
  * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
  * `stack`. */
@@ -99,12 +105,14 @@ yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name
  * its current dependency. Returns 0 if that was in this pass or the stored status does not list the
  * resource. */
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
+/* Reports whether the Stack's stored status says that it is paused. */
+bool stack_was_paused(const struct stack_pass *stack);
 /* Returns the Unix time in milliseconds at which the Stack's current generation was first
  * reconciled: status.observedSince, or the pass's time for a new generation. */
 uint64_t stack_start_time(const struct stack_pass *stack);
 /* Adds the update of the Stack's status to the pass: its Ready condition, progress, outputs and
- * resource states. A non-empty `idle` explains why nothing is reconciled (an invalid or suspended
- * spec); Ready then becomes False with that message, and the other three stay unchanged. */
+ * resource states. A non-empty `idle` explains why nothing is reconciled (the Stack is invalid,
+ * suspended or paused); Ready then becomes False with that message, and the rest is unchanged. */
 int stack_write_status(struct stack_pass *stack, struct tt_str idle,
                        struct tt_err *err) TT_MUST_USE;
 

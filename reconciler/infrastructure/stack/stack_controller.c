@@ -1,7 +1,7 @@
 /* The Stack controller applies a Stack's resources in dependency order and keeps them in their
  * desired state.
  *
- *   add finalizer → build graph → apply → once settled, prune unlisted objects → status
+ *   add finalizer → build graph → authorize → apply → once settled, prune → status
  *   deleted: delete everything in reverse order → remove the finalizer
  *
  * Managed objects carry an annotation that enqueues their Stack when they change. Other
@@ -26,6 +26,7 @@ struct stack_controller {
     struct tt_map *caches;      /* owned; stack_memory.h */
     struct stack_parsed parsed; /* the parsed Stack that is being applied */
     size_t stack_count;         /* Stacks in the cluster */
+    struct tt_rbac *rbac;       /* owned; for tt_pass_identity */
 };
 
 /* ---- shared helpers ---- */
@@ -70,6 +71,23 @@ static int annotate_nested(const struct stack_pass *stack, struct tt_object *nes
     return tt_retention_record_deletion(stack->pass->version, stack->pass->kinds, nested, err);
 }
 
+/* Checks that nothing needs the object and that it contains no protected object. Admission has
+ * checked the protection in this Stack's spec, but not that of a nested Stack's own edits. */
+static int check_delete(const struct stack_pass *stack, const struct tt_view *view,
+                        struct tt_err *err)
+{
+    struct tt_str applied = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_LAST_APPLIED));
+    const struct tt_protection_target target = {
+        .ref = view->ref,
+        .stack = TT_STR(""),
+        .checks_inventory = stack_spec_protects(view->root) &&
+                            tt_str_find_str(applied, TT_STR("\"protect\":true")) < 0 &&
+                            !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
+    int r = tt_protection_check(stack->pass->version, &target, err);
+    return r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
+}
+
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err)
 {
@@ -82,7 +100,7 @@ int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bo
     *ret_deleted = false;
     *ret_needed = TT_STR("");
     int r = tt_pass_view(stack->pass, item, &view, err);
-    int rejection = r == TT_OK ? tt_pass_check_delete(stack->pass, &view.ref, &why) : TT_OK;
+    int rejection = r == TT_OK ? check_delete(stack, &view, &why) : TT_OK;
     if (rejection == TT_ECONFLICT) {
         *ret_needed = stack_printf(stack, "%s", tt_err_cause(&why));
         return TT_OK;
@@ -205,7 +223,6 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
     int r = alloc_states(stack, err);
-    stack_load_cache(stack->caches, stack);
     r = r == TT_OK ? stack_apply(stack, err) : r;
     if (r == TT_OK && stack->settled_count == stack->graph.resource_count && !stack->has_moved) {
         r = stack_prune(stack, &left, err);
@@ -216,6 +233,76 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
     stack->pass->requeue_after_ms = is_done ? RESYNC_MS : POLL_MS;
     r = r == TT_OK && is_done ? record_settled(stack, err) : r;
     return r == TT_OK ? stack_write_status(stack, TT_STR(""), err) : r;
+}
+
+/* Checks that the identity may delete the objects that are waiting to be pruned. */
+static int authorize_pruning(struct stack_pass *stack, struct tt_identity *identity,
+                             struct tt_err *err)
+{
+    const struct tt_listed listed = {.graph = &stack->graph};
+    struct tt_inventory unlisted = {0};
+    int r = tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id, &listed,
+                                  &unlisted, err);
+    for (size_t i = 0; r == TT_OK && i < unlisted.count; i++) {
+        const struct tt_inventory_entry *entry = &unlisted.items[i];
+        if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL &&
+            !admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
+            r = TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
+                        TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
+        }
+    }
+    return r;
+}
+
+/* Checks that the identity may apply the active spec, unless the same roles allowed it before. */
+static int authorize(struct stack_pass *stack, struct tt_identity *identity, struct tt_err *err)
+{
+    uint64_t revision = tt_rbac_revision(identity->admission.rbac);
+    /* An inherited identity can change without a new generation of this Stack. */
+    bool is_cacheable = stack->authorized_at != NULL &&
+                        tt_json_get(stack->view.root, "status.author.stack") == NULL;
+    if (is_cacheable && *stack->authorized_at == revision) {
+        return TT_OK;
+    }
+    int r = tt_authorize_stack(&identity->admission, &stack->graph,
+                               yyjson_obj_get(stack->spec, "outputs"), err);
+    r = r == TT_OK ? authorize_pruning(stack, identity, err) : r;
+    if (r == TT_OK && is_cacheable) {
+        *stack->authorized_at = revision;
+    }
+    return r;
+}
+
+/* Reconciles the resources on behalf of the Stack's identity, or pauses the Stack. */
+static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
+{
+    struct tt_pass *pass = stack->pass;
+    struct tt_identity identity;
+    struct tt_deputy deputy;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    stack_load_cache(stack->caches, stack);
+    int r = tt_pass_identity(pass, stack->rbac, stack->id.ns, stack->view.root, &identity, &cause);
+    r = r == TT_OK && identity.is_restricted ? authorize(stack, &identity, &cause) : r;
+    if (r != TT_OK) {
+        struct tt_str message = tt_pass_pause(pass, &identity, &cause);
+        stack->is_paused = true;
+        if (!stack_was_paused(stack)) {
+            tt_pass_event(pass, &stack->view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s",
+                          TT_STR_ARG(message));
+        }
+        return stack_write_status(stack, message, err);
+    }
+    if (identity.deputy != NULL) {
+        deputy = *identity.deputy;
+        deputy.stack_ns = stack->id.ns;
+        deputy.stack_name = stack->id.name;
+        deputy.stack_uid = tt_view_uid(&stack->view);
+        pass->deputy = &deputy;
+    }
+    r = reconcile_resources(stack, err);
+    pass->deputy = NULL;
+    return r;
 }
 
 /* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
@@ -289,7 +376,7 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
         *err = cause;
         return r;
     }
-    return reconcile_resources(stack, err);
+    return reconcile_as_deputy(stack, err);
 }
 
 /* Removes the inventory of a Stack that no longer exists. Its objects remain. */
@@ -337,7 +424,8 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                 .resource = TT_STR(TT_STACK_PLURAL)};
     TT_ASSERT(stack != NULL); /* fits in a fresh arena */
-    *stack = (struct stack_pass){.pass = pass, .key = key, .caches = controller->caches};
+    *stack = (struct stack_pass){
+        .pass = pass, .key = key, .caches = controller->caches, .rbac = &controller->rbac};
     if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
         return TT_OK;
     }
@@ -400,6 +488,7 @@ static void stack_free(struct tt_controller *controller)
     struct stack_controller *self = (struct stack_controller *)controller;
     tt_map_free(self->caches);
     stack_parsed_drop(&self->parsed);
+    tt_rbac_unref(self->rbac);
     tt_free(self);
 }
 
@@ -409,6 +498,7 @@ static const struct tt_controller declaration = {
     .name = "stack",
     .component = "stack-controller",
     .resource = {.group = TT_STACK_GROUP, .plural = TT_STACK_PLURAL},
+    .watches = {TT_WATCH_REVOCATIONS},
     .observe = stack_observe,
     .reconcile = reconcile_stack,
     .reset = stack_reset,

@@ -177,8 +177,8 @@ static bool has_undecided_parent(const struct stack_pass *stack)
 
 /* ---- protection in nested Stacks ---- */
 
-/* Reports whether the spec protects any resource. The document's depth bounds the recursion. */
-static bool spec_protects(yyjson_val *stack)
+/* The document's depth bounds the recursion. */
+bool stack_spec_protects(yyjson_val *stack)
 {
     yyjson_val *item;
     size_t i, n;
@@ -186,7 +186,8 @@ static bool spec_protects(yyjson_val *stack)
     {
         yyjson_val *object = yyjson_obj_get(item, "object");
         if (yyjson_is_true(yyjson_obj_get(item, "protect")) ||
-            (tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") && spec_protects(object))) {
+            (tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") &&
+             stack_spec_protects(object))) {
             return true;
         }
     }
@@ -226,11 +227,11 @@ static bool holds_protected(const struct stack_pass *stack, const struct tt_inve
     yyjson_arr_foreach(tt_json_get(stack->view.root, "spec.resources"), i, n, item)
     {
         if (tt_str_eq(tt_json_get_str(item, "name"), entry->name) &&
-            spec_protects(yyjson_obj_get(item, "object"))) {
+            stack_spec_protects(yyjson_obj_get(item, "object"))) {
             return true;
         }
     }
-    return spec_protects(object) || has_protected(stack, &entry->ref, 0);
+    return stack_spec_protects(object) || has_protected(stack, &entry->ref, 0);
 }
 
 /* ---- pruning one entry ---- */

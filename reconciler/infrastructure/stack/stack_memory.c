@@ -12,11 +12,12 @@ enum {
 };
 
 struct stack_cache {
-    uint64_t created;   /* create revision; detects a recreated Stack */
-    int64_t generation; /* of the spec */
-    uint64_t kinds;     /* generation of the kinds */
-    bool is_rollback;   /* passed to nested Stacks; set by a parent too */
-    uint64_t revision;  /* store revision for which it is valid */
+    uint64_t created;       /* create revision; detects a recreated Stack */
+    int64_t generation;     /* of the spec */
+    uint64_t kinds;         /* generation of the kinds */
+    bool is_rollback;       /* passed to nested Stacks; set by a parent too */
+    uint64_t revision;      /* store revision for which it is valid */
+    uint64_t authorized_at; /* revision of the RBAC index that allowed the spec; 0: none */
     uint32_t count;
     bool is_settled[]; /* by resource index */
 };
@@ -126,4 +127,5 @@ void stack_load_cache(struct tt_map *caches, struct stack_pass *stack)
     }
     cache->revision = tt_version_revision(stack->pass->version);
     stack->is_cached = cache->is_settled;
+    stack->authorized_at = &cache->authorized_at;
 }

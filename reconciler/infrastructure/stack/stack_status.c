@@ -36,11 +36,19 @@ uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *s
     return is_same && tt_time_parse(tt_json_get_str(old, "since"), &since_ms) ? since_ms : 0;
 }
 
+bool stack_was_paused(const struct stack_pass *stack)
+{
+    return tt_str_eq_c(tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason"),
+                       TT_REASON_PAUSED);
+}
+
 uint64_t stack_start_time(const struct stack_pass *stack)
 {
     uint64_t since_ms = 0;
-    bool is_seen = tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
-                   tt_view_i64(&stack->view, "metadata.generation", 0);
+    /* A pause does not count toward the progress deadline, which could cause a rollback. */
+    bool has_resumed = !stack->is_paused && stack_was_paused(stack);
+    bool is_seen = !has_resumed && tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
+                                       tt_view_i64(&stack->view, "metadata.generation", 0);
     return is_seen && tt_time_parse(tt_view_str(&stack->view, "status.observedSince"), &since_ms)
                ? since_ms
                : stack->pass->now_ms;
@@ -164,7 +172,10 @@ int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_e
 {
     struct tt_object object;
     bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
-    struct tt_condition ready = {"Ready", "False", is_suspended ? "Suspended" : "Invalid", idle};
+    const char *reason = stack->is_paused ? TT_REASON_PAUSED
+                         : is_suspended   ? "Suspended"
+                                          : "Invalid";
+    struct tt_condition ready = {"Ready", "False", reason, idle};
     int64_t generation = tt_view_i64(&stack->view, "metadata.generation", 0);
     char since[TT_TIME_TEXT_SIZE];
     int r = tt_pass_edit_status(stack->pass, &stack->view, &object, err);

@@ -71,11 +71,12 @@ static void site_is_ready_without_observed_generation(void **state)
     expect("infra.tutti.dev", "Server", old, "the latest change has not been observed yet");
 }
 
-/* Reports whether the kind's schema has status.conditions. */
+/* Reports whether the kind's schema has status.conditions, other than a StateMachine's Paused. */
 static bool has_conditions(const struct tt_kind *kind)
 {
     const struct tt_field *status = tt_type_field(kind->type, TT_STR("status"));
-    return status != NULL && tt_type_field(status->type, TT_STR("conditions")) != NULL;
+    return status != NULL && tt_type_field(status->type, TT_STR("conditions")) != NULL &&
+           !tt_str_eq_c(kind->kind, "StateMachine");
 }
 
 /* Waiting for a condition that no controller sets would cause the object's Stack to roll back. */

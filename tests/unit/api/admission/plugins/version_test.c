@@ -313,6 +313,9 @@ static void unchanged_spec_is_not_published_again(void **state)
     struct bench *b = *state;
     struct tt_object created;
     char text[300];
+    (void)store_fixture_put(&b->fixture, KEY "statemachineversions/shop/m.2",
+                            "{\"metadata\":{\"ownerReferences\":[{\"uid\":\"one\"}]},"
+                            "\"spec\":{\"generation\":3}}");
     for (int generation = 3; generation <= 4; generation++) {
         (void)snprintf(text, sizeof text, machine, generation);
         (void)store_fixture_put(&b->fixture, KEY "statemachines/shop/m", text);

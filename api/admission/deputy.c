@@ -1,0 +1,146 @@
+/* Selects and records the identity of a deputy. Failure: 403 if the writer may not use the named
+ * ServiceAccount. */
+#include "api/admission/deputy.h"
+
+#include "api/admission/context.h"
+#include "lib/json/build.h"
+
+enum { ACCOUNT_GROUP_COUNT = 3 };
+
+struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, struct tt_str name)
+{
+    struct tt_subject *subject = tt_arena_alloc(arena, sizeof *subject);
+    struct tt_str *groups = tt_arena_alloc(arena, ACCOUNT_GROUP_COUNT * sizeof *groups);
+    const char *group = tt_arena_printf(arena, "system:serviceaccounts:%.*s", TT_STR_ARG(ns));
+    const char *user =
+        tt_arena_printf(arena, "system:serviceaccount:%.*s:%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    if (subject == NULL || groups == NULL || group == NULL || user == NULL) {
+        return NULL;
+    }
+    groups[0] = TT_STR("system:serviceaccounts");
+    groups[1] = tt_str_c(group);
+    groups[2] = TT_STR("system:authenticated");
+    tt_subject_from_names(tt_str_c(user), groups, ACCOUNT_GROUP_COUNT, subject);
+    return subject;
+}
+
+int tt_authorize_account(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
+                         struct tt_err *err)
+{
+    const struct tt_object_ref account = {TT_STR(""), TT_STR("serviceaccounts"), ns, name};
+    const struct tt_rbac_request token = {.verb = TT_STR("create"),
+                                          .group = account.group,
+                                          .resource = account.resource,
+                                          .subresource = TT_STR("token"),
+                                          .ns = ns,
+                                          .name = name};
+    return admission->subject != NULL &&
+                   (admission_allows_verb(admission, "impersonate", &account) ||
+                    tt_admission_allows(admission, &token))
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "spec.serviceAccountName requires permission to impersonate "
+                         "serviceaccounts \"%.*s\" in %.*s",
+                         TT_STR_ARG(name), TT_STR_ARG(ns));
+}
+
+/* Makes the deputy the subject of a controller's write. */
+static void use_deputy(struct tt_admission *admission)
+{
+    if (admission->subject == NULL && admission->deputy != NULL) {
+        admission->subject = &admission->deputy->subject;
+        admission->rbac = admission->deputy->rbac;
+    }
+}
+
+static int run_as_account(struct tt_admission *admission, const struct tt_object *object,
+                          struct tt_str name, struct tt_err *err)
+{
+    struct tt_str ns = tt_object_namespace(object);
+    int r = tt_authorize_account(admission, ns, name, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    admission->subject = tt_deputy_account(admission->arena, ns, name);
+    return admission->subject != NULL ? TT_OK : TT_TOO_LARGE(err, "the request");
+}
+
+int admission_run_as(struct tt_admission *admission, const struct tt_object *object,
+                     int (*check)(void *ctx, struct tt_err *err), void *ctx, struct tt_err *err)
+{
+    const struct tt_subject *writer = admission->subject;
+    struct tt_str name = tt_json_mut_get_str(object->root, "spec.serviceAccountName");
+    use_deputy(admission);
+    int r = name.len > 0 ? run_as_account(admission, object, name, err) : TT_OK;
+    /* A controller has no RBAC index for the ServiceAccount; its permissions are checked when it
+     * acts. */
+    if (r == TT_OK && check != NULL && (writer != NULL || name.len == 0)) {
+        r = check(ctx, err);
+        if (r == TT_EFORBIDDEN && name.len > 0) {
+            r = TT_WRAP(err, r, "running as the ServiceAccount %.*s", TT_STR_ARG(name));
+        }
+    }
+    admission->subject = writer;
+    return r;
+}
+
+bool admission_writer_may(struct tt_admission *admission, const char *verb,
+                          const struct tt_object_ref *ref)
+{
+    const struct tt_subject *writer = admission->subject;
+    use_deputy(admission);
+    bool is_allowed = admission->subject == NULL || admission_allows_verb(admission, verb, ref);
+    admission->subject = writer;
+    return is_allowed;
+}
+
+static yyjson_mut_val *build_author(const struct tt_admission *admission, yyjson_mut_doc *doc,
+                                    const struct tt_subject *subject)
+{
+    const struct tt_deputy *deputy = admission->deputy;
+    yyjson_mut_val *groups = yyjson_mut_arr(doc);
+    bool ok = groups != NULL;
+    for (uint32_t i = 0; ok && i < subject->group_count; i++) {
+        ok =
+            yyjson_mut_arr_add_strncpy(doc, groups, subject->groups[i].ptr, subject->groups[i].len);
+    }
+    yyjson_mut_val *author =
+        ok ? TT_JSON_BUILD(doc, "{username: %, uid: %?, groups: %, revision: %}",
+                           TT_IN(subject->user), TT_IN(subject->uid), TT_IN(groups),
+                           TT_IN((int64_t)tt_version_revision(admission->version)))
+           : NULL;
+    if (author == NULL || deputy == NULL || deputy->stack_name.len == 0) {
+        return author;
+    }
+    yyjson_mut_val *stack =
+        TT_JSON_BUILD(doc, "{namespace: %, name: %, uid: %}", TT_IN(deputy->stack_ns),
+                      TT_IN(deputy->stack_name), TT_IN(deputy->stack_uid));
+    return stack != NULL && tt_json_put(doc, author, TT_STR("stack"), stack) ? author : NULL;
+}
+
+int admission_record_author(struct tt_admission *admission, struct tt_object *object,
+                            struct tt_err *err)
+{
+    if (admission->subject == NULL && admission->deputy == NULL) {
+        (void)tt_json_remove_path(object->root, "status.author"); /* may be absent */
+        return TT_OK;
+    }
+    yyjson_mut_val *author =
+        build_author(admission, object->doc,
+                     admission->subject != NULL ? admission->subject : &admission->deputy->subject);
+    return author != NULL && tt_json_set(object->doc, object->root, "status.author", author)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the request");
+}
+
+static struct tt_str reauthorization_of(const struct tt_object *object)
+{
+    return tt_json_mut_str_of(yyjson_mut_obj_get(
+        tt_json_mut_get(object->root, "metadata.annotations"), TT_REAUTHORIZE_ANNOTATION));
+}
+
+bool admission_is_reauthorized(const struct tt_object *object, const struct tt_object *old)
+{
+    struct tt_str value = reauthorization_of(object);
+    return value.len > 0 && !tt_str_eq(value, reauthorization_of(old));
+}

@@ -1,0 +1,76 @@
+/* Deputies: Stacks, StateMachines and Placements, whose controllers act on behalf of an identity.
+ * That identity is the ServiceAccount in spec.serviceAccountName or else the object's author, the
+ * user who last changed its spec. Admission records the author in status.author, which clients
+ * cannot write. See ADR 0316.
+ *
+ * Ownership: results live in the arena of the struct tt_admission or borrow from the arguments.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN names the missing permission. */
+#ifndef API_ADMISSION_DEPUTY_H
+#define API_ADMISSION_DEPUTY_H
+
+#include "api/admission/object.h"
+
+/* A user who changes the value of this annotation becomes the author, as if they had changed the
+ * spec. */
+#define TT_REAUTHORIZE_ANNOTATION "tutti.dev/reauthorize"
+
+/* The identity on whose behalf a controller writes. */
+struct tt_deputy {
+    struct tt_subject subject;
+    const struct tt_rbac *rbac; /* borrowed; NULL if the subject does not use RBAC */
+    /* The Stack that is writing, whose identity the written objects inherit; "" for others. */
+    struct tt_str stack_ns, stack_name, stack_uid;
+};
+
+/* Returns the subject of a ServiceAccount, with its groups, or NULL if the arena is full. */
+struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, struct tt_str name);
+
+/* Runs `check` with admission->subject set to the identity that `object` will act as. That is its
+ * ServiceAccount, which the writer must be allowed to impersonate, or else the writer. A controller
+ * writes as admission->deputy; without one, the subject is NULL. `check` may be NULL. */
+int admission_run_as(struct tt_admission *admission, const struct tt_object *object,
+                     int (*check)(void *ctx, struct tt_err *err), void *ctx,
+                     struct tt_err *err) TT_MUST_USE;
+/* Reports whether the writer, a client or admission->deputy, may use `verb` on `ref`. Returns true
+ * if the control plane writes on its own behalf. */
+bool admission_writer_may(struct tt_admission *admission, const char *verb,
+                          const struct tt_object_ref *ref);
+/* Records the writer in status.author, or removes that field if there is no writer. */
+int admission_record_author(struct tt_admission *admission, struct tt_object *object,
+                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether an update changes TT_REAUTHORIZE_ANNOTATION to a value that is not empty. */
+bool admission_is_reauthorized(const struct tt_object *object, const struct tt_object *old);
+
+/* The following functions repeat an admission decision for admission->subject, so that a
+ * controller notices a revoked permission. */
+struct tt_graph;
+/* Authorizes all resources of a Stack and the references in its `outputs`, which may be NULL. */
+int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
+                       yyjson_val *outputs, struct tt_err *err) TT_MUST_USE;
+/* Authorizes the spec of a Stack in the namespace `ns`. Returns TT_EINVALID if it is invalid. */
+int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
+                            struct tt_err *err) TT_MUST_USE;
+/* Authorizes the object tasks of a state machine definition. */
+int tt_authorize_definition(struct tt_admission *admission, struct tt_str ns,
+                            struct tt_str definition, struct tt_err *err) TT_MUST_USE;
+/* Authorizes one task that deletes, or else creates or updates, an object of `kind`. */
+int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
+                             const struct tt_kind *kind, bool is_delete,
+                             struct tt_err *err) TT_MUST_USE;
+/* Authorizes the use of the Secret that the `input` of an HTTP task names, if any. */
+int tt_authorize_connection(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *input,
+                            struct tt_err *err) TT_MUST_USE;
+/* Authorizes the sites, kinds and overrides of a Placement. */
+int tt_authorize_placement(struct tt_admission *admission, const struct tt_object *placement,
+                           struct tt_err *err) TT_MUST_USE;
+/* Authorizes the manifest of a Stack or StateMachine that a Placement has patched with overrides,
+ * as if the subject wrote it in the namespace `ns` of this cluster. */
+int tt_authorize_overridden(struct tt_admission *admission, struct tt_str ns,
+                            yyjson_mut_val *manifest, struct tt_err *err) TT_MUST_USE;
+/* Authorizes acting as the ServiceAccount `name`, which requires permission to impersonate it or to
+ * create tokens for it. */
+int tt_authorize_account(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
+                         struct tt_err *err) TT_MUST_USE;
+
+#endif

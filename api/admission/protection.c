@@ -1,0 +1,187 @@
+/* Searches the inventory rows: those of one Stack for a managed object, and all rows for a
+ * Namespace or a CustomResourceDefinition. A row counts only while its object exists.
+ *
+ * Failure: an unreadable row, or Stacks nested too deeply to follow, reject the deletion. */
+#include "api/admission/protection.h"
+
+#include "api/admission/context.h"
+#include "model/crd/crd.h"
+#include "model/stack/inventory.h"
+
+enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20 };
+#define ROWS "t/" TT_STACK_TABLE "/"
+
+/* An inventory row whose object exists. */
+struct row {
+    struct tt_stack_id stack;
+    struct tt_inventory_entry entry;
+};
+struct search {
+    struct tt_version *version;      /* borrowed */
+    const struct tt_object_ref *ref; /* borrowed; the object being deleted */
+    struct tt_admission *admission;  /* borrowed; only for authorize_row */
+    struct tt_str needle;            /* skips the rows without this text; "": none */
+    unsigned depth;                  /* of nested Stacks */
+    int (*visit)(const struct search *search, const struct row *row, struct tt_err *err);
+};
+
+static bool is_resource(const struct tt_object_ref *ref, const char *group, const char *resource)
+{
+    return tt_str_eq_c(ref->resource, resource) && tt_str_eq_c(ref->group, group);
+}
+
+static int visit_item(const struct search *search, struct tt_arena *arena,
+                      const struct tt_item *item, struct tt_err *err)
+{
+    struct row row;
+    struct tt_str name = tt_str_skip(item->key, sizeof ROWS - 1);
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    if (!tt_str_cut(&name, '.', &row.stack.ns) || !tt_str_cut(&name, '.', &row.stack.name)) {
+        return TT_OK;
+    }
+    int r = tt_inventory_get(search->version, arena, &row.stack, name, &row.entry, err);
+    bool exists = r == TT_OK && row.entry.item != NULL &&
+                  tt_key_object(&key, &row.entry.ref, NULL) == TT_OK &&
+                  tt_version_get(search->version, tt_buf_view(&key)) != NULL;
+    return exists ? search->visit(search, &row, err) : r;
+}
+
+/* Visits the rows of one Stack, of all Stacks in a namespace if `name` is empty, or of all Stacks
+ * if `ns` is empty too. */
+static int each_row(const struct search *search, struct tt_str ns, struct tt_str name,
+                    struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ROW_CHUNK, ROW_MAX);
+    TT_AUTO(tt_scan) scan = NULL;
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&from, ROWS "%.*s%s%.*s%s", TT_STR_ARG(ns), ns.len > 0 ? "." : "",
+                  TT_STR_ARG(name), name.len > 0 ? "." : "");
+    if (!tt_buf_ok(&from)) {
+        return TT_OK; /* no Stack has so long a name */
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    int r = tt_scan_new(search->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        if (search->needle.len == 0 || tt_str_find_str(item->value.bytes, search->needle) >= 0) {
+            tt_arena_reset(arena);
+            r = visit_item(search, arena, item, err);
+        }
+    }
+    return r;
+}
+
+/* Continues the search in the inventory of the row's object, if that is a Stack. */
+static int visit_nested(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &row->entry.ref;
+    struct search nested = *search;
+    if (!is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)) {
+        return TT_OK;
+    }
+    return ++nested.depth > NESTING_MAX
+               ? TT_FAIL(err, TT_ECONFLICT,
+                         "the stack %.*s/%.*s is nested too deeply to check: delete it first",
+                         TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name))
+               : each_row(&nested, ref->ns, ref->name, err);
+}
+
+static int reject(const struct row *row, struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &row->entry.ref;
+    return TT_FAIL(err, TT_ECONFLICT,
+                   "%.*s %.*s%s%.*s is protected: set protect: false on resource %.*s of the stack "
+                   "%.*s/%.*s first",
+                   TT_STR_ARG(row->entry.kind), TT_STR_ARG(ref->ns), ref->ns.len > 0 ? "/" : "",
+                   TT_STR_ARG(ref->name), TT_STR_ARG(row->entry.name), TT_STR_ARG(row->stack.ns),
+                   TT_STR_ARG(row->stack.name));
+}
+
+static int reject_any(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    return row->entry.is_protected ? reject(row, err) : visit_nested(search, row, err);
+}
+
+/* Rejects the deletion if the row's object is the deleted object, or is in that Namespace or of
+ * that CustomResourceDefinition, whose name is "<resource>.<group>". */
+static int reject_contained(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    const struct tt_object_ref *deleted = search->ref, *ref = &row->entry.ref;
+    struct tt_str group = deleted->name, resource = TT_STR("");
+    bool is_contained =
+        tt_is_same_object(ref, deleted) ||
+        (is_resource(deleted, "", "namespaces") && tt_str_eq(ref->ns, deleted->name)) ||
+        (is_resource(deleted, TT_DEFINITION_GROUP, TT_DEFINITION_RESOURCE) &&
+         tt_str_cut(&group, '.', &resource) && tt_str_eq(ref->resource, resource) &&
+         tt_str_eq(ref->group, group));
+    return is_contained && row->entry.is_protected ? reject(row, err) : TT_OK;
+}
+
+int tt_protection_check(struct tt_version *version, const struct tt_protection_target *target,
+                        struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &target->ref;
+    const struct search any = {.version = version, .ref = ref, .visit = reject_any};
+    const struct search contained = {.version = version,
+                                     .ref = ref,
+                                     .needle = TT_STR("\"protect\":true"),
+                                     .visit = reject_contained};
+    bool is_namespace = is_resource(ref, "", "namespaces");
+    struct tt_str name = target->stack, ns = TT_STR("");
+    int r = TT_OK;
+    if (is_namespace || is_resource(ref, TT_DEFINITION_GROUP, TT_DEFINITION_RESOURCE)) {
+        r = each_row(&contained, TT_STR(""), TT_STR(""), err);
+    } else if (name.len > 0 && tt_str_cut(&name, '/', &ns) && ns.len > 0 && name.len > 0) {
+        r = each_row(&contained, ns, name, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (is_namespace) {
+        return each_row(&any, ref->name, TT_STR(""), err);
+    }
+    return target->checks_inventory && is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)
+               ? each_row(&any, ref->ns, ref->name, err)
+               : TT_OK;
+}
+
+/* Requires permission to delete the row's object, unless it is in the deleted Namespace. */
+static int authorize_row(const struct search *search, const struct row *row, struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &row->entry.ref;
+    if (row->entry.is_retained || tt_str_eq(ref->ns, search->ref->name)) {
+        return TT_OK;
+    }
+    return admission_allows_verb(search->admission, "delete", ref)
+               ? visit_nested(search, row, err)
+               : TT_FAIL(err, TT_ECONFLICT,
+                         "the stack %.*s/%.*s would be deleted with it, which requires permission "
+                         "to delete its resource %.*s",
+                         TT_STR_ARG(row->stack.ns), TT_STR_ARG(row->stack.name),
+                         TT_STR_ARG(row->entry.name));
+}
+
+int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,
+                     struct tt_err *err)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    const struct tt_protection_target target = {
+        .ref = admission_ref(object),
+        .stack = tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION))};
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_protection_check(admission->version, &target, &why);
+    if (r == TT_OK && is_resource(&target.ref, "", "namespaces") && admission->subject != NULL) {
+        const struct search outside = {.version = admission->version,
+                                       .ref = &target.ref,
+                                       .admission = admission,
+                                       .visit = authorize_row};
+        r = each_row(&outside, target.ref.name, TT_STR(""), &why);
+    }
+    return r == TT_OK ? r
+                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s is forbidden: %s",
+                                admission_title(object, admission->arena), tt_err_cause(&why));
+}

@@ -1,0 +1,31 @@
+/* Deletion protection: rejects a deletion that would remove the object of a Stack resource with
+ * `protect: true`, directly or through the Namespace, CustomResourceDefinition or Stack that
+ * contains it. The Stacks' inventories (model/stack/inventory.h) record which objects those are.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: TT_ECONFLICT names the protected object and its Stack. */
+#ifndef API_ADMISSION_PROTECTION_H
+#define API_ADMISSION_PROTECTION_H
+
+#include "api/admission/object.h"
+
+/* An object that is about to be deleted. */
+struct tt_protection_target {
+    struct tt_object_ref ref;
+    struct tt_str
+        stack; /* "<namespace>/<name>" of the Stack that manages it; "" skips that check */
+    /* For a Stack, also checks the objects that it manages. False if the caller has checked its
+     * spec, which is newer than its inventory, or if the Stack retains them. */
+    bool checks_inventory;
+};
+/* Returns TT_ECONFLICT if deleting the target would delete a protected object. */
+int tt_protection_check(struct tt_version *version, const struct tt_protection_target *target,
+                        struct tt_err *err) TT_MUST_USE;
+/* Checks a client's deletion of `object`. Returns TT_EFORBIDDEN if it would delete a protected
+ * object or, for a Namespace, if the Stacks in it manage objects elsewhere that the client may not
+ * delete. */
+int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,
+                     struct tt_err *err) TT_MUST_USE;
+
+#endif

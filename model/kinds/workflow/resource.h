@@ -1,0 +1,21 @@
+/* Parses the parts of a task that select what it may access. Admission and the workers share these
+ * functions, so that both interpret a task in the same way.
+ *
+ * Ownership: results borrow from the arguments.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_WORKFLOW_RESOURCE_H
+#define MODEL_KINDS_WORKFLOW_RESOURCE_H
+
+#include "base/str.h"
+
+#define TT_OBJECT_TASK_PREFIX "object:"
+
+/* Returns "create", "apply" or "delete" if `resource` is that object task, with or without ".sync".
+ * Returns "" for any other Resource. */
+struct tt_str tt_object_task_action(struct tt_str resource);
+/* Returns the name of the Secret for a ConnectionArn, which is "arn:...:connection/NAME/..." or the
+ * name itself. */
+struct tt_str tt_connection_secret(struct tt_str arn);
+
+#endif

@@ -1,0 +1,177 @@
+/* Resolves the identity of an object: its ServiceAccount, else the identity of the Stack that wrote
+ * and still manages it, else its author. Failure: an identity that no longer exists, or that cannot
+ * be read, is TT_EFORBIDDEN, which pauses the object. */
+#include "reconciler/engine/deputy.h"
+
+#include "model/patch/three_way.h"
+
+enum { NESTING_MAX = 32 };
+#define ACCOUNT     "system:serviceaccount:"
+#define STACK_GROUP "infra.tutti.dev"
+
+static struct tt_str managing_stack(yyjson_val *object)
+{
+    return tt_json_str_of(
+        yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
+}
+
+/* Returns the recorded author, or NULL. A StateMachineVersion has it in its spec. */
+static yyjson_val *author_of(yyjson_val *object)
+{
+    yyjson_val *author = tt_json_get(object, "status.author");
+    return author != NULL ? author : tt_json_get(object, "spec.author");
+}
+
+/* Finds the Stack whose identity the object inherits. ret_stack->root is NULL if there is none. */
+static int find_parent(struct tt_pass *pass, yyjson_val *object, struct tt_view *ret_stack,
+                       struct tt_err *err)
+{
+    yyjson_val *stack = yyjson_obj_get(author_of(object), "stack");
+    const struct tt_object_ref ref = {TT_STR(STACK_GROUP), TT_STR("stacks"),
+                                      tt_json_get_str(stack, "namespace"),
+                                      tt_json_get_str(stack, "name")};
+    *ret_stack = (struct tt_view){.item = NULL};
+    if (stack == NULL || tt_json_get_str(object, "spec.serviceAccountName").len > 0 ||
+        (managing_stack(object).len == 0 && tt_json_get(object, "spec.author") == NULL)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(pass, &ref, ret_stack, err);
+    if (r == TT_OK && !tt_str_eq(tt_view_uid(ret_stack), tt_json_get_str(stack, "uid"))) {
+        ret_stack->root = NULL;
+    }
+    return r;
+}
+
+static struct tt_subject *read_author(struct tt_arena *arena, yyjson_val *author)
+{
+    yyjson_val *list = yyjson_obj_get(author, "groups"), *group;
+    size_t i, count = yyjson_arr_size(list);
+    struct tt_subject *subject = tt_arena_alloc(arena, sizeof *subject);
+    struct tt_str *groups = tt_arena_alloc(arena, (count + 1) * sizeof *groups);
+    if (subject == NULL || groups == NULL) {
+        return NULL;
+    }
+    yyjson_arr_foreach(list, i, count, group)
+    {
+        groups[i] = tt_json_str_of(group);
+    }
+    tt_subject_from_names(tt_json_get_str(author, "username"), groups, (uint32_t)count, subject);
+    return subject;
+}
+
+/* Checks that the ServiceAccount exists, and sets its uid. An author without a uid was impersonated
+ * and need not have existed. For a user, checks that their certificates were not revoked after they
+ * became the `author`, which is NULL for a named ServiceAccount. */
+static int check_valid(struct tt_pass *pass, struct tt_subject *subject, yyjson_val *author,
+                       struct tt_err *err)
+{
+    struct tt_str user = subject->user;
+    uint64_t since = (uint64_t)tt_json_get_i64(author, "revision", 0);
+    struct tt_object_ref ref = {.group = TT_STR(""),
+                                .resource = TT_STR("serviceaccounts"),
+                                .name = tt_str_skip(user, sizeof ACCOUNT - 1)};
+    if (tt_str_starts(user, TT_STR(ACCOUNT)) && tt_str_cut(&ref.name, ':', &ref.ns)) {
+        struct tt_view account = {.item = NULL};
+        bool exists = tt_pass_get(pass, &ref, &account, NULL) == TT_OK && account.item != NULL;
+        subject->uid = tt_view_uid(&account);
+        return exists || (author != NULL && tt_json_get_str(author, "uid").len == 0)
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
+    }
+    const char *key = tt_arena_printf(pass->arena, "t/revocations/user.%.*s", TT_STR_ARG(user));
+    if (key == NULL) {
+        return TT_TOO_LARGE(err, "the pass");
+    }
+    const struct tt_item *revocation = tt_version_get(pass->version, tt_str_c(key));
+    return revocation == NULL || revocation->mod_revision <= since
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "the user's certificates were revoked");
+}
+
+static const struct tt_rbac *current_rbac(struct tt_version *version, struct tt_rbac **rbac)
+{
+    if (*rbac == NULL ||
+        tt_rbac_revision(*rbac) < tt_version_marked(version, TT_MARK_PERMISSIONS) ||
+        tt_rbac_revision(*rbac) > tt_version_revision(version)) {
+        tt_rbac_unref(*rbac);
+        *rbac = tt_rbac_new(version);
+    }
+    return *rbac;
+}
+
+/* Replaces *object and *ns with those of the outermost Stack whose identity the object inherits. */
+static int find_source(struct tt_pass *pass, yyjson_val **object, struct tt_str *ns,
+                       struct tt_err *err)
+{
+    for (unsigned depth = 0; depth < NESTING_MAX; depth++) {
+        struct tt_view parent;
+        int r = find_parent(pass, *object, &parent, err);
+        if (r != TT_OK || parent.root == NULL) {
+            return r;
+        }
+        *object = parent.root;
+        *ns = parent.ref.ns;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN, "its stacks are nested too deeply");
+}
+
+int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
+                     yyjson_val *object, struct tt_identity *ret_identity, struct tt_err *err)
+{
+    *ret_identity = (struct tt_identity){.admission = {.version = pass->version,
+                                                       .arena = pass->arena,
+                                                       .kinds = pass->kinds,
+                                                       .now_ms = pass->now_ms}};
+    int r = find_source(pass, &object, &ns, err);
+    struct tt_str account = tt_json_get_str(object, "spec.serviceAccountName");
+    yyjson_val *author = author_of(object);
+    if (r != TT_OK || (account.len == 0 && author == NULL)) {
+        return r;
+    }
+    struct tt_deputy *deputy = tt_arena_alloc(pass->arena, sizeof *deputy);
+    const struct tt_subject *subject = account.len > 0 ? tt_deputy_account(pass->arena, ns, account)
+                                                       : read_author(pass->arena, author);
+    if (deputy == NULL || subject == NULL) {
+        return TT_TOO_LARGE(err, "the pass");
+    }
+    ret_identity->is_restricted = tt_auth_uses_rbac(subject);
+    *deputy = (struct tt_deputy){
+        .subject = *subject,
+        .rbac = ret_identity->is_restricted ? current_rbac(pass->version, rbac) : NULL};
+    ret_identity->deputy = deputy;
+    ret_identity->admission.subject = &deputy->subject;
+    ret_identity->admission.rbac = deputy->rbac;
+    return check_valid(pass, &deputy->subject, account.len > 0 ? NULL : author, err);
+}
+
+struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
+                            const struct tt_err *cause)
+{
+    struct tt_str user = identity->deputy != NULL ? identity->deputy->subject.user : TT_STR("");
+    struct tt_str why = tt_str_c(tt_err_cause(cause)); /* may be truncated within a character */
+    const char *message = tt_arena_printf(
+        pass->arena,
+        "paused because it runs as \"%.*s\", who is not authorized: %.*s; grant the permission, "
+        "or take over by changing the spec or the annotation " TT_REAUTHORIZE_ANNOTATION,
+        TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)));
+    tt_pass_requeue_after(pass, TT_PAUSED_POLL_MS);
+    return tt_str_c(message != NULL ? message : "paused because its identity is not authorized");
+}
+
+bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,
+                          struct tt_observer *observer)
+{
+    (void)observer; /* the key suffices */
+    return change->prev != NULL &&
+           (tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP)) ||
+            (change->item == NULL && tt_str_eq(ref->resource, TT_STR("serviceaccounts"))));
+}
+
+int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+{
+    const struct tt_protection_target target = {
+        .ref = view->ref,
+        .stack = managing_stack(view->root),
+        .checks_inventory = !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
+    return tt_view_is_deleting(view) ? TT_OK : tt_protection_check(pass->version, &target, err);
+}

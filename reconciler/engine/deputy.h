@@ -1,0 +1,52 @@
+/* Lets a controller act with the permissions of an identity (api/admission/deputy.h), and checks
+ * the deletions that it performs for others.
+ *
+ * Ownership: results are in the pass's arena. The controller owns its RBAC index.
+ * Thread: the engine's loop.
+ * Errors: as documented per function. */
+#ifndef RECONCILER_ENGINE_DEPUTY_H
+#define RECONCILER_ENGINE_DEPUTY_H
+
+#include "api/admission/context.h"
+#include "api/admission/deputy.h"
+#include "api/admission/protection.h"
+#include "api/admission/seal.h"
+#include "reconciler/engine/controller.h"
+
+#define TT_REASON_PAUSED "Paused"
+enum { TT_PAUSED_POLL_MS = 2000 }; /* how often a paused object is authorized again */
+
+/* The identity of one Stack, StateMachine or Placement during a pass. */
+struct tt_identity {
+    const struct tt_deputy *deputy; /* NULL: none was recorded, so nothing is restricted */
+    struct tt_admission admission;  /* authorizes as the identity */
+    bool is_restricted;             /* the caller must authorize its actions with `admission` */
+};
+/* Finds the identity that `object`, a stored object in the namespace `ns`, acts as. Returns
+ * TT_EFORBIDDEN if that is a deleted ServiceAccount or a revoked user. *rbac is the controller's
+ * RBAC index, initially NULL, which this function replaces when it is needed and stale. */
+int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
+                     yyjson_val *object, struct tt_identity *ret_identity,
+                     struct tt_err *err) TT_MUST_USE;
+/* Returns the condition message for an object that is paused because of `cause`, and schedules the
+ * next attempt. */
+struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
+                            const struct tt_err *cause);
+
+/* Filters watched changes: returns true if one may revoke a permission, as an update or deletion of
+ * a role, a binding or a ServiceAccount may. */
+bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,
+                          struct tt_observer *observer);
+/* The `watches` entry of a controller whose objects may have to pause. */
+#define TT_WATCH_REVOCATIONS                                                                       \
+    {                                                                                              \
+        .plural = TT_ANY_RESOURCE, .enqueue = TT_ENQUEUE_ALL, .delay_ms = TT_PAUSED_POLL_MS / 2,   \
+        .predicate = tt_predicate_revokes                                                          \
+    }
+
+/* Returns TT_ECONFLICT and the reason if deleting the object would delete a protected object
+ * (api/admission/protection.h). */
+int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view,
+                             struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,85 @@
+/* Repeats the admission of each Placement for its identity. A Delivery does not name its Placement,
+ * so a paused Placement keeps every obsolete Delivery that it could have caused. */
+#include "reconciler/sites/pause.h"
+
+#include "model/object/selector.h"
+#include "reconciler/engine/deputy.h"
+
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+
+/* Authorizes the Stacks and StateMachines of the Placement at index `at` after its overrides. */
+static int authorize_manifests(const struct tt_admission *identity, struct tt_str ns,
+                               const struct placement_bindings *bindings, size_t at,
+                               struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_mut_val *last = NULL; /* most sites get the same manifest */
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < bindings->count; i++) {
+        const struct placement_binding *binding = &bindings->items[i];
+        if (binding->placement != at || binding->object == NULL ||
+            (strcmp(binding->resource, "stacks") != 0 &&
+             strcmp(binding->resource, "statemachines") != 0) ||
+            (last != NULL && tt_json_equal(last, binding->object))) {
+            continue;
+        }
+        struct tt_admission admission = {.version = identity->version,
+                                         .arena = scratch,
+                                         .subject = identity->subject,
+                                         .rbac = identity->rbac,
+                                         .kinds = identity->kinds};
+        tt_arena_reset(scratch);
+        tt_arena_hold_secret(scratch);
+        r = tt_authorize_overridden(&admission, ns, binding->object, err);
+        last = binding->object;
+    }
+    return r;
+}
+
+void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
+                    const struct placement_objects *placements,
+                    const struct placement_bindings *bindings, struct tally *tallies)
+{
+    for (size_t i = 0; i < placements->count; i++) {
+        const struct tt_view *view = &placements->views[i];
+        struct tt_identity identity;
+        struct tt_object object;
+        struct tt_err cause;
+        tt_err_init(&cause);
+        int r = tt_pass_identity(pass, rbac, view->ref.ns, view->root, &identity, &cause);
+        if (r == TT_OK && identity.is_restricted) {
+            r = tt_pass_edit(pass, view, &object, &cause);
+            r = r == TT_OK ? tt_authorize_placement(&identity.admission, &object, &cause) : r;
+            if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
+                r = authorize_manifests(&identity.admission, view->ref.ns, bindings, i, &cause);
+            }
+        }
+        tallies[i].paused = r == TT_OK ? NULL : tt_pass_pause(pass, &identity, &cause).ptr;
+    }
+}
+
+/* Reports whether the Placement selects the manifest, or could have needed it as a dependency. */
+static bool may_own(struct tt_pass *pass, yyjson_val *placement, yyjson_val *manifest)
+{
+    const struct tt_label_selector *selector = NULL;
+    const struct tt_placed *placed =
+        tt_placed_kind(tt_json_get_str(manifest, "apiVersion"), tt_json_get_str(manifest, "kind"));
+    if (placed == NULL || !placed->is_workload ||
+        tt_label_selector_ifrom(pass->arena, tt_json_get(placement, "spec.selector"), &selector,
+                                NULL) != TT_OK) {
+        return true;
+    }
+    return placement_applies_to(placement, placed) &&
+           tt_label_selector_imatch(selector, tt_json_get(manifest, "metadata.labels"));
+}
+
+bool pause_keeps(struct tt_pass *pass, const struct placement_objects *placements,
+                 const struct tally *tallies, struct tt_str site, const struct tt_view *delivery)
+{
+    bool is_kept = false;
+    for (size_t i = 0; !is_kept && i < placements->count; i++) {
+        is_kept = tallies[i].paused != NULL && placement_allows_site(placements->items[i], site) &&
+                  may_own(pass, placements->items[i], tt_json_get(delivery->root, "spec.object"));
+    }
+    return is_kept;
+}

@@ -1,0 +1,139 @@
+/* Pauses workflows whose identity lacks a permission (reconciler/engine/deputy.h).
+ *
+ * An execution authorizes each task that needs a permission when the task is about to start, with
+ * its actual input, and waits while that is denied. A separate controller reports on a StateMachine
+ * that its object tasks would be denied. */
+#include "reconciler/engine/condition.h"
+#include "reconciler/workflow/step.h"
+#include "reconciler/workflow/workflow.h"
+
+enum { RESYNC_MS = 30000 }; /* notices a revoked certificate, which is not an object */
+
+static int authorize(const struct execution_step *step, yyjson_mut_val *task,
+                     struct tt_admission *admission, struct tt_err *err)
+{
+    struct tt_object_ref ref = executor_ref(step, task);
+    if (executor_is_builtin(task)) {
+        const struct tt_kind *kind = tt_pass_kind(step->pass, &ref);
+        bool is_delete = tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete");
+        return kind != NULL ? tt_authorize_object_task(admission, ref.ns, kind, is_delete, err)
+                            : TT_OK; /* the task fails */
+    }
+    if (tt_str_eq_c(ref.resource, "executions")) {
+        return admission_allows_verb(admission, "create", &ref)
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EFORBIDDEN,
+                             "its task requires permission to create executions in %.*s",
+                             TT_STR_ARG(ref.ns));
+    }
+    return tt_authorize_connection(admission, ref.ns, tt_json_mut_get(task, "make.input"), err);
+}
+
+bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
+                    const struct tt_deputy **ret_deputy)
+{
+    *ret_deputy = NULL;
+    if (!executor_is_builtin(task) && strcmp(executor_kind(task), "Execution") != 0 &&
+        tt_json_mut_get(task, "make.input.Authentication") == NULL) {
+        return true;
+    }
+    struct tt_identity identity;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = tt_pass_identity(step->pass, step->rbac, step->view.ref.ns, step->source, &identity,
+                             &cause);
+    if (r == TT_OK && identity.is_restricted) {
+        r = authorize(step, task, &identity.admission, &cause);
+    }
+    if (r != TT_OK) {
+        step->paused = tt_pass_pause(step->pass, &identity, &cause);
+    }
+    *ret_deputy = identity.deputy;
+    return r == TT_OK;
+}
+
+bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                         struct tt_str message, bool *ret_changed)
+{
+    const struct tt_condition paused = {TT_REASON_PAUSED, "True", "Forbidden", message};
+    struct tt_str before = tt_json_get_str(tt_view_condition(view, paused.type), "message");
+    if (tt_str_eq(before, message)) {
+        return true;
+    }
+    *ret_changed = true;
+    if (message.len == 0) { /* a running execution has no other condition */
+        (void)tt_json_remove_path(object->root, "status.conditions"); /* may be absent */
+        return true;
+    }
+    tt_pass_event(pass, view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s", TT_STR_ARG(message));
+    return tt_object_set_condition(object, &paused, pass->now_ms, false);
+}
+
+/* ---- the condition of a StateMachine ---- */
+
+struct pause_controller {
+    struct tt_controller base; /* first member */
+    struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
+};
+
+/* Records since which revision the spec is unchanged, so that earlier executions still find it
+ * after this status write (tt_workflow_spec_revision). */
+static bool keep_spec_revision(const struct tt_view *view, struct tt_object *object)
+{
+    uint64_t since = tt_workflow_spec_revision(view->root, view->item->mod_revision);
+    int64_t generation = tt_view_i64(view, "metadata.generation", 1);
+    return tt_json_set(object->doc, object->root, "status.specGeneration",
+                       yyjson_mut_sint(object->doc, generation)) &&
+           tt_json_set(object->doc, object->root, "status.specRevision",
+                       yyjson_mut_sint(object->doc, (int64_t)since));
+}
+
+static int reconcile_pause(struct tt_controller *base, struct tt_pass *pass,
+                           const struct tt_view *view, struct tt_err *err)
+{
+    struct pause_controller *self = TT_CONTAINER_OF(base, struct pause_controller, base);
+    struct tt_str definition = tt_view_str(view, "spec.definition");
+    struct tt_identity identity;
+    struct tt_object object;
+    struct tt_err cause;
+    bool is_changed = false;
+    int r = TT_OK;
+    tt_err_init(&cause);
+    if (tt_str_find_str(definition, TT_STR("object:")) >= 0) {
+        tt_pass_requeue_after(pass, RESYNC_MS);
+        r = tt_pass_identity(pass, &self->rbac, view->ref.ns, view->root, &identity, &cause);
+        if (r == TT_OK && identity.is_restricted) {
+            r = tt_authorize_definition(&identity.admission, view->ref.ns, definition, &cause);
+        }
+    }
+    struct tt_str message = r == TT_OK ? TT_STR("") : tt_pass_pause(pass, &identity, &cause);
+    r = tt_pass_edit_status(pass, view, &object, err);
+    if (r == TT_OK && (!workflow_set_paused(pass, view, &object, message, &is_changed) ||
+                       !keep_spec_revision(view, &object))) {
+        return TT_TOO_LARGE(err, "the state machine's status");
+    }
+    return r == TT_OK && is_changed ? tt_pass_put_status(pass, view, &object, err) : r;
+}
+
+static void pause_free(struct tt_controller *base)
+{
+    struct pause_controller *self = TT_CONTAINER_OF(base, struct pause_controller, base);
+    tt_rbac_unref(self->rbac);
+    tt_free(self);
+}
+
+static const struct tt_controller declaration = {
+    .name = "machine-pause",
+    .component = "workflow-controller",
+    .resource = {.group = WORKFLOW_GROUP, .plural = "statemachines"},
+    .watches = {TT_WATCH_REVOCATIONS},
+    .reconcile_object = reconcile_pause,
+    .free = pause_free,
+};
+
+struct tt_controller *tt_machine_pause_controller_new(void)
+{
+    struct pause_controller *self = TT_NEW(struct pause_controller);
+    tt_controller_init(&self->base, &declaration);
+    return &self->base;
+}

@@ -1,0 +1,315 @@
+#!/usr/bin/env python3
+"""Tests that Stacks, state machines, Placements and the garbage collector act with no more
+permissions than their identity, and that `protect: true` holds against every kind of deletion.
+
+Usage: deputy_test.py [--seed N] [unittest arguments]
+"""
+import json
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+INFRA, FLOW, SITE = (f"{group}.tutti.dev" for group in ("infra", "workflow", "site"))
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+MISSING_OWNER = {"metadata": {"ownerReferences": [{
+    "apiVersion": "v1", "kind": "ConfigMap", "name": "none",
+    "uid": "00000000-0000-4000-8000-000000000001"}]}}  # fmt: skip
+
+
+def rule(group, resources, verbs="*", **more):
+    return {"apiGroups": [group], "resources": resources.split(), "verbs": verbs.split(), **more}
+
+
+def named(name, **members):
+    return {"metadata": {"name": name}, **members}
+
+
+def config_map(name, namespace=None, **resource):
+    metadata = {"namespace": namespace} if namespace else {}
+    item = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"a": "1"}}
+    return {"name": name, "object": item, **resource}
+
+
+def stack(name, *resources, **spec):
+    return named(name, apiVersion=f"{INFRA}/v1", kind="Stack",
+                 spec={"resources": resources, **spec})  # fmt: skip
+
+
+def machine(name, resource, parameters, **spec):
+    state = {"Type": "Task", "Resource": resource, "Parameters": parameters, "End": True}
+    definition = json.dumps({"StartAt": "A", "States": {"A": state}})
+    return named(name, apiVersion=f"{FLOW}/v1", kind="StateMachine",
+                 spec={"definition": definition, **spec})  # fmt: skip
+
+
+def a_map(name, **metadata):
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}}
+
+
+class Deputies(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.cluster.issue("user", "ann")
+
+    def setUp(self):
+        self.ns = "-".join(self.id().split(".")[-1].split("_")[1:5])
+        self.call("POST", "/api/v1/namespaces", named(self.ns))
+        self.maps = f"/api/v1/namespaces/{self.ns}/configmaps"
+        self.stacks = self.path(INFRA, "stacks")
+        self.machines = self.path(FLOW, "statemachines")
+
+    def path(self, group, resource):
+        return f"/apis/{group}/v1/namespaces/{self.ns}/{resource}"
+
+    def send(self, method, path, body=None, user="admin"):
+        def done():
+            with self.cluster.client(user=user) as client:
+                response = client.call(method, path, body, MERGE if method == "PATCH" else None)
+            return response if response.code < 500 else None
+
+        return wait_for(f"{method} {path}", done)
+
+    def call(self, method, path, body=None, user="admin"):
+        response = self.send(method, path, body, user)
+        self.assertLess(response.code, 300, response.text)
+        return response.json
+
+    def forbidden(self, text, *request, **more):
+        response = self.send(*request, **more)
+        self.assertEqual(response.code, 403, response.text)
+        self.assertIn(text, response.json["message"])
+
+    def exists(self, path):
+        return self.send("GET", path).code == 200
+
+    def grant(self, name, *rules, subject=None, is_cluster_wide=False):
+        """Binds a role with `rules` to ann or `subject`, and returns the binding's path."""
+        base = RBAC if is_cluster_wide else f"{RBAC}/namespaces/{self.ns}"
+        prefix, kind = ("cluster", "ClusterRole") if is_cluster_wide else ("", "Role")
+        if rules:
+            self.call("POST", f"{base}/{prefix}roles", named(name, rules=rules))
+        role = {"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": name}
+        subjects = [subject or {"kind": "User", "name": "ann"}]
+        self.call("POST", f"{base}/{prefix}rolebindings",
+                  named(name, roleRef=role, subjects=subjects))  # fmt: skip
+        return f"{base}/{prefix}rolebindings/{name}"
+
+    def account(self, name):
+        self.call("POST", f"/api/v1/namespaces/{self.ns}/serviceaccounts", named(name))
+        return {"kind": "ServiceAccount", "name": name, "namespace": self.ns}
+
+    def status(self, path):
+        return self.call("GET", path).get("status", {})
+
+    def wait_reason(self, path, reason):
+        def found():
+            conditions = self.status(path).get("conditions", [])
+            return next((c for c in conditions if reason in (c["type"], c["reason"])), None)
+
+        return wait_for(f"{path} is {reason}", found).get("message")
+
+    def start(self, name, of, user="admin"):
+        executions = self.path(FLOW, "executions")
+        self.call("POST", executions, named(name, spec={"stateMachine": of}), user)
+        return f"{executions}/{name}"
+
+    def finish(self, execution):
+        wait_for("the execution ends", lambda: "completionTime" in self.status(execution))
+        return self.status(execution)
+
+    def why(self, kind, name):
+        return self.cluster.ctl("why", kind, name, "-n", self.ns)
+
+    def test_stack_pauses_and_resumes(self):
+        self.grant("stacks", rule(INFRA, "stacks"))
+        binding = self.grant("maps", rule("", "configmaps"))
+        inner = {"name": "inner", "object": stack("inner", config_map("two"))}
+        forged = {"status": {"author": {"username": "admin", "groups": ["tutti:admins"]}}}
+        self.call("POST", self.stacks, stack("web", config_map("one"), inner) | forged, "ann")
+        web = f"{self.stacks}/web"
+        self.wait_reason(web, "Synced")
+        self.call("PATCH", web, forged | {"metadata": {"labels": {"a": "b"}}})
+        self.assertEqual(self.status(web)["author"]["username"], "ann")
+
+        self.call("DELETE", binding)
+        self.assertIn("requires permission to get configmaps", self.wait_reason(web, "Paused"))
+        self.wait_reason(f"{self.stacks}/inner", "Paused")
+        self.assertIn('paused because it runs as "ann"', self.why("stack", "web"))
+        self.call("PATCH", f"{self.maps}/one", {"data": {"a": "drifted"}})
+        self.call("PATCH", web, MISSING_OWNER)
+        events = f"/api/v1/namespaces/{self.ns}/events"
+        wait_for("the Event", lambda: "DeletionBlocked" in self.send("GET", events).text)
+        self.call("PATCH", web, {"metadata": {"ownerReferences": None}})
+        self.assertEqual(self.call("GET", f"{self.maps}/one")["data"], {"a": "drifted"})
+        self.assertTrue(self.exists(f"{self.maps}/two"))
+
+        self.grant("maps")
+        wait_for("repair", lambda: self.call("GET", f"{self.maps}/one")["data"] == {"a": "1"})
+        self.call("DELETE", binding)
+        self.wait_reason(f"{self.stacks}/inner", "Paused")
+        self.call("PATCH", web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.wait_reason(f"{self.stacks}/inner", "Synced")
+        self.wait_reason(web, "Synced")
+        self.assertEqual(self.status(web)["author"]["username"], "admin")
+
+    def test_revoked_certificate_pauses_stack(self):
+        self.cluster.issue("user", "root", "--groups", "tutti:admins")
+        self.call("POST", self.stacks, stack("web", config_map("one")), "root")
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        self.cluster.ctl("pki", "revoke", "user/root")
+        self.call("DELETE", f"{self.maps}/one")
+        self.assertIn("revoked", self.wait_reason(f"{self.stacks}/web", "Paused"))
+        self.assertFalse(self.exists(f"{self.maps}/one"))
+
+    def test_stack_runs_as_account(self):
+        self.grant("stacks", rule(INFRA, "stacks"))
+        self.grant("robot", rule("", "configmaps"), rule(FLOW, "statemachines"),
+                   subject=self.account("robot"))  # fmt: skip
+        flow = {"name": "flow", "object": machine("flow", "object:apply", a_map("made"))}
+        web = stack("web", config_map("one"), flow, serviceAccountName="robot")
+        self.forbidden("impersonate", "POST", self.stacks, web, user="ann")
+        use = self.grant("use", rule("", "serviceaccounts", "impersonate", resourceNames=["robot"]))
+        other = stack("other", config_map("one", "default"), serviceAccountName="robot")
+        self.forbidden("requires permission to get configmaps", "POST", self.stacks, other)
+        self.call("POST", self.stacks, web, "ann")
+        self.call("DELETE", use)
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        self.assertEqual(self.finish(self.start("run", "flow"))["phase"], "Succeeded")
+        self.forbidden("impersonate", "PATCH", f"{self.stacks}/web", {"spec": {"attempt": 1}},
+                       user="ann")  # fmt: skip
+        self.call("DELETE", f"/api/v1/namespaces/{self.ns}/serviceaccounts/robot")
+        self.assertIn("does not exist", self.wait_reason(f"{self.stacks}/web", "Paused"))
+        self.wait_reason(f"{self.machines}/flow", "Paused")
+        self.call("DELETE", f"/api/v1/namespaces/{self.ns}")  # must not wait for the account
+        wait_for("the namespace is gone", lambda: not self.exists(f"/api/v1/namespaces/{self.ns}"))
+
+    def test_execution_pauses_and_resumes(self):
+        self.grant("flows", rule(FLOW, "statemachines statemachineversions"))
+        binding = self.grant("maps", rule("", "configmaps"))
+        self.call("POST", self.machines, machine("flow", "object:apply", a_map("made")), "ann")
+        version = named("flow.1", spec={"stateMachine": "flow"})
+        version = self.call("POST", self.path(FLOW, "statemachineversions"), version)
+        self.assertEqual(version["spec"]["author"]["username"], "ann")
+        self.call("DELETE", binding)
+        self.wait_reason(f"{self.machines}/flow", "Paused")
+        execution = self.start("run", "flow")
+        self.assertIn("get configmaps", self.wait_reason(execution, "Paused"))
+        self.assertIn("paused", self.why("execution", "run"))
+        self.assertFalse(self.exists(f"{self.maps}/made"))
+        self.grant("maps")
+        self.assertEqual(self.finish(execution)["phase"], "Succeeded")
+        wait_for("resumed", lambda: "conditions" not in self.status(f"{self.machines}/flow"))
+
+    def test_tasks_use_authorized_values(self):
+        self.grant("flows", rule(FLOW, "statemachines functions tasks"),
+                   rule("", "configmaps", "get create patch"), rule("", "services", "delete"),
+                   rule("", "endpoints", resourceNames=[""]))  # fmt: skip
+        service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "x"}}
+        endpoints = service | {"kind": "Endpoints"}
+        tasks = [("Resource", "object:deleted", service), ("get endp", "object:apply", endpoints)]
+        for text, resource, item in tasks:
+            self.forbidden(text, "POST", self.machines, machine("x", resource, item), user="ann")
+
+        self.call("POST", self.maps, named("data"))
+        self.forbidden("ownerRef", "PATCH", f"{self.maps}/data", MISSING_OWNER, user="ann")
+        owned = a_map("data", **MISSING_OWNER["metadata"])
+        self.call("POST", self.machines, machine("own", "object:apply", owned), "ann")
+        self.assertIn("ownerRef", self.finish(self.start("own", "own"))["cause"])
+
+        function = named("f", spec={"endpoint": "https://example.com", "secret": "key"})
+        self.forbidden("get secrets", "POST", self.path(FLOW, "functions"), function, user="ann")
+        request = {"ApiEndpoint": "https://example.com", "Method": "GET",
+                   "Authentication": {"ConnectionArn": "key"}}  # fmt: skip
+        http = machine("http", "arn:aws:states:::http:invoke", request)
+        self.call("POST", self.machines, http, "ann")
+        self.assertIn('secrets "key"', self.wait_reason(self.start("http", "http"), "Paused"))
+
+        self.call("POST", self.machines, machine("ask", "approval", {"assignees": "boss"}))
+        execution = self.start("ask", "ask")
+        approvals = self.path(FLOW, "approvals")
+        approval = wait_for("the approval", lambda: self.call("GET", approvals)["items"])[0]
+        self.assertEqual(approval["spec"]["assignees"], ["boss"])
+        forged = self.send("PATCH", f"{execution}/status", {"status": {"phase": "Succeeded"}})
+        self.assertEqual(forged.code, 405)
+
+    def test_history_omits_stack_secrets(self):
+        secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"password": "hunter2"}}
+        self.call("POST", self.stacks, stack("web", {"name": "db", "object": secret}))
+        change = named("web", apiVersion=f"{INFRA}/v1", kind="Stack", spec={"attempt": 2})
+        self.call("POST", self.machines, machine("flow", "object:apply.sync", change))
+        execution = self.start("run", "flow")
+        self.assertEqual(self.finish(execution)["output"]["status"]["progress"], "1/1")
+        self.assertNotIn("hunter2", self.send("GET", f"{execution}/history").text)
+
+    def test_placement_pauses_and_resumes(self):
+        self.call("POST", f"/apis/{SITE}/v1/sites", named("shop", spec={}))
+        self.grant("own", rule(SITE, "placements"), rule(INFRA, "stacks"),
+                   rule("", "secrets configmaps"))  # fmt: skip
+        binding = self.grant("place", rule(SITE, "sites", "place"), is_cluster_wide=True)
+        self.call("POST", self.stacks, stack("web", config_map("one"), suspend=True), "ann")
+        placements = self.path(SITE, "placements")
+        deliveries = f"/apis/{SITE}/v1/namespaces/site-shop/deliveries/{self.ns}.stacks."
+        spec = {"selector": {}, "sites": {}, "kinds": ["Stack"]}
+        foreign = [{"sites": {}, "spec": {"resources": [config_map("one", "default")]}}]
+        self.forbidden("in default", "POST", placements,
+                       named("all", spec=spec | {"overrides": foreign}), user="ann")  # fmt: skip
+        spec["overrides"] = [{"sites": {}, "spec": {"parameters": {"a": "b"}}}]
+        self.call("POST", placements, named("all", spec=spec), "ann")
+        wait_for("the delivery", lambda: self.exists(deliveries + "web"))
+
+        self.call("POST", self.stacks, stack("theirs", config_map("x", "default"), suspend=True))
+        self.assertIn("in default", self.wait_reason(f"{placements}/all", "Paused"))
+        self.assertFalse(self.exists(deliveries + "theirs"))
+        self.call("DELETE", binding)
+        self.call("DELETE", f"{self.stacks}/web")
+        self.call("DELETE", f"{self.stacks}/theirs")
+        wait_for("no objects", lambda: not self.status(f"{placements}/all").get("objects"))
+        self.assertIn("to place", self.wait_reason(f"{placements}/all", "Paused"))
+        self.assertNotIn("remove", self.call("GET", deliveries + "web")["spec"])
+        self.grant("place", is_cluster_wide=True)
+        wait_for("withdrawal", lambda: self.call("GET", deliveries + "web")["spec"].get("remove"))
+
+    def test_protection_blocks_every_deletion(self):
+        schema = {"openAPIV3Schema": {"type": "object"}}
+        version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+        self.call("POST", CRDS, named("disks.example.com", spec={
+            "group": "example.com", "scope": "Namespaced",
+            "names": {"plural": "disks", "kind": "Disk"},
+            "versions": [version]}))  # fmt: skip
+        self.wait_reason(f"{CRDS}/disks.example.com", "Established")
+        self.call("POST", "/api/v1/namespaces", named("data"))
+        disk = {"name": "disk", "protect": True,
+                "object": {"apiVersion": "example.com/v1", "kind": "Disk"}}  # fmt: skip
+        resources = [disk, config_map("here", protect=True), config_map("db", "data", protect=True)]
+        self.call("POST", self.stacks, stack("web", *resources))
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        for path in (f"{self.maps}/here", self.maps, "/api/v1/namespaces/data", CRDS,
+                     f"/api/v1/namespaces/{self.ns}", f"{CRDS}/disks.example.com"):  # fmt: skip
+            self.forbidden("is protected: set protect: false", "DELETE", path)
+        for name, target in [("map", a_map("here")), ("stack", stack("web"))]:
+            self.call("POST", self.machines, machine(name, "object:delete", target))
+            self.assertIn("is protected", self.finish(self.start(name, name))["cause"])
+
+        owned = [f"{self.maps}/here", f"{self.stacks}/web"]
+        for path in owned:
+            self.call("PATCH", path, MISSING_OWNER)
+        events = f"/api/v1/namespaces/{self.ns}/events?fieldSelector=reason=DeletionBlocked"
+        wait_for("both are reported", lambda: len(self.call("GET", events)["items"]) >= 2)
+        for path in owned:
+            self.assertNotIn("deletionTimestamp", self.call("GET", path)["metadata"])
+        unprotected = [resource | {"protect": False} for resource in resources]
+        self.call("PATCH", f"{self.stacks}/web", {"spec": {"resources": unprotected}})
+        wait_for("collection", lambda: not self.exists("/api/v1/namespaces/data/configmaps/db"))
+
+    def test_namespace_deletion_needs_permissions(self):
+        self.call("POST", self.stacks, stack("web", config_map("outside", "default")))
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        self.grant("ns", rule("", "namespaces", resourceNames=[self.ns]), is_cluster_wide=True)
+        self.forbidden("resource outside", "DELETE", f"/api/v1/namespaces/{self.ns}", user="ann")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
