@@ -15,8 +15,8 @@ Set up this shell, then try:
   curl -d 'Ada was here' http://\$NODE_IP:30080/
   tuttictl get pods -o wide
   tuttictl graph guestbook
-  tuttictl workflow start review-entry --name review --input '{"entry": "Hello"}'
-  tuttictl workflow approve review
+  tuttictl workflow start erase-guestbook --name erase
+  tuttictl workflow approve erase
 
 Next: docs/tutorials/first-cluster.md. Stop everything and delete its data: ./dev down
 TEXT

@@ -1,9 +1,9 @@
 # The example of ./dev run: a guestbook with a generated password, a Redis database, two web pods,
-# and a workflow that asks a moderator to approve an entry. It needs no registry.
+# and a workflow that erases the entries after an approval. It needs no registry.
 #
 #   curl -d 'Ada was here' http://$NODE_IP:30080/
-#   tuttictl workflow start review-entry --name review --input '{"entry": "Hello"}'
-#   tuttictl workflow approve review
+#   tuttictl workflow start erase-guestbook --name erase
+#   tuttictl workflow approve erase
 apiVersion: infra.tutti.dev/v1
 kind: Stack
 metadata: {name: guestbook}
@@ -109,26 +109,36 @@ spec:
         selector: {app: guestbook}
         ports: [{port: 80, targetPort: 8080, nodePort: 30080}]
 
-  - name: review
+  - name: erase
+    dependsOn: [db]
     object:
       apiVersion: workflow.tutti.dev/v1
       kind: StateMachine
-      metadata: {name: review-entry}
+      metadata: {name: erase-guestbook}
       spec:
         definition: |
           {
-            "StartAt": "Review",
+            "StartAt": "Approve",
             "States": {
-              "Review": {
-                "Type": "Task", "Resource": "approval", "TimeoutSeconds": 86400,
-                "Parameters": {"title.$": "States.Format('New entry: {}', $.entry)"},
-                "ResultPath": "$.review", "Next": "Accept",
-                "Catch": [{"ErrorEquals": ["Rejected", "States.Timeout"], "Next": "Decline"}]
+              "Approve": {
+                "Type": "Task", "Resource": "approval", "Next": "Erase",
+                "Parameters": {"title": "Erase all entries of the guestbook"}
               },
-              "Accept": {
-                "Type": "Pass", "End": true,
-                "Parameters": {"entry.$": "$.entry", "approvedBy.$": "$.review.by"}
-              },
-              "Decline": {"Type": "Fail", "Error": "EntryDeclined"}
+              "Erase": {
+                "Type": "Task", "Resource": "object:create.sync", "ResultPath": null, "End": true,
+                "Parameters": {
+                  "apiVersion": "batch/v1", "kind": "Job",
+                  "metadata": {"name.$": "States.Format('erase-{}', States.UUID())"},
+                  "spec": {"ttlSecondsAfterFinished": 300, "template": {"spec": {
+                    "restartPolicy": "Never",
+                    "containers": [{
+                      "name": "erase", "image": "tutti.local/sys:redis",
+                      "command": ["redis-cli", "-h", "guestbook-db", "-e", "del", "entries"],
+                      "env": [{"name": "REDISCLI_AUTH", "valueFrom":
+                        {"secretKeyRef": {"name": "guestbook-db", "key": "password"}}}]
+                    }]
+                  }}}
+                }
+              }
             }
           }
