@@ -304,6 +304,24 @@ class Deputies(unittest.TestCase):
         self.call("PATCH", f"{self.stacks}/web", {"spec": {"resources": unprotected}})
         wait_for("collection", lambda: not self.exists("/api/v1/namespaces/data/configmaps/db"))
 
+    def test_balancer_needs_its_secret(self):
+        self.grant("balancers", rule(INFRA, "loadbalancers"), is_cluster_wide=True)
+        aws = {"credentialsSecretRef": {"namespace": self.ns, "name": "key"}}
+        self.forbidden('get secrets "key"', "POST", f"/apis/{INFRA}/v1/loadbalancers",
+                       named("front", spec={"aws": aws}), user="ann")  # fmt: skip
+
+    def test_policies_apply_to_finalize(self):
+        group = "/apis/admissionregistration.k8s.io/v1"
+        match = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"],
+                 "resources": ["namespaces/finalize"]}  # fmt: skip
+        self.call("POST", f"{group}/validatingadmissionpolicies", named("final", spec={
+            "matchConstraints": {"resourceRules": [match]},
+            "validations": [{"expression": "false", "message": "not by hand"}]}))  # fmt: skip
+        self.call("POST", f"{group}/validatingadmissionpolicybindings", named("final", spec={
+            "policyName": "final", "validationActions": ["Deny"]}))  # fmt: skip
+        path, body = f"/api/v1/namespaces/{self.ns}/finalize", named(self.ns, spec={})
+        wait_for("the denial", lambda: "not by hand" in self.send("PUT", path, body).text)
+
     def test_namespace_deletion_needs_permissions(self):
         self.call("POST", self.stacks, stack("web", config_map("outside", "default")))
         self.wait_reason(f"{self.stacks}/web", "Synced")
