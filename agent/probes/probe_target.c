@@ -39,6 +39,21 @@ void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yy
     }
 }
 
+/* Appends the request target. Percent-encodes spaces, control characters and non-ASCII bytes, so
+ * that the path cannot end the request line. The query and existing escapes stay as they are. */
+static void write_target(struct tt_str path, struct tt_buf *out)
+{
+    tt_buf_c(out, tt_str_starts(path, TT_STR("/")) ? "" : "/");
+    for (size_t i = 0; i < path.len; i++) {
+        unsigned char c = (unsigned char)path.ptr[i];
+        if (c > ' ' && c < 0x7f) {
+            tt_buf_char(out, (char)c);
+        } else {
+            tt_buf_printf(out, "%%%02X", c);
+        }
+    }
+}
+
 int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                     struct tt_buf *request, struct tt_err *err)
 {
@@ -49,8 +64,12 @@ int probe_init_http(struct probe *probe, const struct probe_subject *subject, yy
     bool has_host = false;
     probe_init_tcp(probe, subject, get);
     tt_buf_init(request, REQUEST_MAX);
-    tt_buf_printf(request, "GET %s%.*s HTTP/1.1\r\n", path.len > 0 && path.ptr[0] == '/' ? "" : "/",
-                  TT_STR_ARG(path));
+    if (!is_clean(tt_str_c(probe->host))) {
+        return TT_FAIL(err, TT_EINVALID, "the host contains a line break");
+    }
+    tt_buf_c(request, "GET ");
+    write_target(path, request);
+    tt_buf_c(request, " HTTP/1.1\r\n");
     yyjson_arr_foreach(yyjson_obj_get(get, "httpHeaders"), i, n, header)
     {
         struct tt_str name = tt_json_get_str(header, "name");

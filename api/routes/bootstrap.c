@@ -18,6 +18,7 @@
 #include "api/serve/worker.h"
 #include "base/rng.h"
 #include "model/kinds/core/pod_account.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/storage/volume.h"
 
 static const char *const namespaces[] = {"default", "kube-system", "kube-public",
@@ -135,18 +136,22 @@ static int add_token_keys(struct bootstrap *b, struct tt_err *err)
     return r ? TT_WRAP(err, r, "create the first token signing key") : TT_OK;
 }
 
-static int add_namespaces(struct bootstrap *b, struct tt_err *err)
+/* Only a new cluster gets a default Pod Security level, so that an upgrade rejects no pods. */
+static int add_namespaces(struct bootstrap *b, bool is_new, struct tt_err *err)
 {
+    static const char baseline[] =
+        ",\"annotations\":{\"" TT_DEFAULT_POD_SECURITY_ANNOTATION "\":\"baseline\"}";
     const struct tt_kind *kind =
         tt_kinds_resource(b->kinds, TT_STR(""), TT_STR("v1"), TT_STR("namespaces"));
     TT_ASSERT(kind != NULL);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < NAMESPACE_COUNT; i++) {
-        char json[128];
+        char json[192];
+        bool has_level = is_new && strcmp(namespaces[i], TT_SYSTEM_NAMESPACE) == 0;
         int size = snprintf(json, sizeof json,
                             "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
-                            "\"metadata\":{\"name\":\"%s\"}}",
-                            namespaces[i]);
+                            "\"metadata\":{\"name\":\"%s\"%s}}",
+                            namespaces[i], has_level ? baseline : "");
         TT_ASSERT(size > 0 && (size_t)size < sizeof json);
         r = add(b, kind, namespaces[i], json, err);
     }
@@ -359,7 +364,7 @@ int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *versio
     TT_AUTO(tt_kinds) kinds = tt_registry_get(api->config.registry);
     struct bootstrap b = {.api = api, .kinds = kinds, .version = version, .arena = arena};
     bool is_new = tt_version_get(version, TT_STR(DEFAULT_NAMESPACE_ROW)) == NULL;
-    int r = add_namespaces(&b, err);
+    int r = add_namespaces(&b, is_new, err);
     r = r ? r : add_roles(&b, err);
     r = r ? r : add_storage_class(&b, err);
     r = r ? r : add_priority_classes(&b, err);

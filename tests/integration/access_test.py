@@ -241,6 +241,79 @@ class Escalation(unittest.TestCase):
         run("get", "secrets", "-A")
 
 
+class Reserved(unittest.TestCase):
+    """What a namespace may not choose, whoever writes to it."""
+
+    def create(self, namespace, kind, name, spec, **metadata):
+        body = {"metadata": {"name": name, **metadata}, "spec": spec}
+        return call("POST", f"/api/v1/namespaces/{namespace}/{kind}", body, user="admin")
+
+    def pod(self, namespace, **spec):
+        spec = {"containers": [{"name": "c", "image": "i"}], **spec}
+        return self.create(namespace, "pods", "", spec, generateName="p")
+
+    def service(self, namespace, name, labels=None, **spec):
+        spec = {"ports": [{"port": 53}], **spec}
+        return self.create(namespace, "services", name, spec, labels=labels or {})
+
+    def expect(self, response, code, text=""):
+        self.assertEqual(response.code, code, response.text)
+        self.assertIn(text, response.text)
+
+    def test_baseline_is_the_configurable_default(self):
+        default = ("annotate", "--overwrite", "namespace", "kube-system")
+        self.expect(self.pod("test", hostPID=True), 403, "the cluster's default level")
+        self.expect(self.pod("kube-system", hostPID=True), 201)
+        template = {"metadata": {"name": "t"}, "template": {
+            "spec": {"hostPID": True, "containers": [{"name": "c", "image": "i"}]}}}  # fmt: skip
+        created = call("POST", "/api/v1/namespaces/test/podtemplates", template, user="admin")
+        self.assertIn("would violate PodSecurity", created.headers["Warning"])
+        plain = {"metadata": {"name": "kube-system"}}
+        self.expect(call("PUT", "/api/v1/namespaces/kube-system", plain, user="admin"), 200)
+        self.expect(self.pod("test", hostPID=True), 403)
+        self.assertIn("must be privileged", rejected(*default, "tutti.dev/default-pod-security=no"))
+        run(*default, "tutti.dev/default-pod-security=privileged")
+        self.expect(self.pod("test", hostPID=True), 201)
+        run(*default, "tutti.dev/default-pod-security=baseline")
+        label = {"pod-security.kubernetes.io/enforce": "privileged"}
+        call("POST", "/api/v1/namespaces", {"metadata": {"name": "open", "labels": label}}, "admin")
+        self.expect(self.pod("open", hostPID=True), 201)
+
+    def test_system_priority_needs_a_quota_for_the_class(self):
+        def quota(name, operator, value):
+            scope = {"scopeName": "PriorityClass", "operator": operator, "values": [value]}
+            spec = {"scopeSelector": {"matchExpressions": [scope]}}
+            self.expect(self.create("production", "resourcequotas", name, spec), 201)
+
+        critical = {"priorityClassName": "system-node-critical"}
+        self.expect(self.pod("kube-system", **critical), 201)
+        quota("other", "In", "system-cluster-critical")
+        quota("negated", "NotIn", "shop")
+        self.expect(self.pod("production", **critical), 403, "insufficient quota")
+        quota("own", "In", "system-node-critical")
+        self.expect(self.pod("production", **critical), 201)
+
+    def test_reserved_cluster_ips(self):
+        for address in ("10.96.0.0", "10.96.0.1", "10.96.0.10", "10.96.255.255"):
+            self.expect(self.service("test", "dns", clusterIP=address), 422, "reserved")
+        alias = {"type": "ExternalName", "externalName": "example.com"}
+        self.expect(self.service("test", "dns", clusterIP="10.96.0.10", **alias), 422)
+        self.expect(self.service("test", "dns", **alias), 201)
+        patch = json.dumps({"spec": {"type": "ClusterIP", "clusterIP": "10.96.0.10"}})
+        self.assertIn("reserved", rejected("patch", "service", "dns", "-n", "test", "-p", patch))
+        self.expect(self.service("kube-system", "dns", clusterIP="10.96.0.10"), 201)
+
+    def test_labels_do_not_hide_or_claim_allocations(self):
+        labels = {"clusterIP": "10.96.7.7"}
+        spec = self.service("test", "first", labels, type="NodePort").json["spec"]
+        self.expect(self.service("production", "second", clusterIP=spec["clusterIP"]), 422,
+                    "already allocated")
+        self.expect(self.service("production", "second", type="NodePort", ports=spec["ports"]), 422,
+                    "already allocated")
+        twice = [{"name": name, "port": 80} for name in "ab"]
+        self.expect(self.service("production", "second", ports=twice), 422, "Duplicate value")
+
+
 class Impersonation(unittest.TestCase):
     def test_impersonation_needs_permission_for_each_name(self):
         path = "/api/v1/namespaces/test/configmaps"

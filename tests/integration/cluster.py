@@ -427,6 +427,13 @@ class Cluster:
         assert response.code in codes, response.text
         return response.json
 
+    def allow_privileged_pods(self):
+        """Turns the default Pod Security level off, for tests that use hostNetwork or hostPath."""
+        level = {"metadata": {"annotations": {"tutti.dev/default-pod-security": "privileged"}}}
+        path = "/api/v1/namespaces/kube-system"
+        wait_for(path, lambda: "uid" in self.call("GET", path, codes=(200, 404))["metadata"])
+        self.call("PATCH", path, level, {"Content-Type": "application/merge-patch+json"})
+
     def running(self):
         return [s for s in self.servers.values() if s.alive() and not s.paused]
 

@@ -132,6 +132,7 @@ class NetworkTest(unittest.TestCase):
         small = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"},
                  "spec": {"podCIDR": SMALL_RANGE, "podCIDRs": [SMALL_RANGE]}}  # fmt: skip
         cls.apply(small)
+        cls.cluster.allow_privileged_pods()
         cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 2, cls.lan))
         for name in cls.nodes:
             cls.ctl.ok("wait", f"node/{name}", "--for=create", f"--timeout={HANG_S}s")

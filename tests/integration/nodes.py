@@ -264,6 +264,8 @@ class Nodes(dict):
 
     def start(self):
         hide_cgroup2()
+        if self.lan is None:  # without a pod network, only hostNetwork pods can start
+            self.cluster.allow_privileged_pods()
         self.cleaner = subprocess.Popen(
             ["setsid", "--fork", "bash", "-c", CLEANER, "-", ROOT, self.cluster.dir],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,

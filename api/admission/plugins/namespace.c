@@ -1,7 +1,9 @@
 /* Gives a new Namespace the finalizer that keeps it until its content is deleted, and a label with
- * its name, for namespace selectors. Protects the annotation that sets its share of the store. */
+ * its name, for namespace selectors. Protects the annotations that set its share of the store
+ * and the cluster's default Pod Security level. */
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/object/strategy.h"
 
 static bool set_name_label(struct tt_object *ns)
@@ -57,6 +59,45 @@ static int check_store_limit(struct tt_admission *admission, struct tt_object *n
     return TT_OK;
 }
 
+/* Validates the default Pod Security level. An update that omits the annotation keeps it, so that
+ * replacing the Namespace with a plain manifest does not turn enforcement off. */
+static int keep_default_level(struct tt_object *ns, const struct tt_object *old, struct tt_err *err)
+{
+    const struct tt_str name = TT_STR(TT_DEFAULT_POD_SECURITY_ANNOTATION);
+    yyjson_mut_val *annotations = tt_json_mut_get(ns->root, "metadata.annotations");
+    yyjson_mut_val *level = tt_json_member(annotations, name);
+    struct tt_str text = tt_json_mut_str_of(level);
+    if (level != NULL) {
+        return tt_str_eq_c(text, tt_pod_security_name(tt_pod_security_level(text)))
+                   ? TT_OK
+                   : TT_FAIL(err, TT_EINVALID,
+                             "Namespace \"" TT_SYSTEM_NAMESPACE "\" is invalid: the annotation "
+                             "%s must be privileged, baseline or restricted",
+                             name.ptr);
+    }
+    text = tt_json_mut_str_of(
+        tt_json_member(tt_json_mut_get(old->root, "metadata.annotations"), name));
+    if (text.len == 0) {
+        return TT_OK;
+    }
+    if (!yyjson_mut_is_obj(annotations)) {
+        annotations = yyjson_mut_obj(ns->doc);
+    }
+    return annotations != NULL && tt_json_put_str(ns->doc, annotations, name, text) &&
+                   (tt_json_mut_get(ns->root, "metadata.annotations") == annotations ||
+                    tt_json_set(ns->doc, ns->root, "metadata.annotations", annotations))
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+}
+
+static int check_annotations(struct tt_admission *admission, struct tt_object *ns,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    int r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE) ? keep_default_level(ns, old, err)
+                                                                 : TT_OK;
+    return r != TT_OK ? r : check_store_limit(admission, ns, old, err);
+}
+
 static int namespace_create(struct tt_admission *admission, struct tt_object *ns,
                             struct tt_err *err)
 {
@@ -73,7 +114,7 @@ static int namespace_create(struct tt_admission *admission, struct tt_object *ns
 static int namespace_update(struct tt_admission *admission, struct tt_object *ns,
                             const struct tt_object *old, struct tt_err *err)
 {
-    return set_name_label(ns) ? check_store_limit(admission, ns, old, err)
+    return set_name_label(ns) ? check_annotations(admission, ns, old, err)
                               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
@@ -125,6 +166,6 @@ const struct tt_admission_plugin admission_namespace_plugin = {
     .resources = {ADMISSION_RESOURCE("", "namespaces")},
     .on_create = namespace_create,
     .on_update = namespace_update,
-    .on_status_update = check_store_limit, /* a status update can set annotations */
+    .on_status_update = check_annotations, /* a status update can set annotations */
     .on_delete = namespace_delete,
 };

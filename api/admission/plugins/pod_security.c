@@ -3,10 +3,12 @@
  *   pod-security.kubernetes.io/enforce   rejects violating pods, regardless of the creator
  *   .../warn, .../audit                  warns the user who writes such a pod or workload
  *
- * Without the labels everything is allowed, as in Kubernetes. The version labels are ignored,
- * because only one version of the rules exists. */
+ * Without the enforce label, the cluster's default level applies, except in system namespaces.
+ * The version labels are ignored, because only one version of the rules exists. */
 #include "model/kinds/core/pod_security.h"
 #include "api/admission/plugin.h"
+#include "lib/json/find.h"
+#include "model/kinds/core/system_namespace.h"
 
 enum { FINDINGS_SIZE_MAX = 8 << 10 };
 #define LABEL "pod-security.kubernetes.io/"
@@ -35,6 +37,32 @@ static enum tt_pod_security level_of(yyjson_val *labels, const char *label)
     return tt_pod_security_level(tt_json_str_of(yyjson_obj_get(labels, label)));
 }
 
+/* Returns the cluster's default level for the namespace. Adds no compare, because every pod would
+ * then depend on one row. */
+static enum tt_pod_security default_level(const struct tt_admission *admission, struct tt_str ns)
+{
+    const struct tt_item *item =
+        tt_version_get(admission->version, TT_STR("o/core/namespaces//" TT_SYSTEM_NAMESPACE));
+    if (item == NULL || tt_namespace_is_system(ns)) {
+        return TT_POD_PRIVILEGED;
+    }
+    struct tt_str metadata = tt_json_find_value(item->value.bytes, TT_STR("metadata"));
+    return tt_pod_security_level(tt_json_find_str(metadata, TT_STR("annotations"),
+                                                  TT_STR(TT_DEFAULT_POD_SECURITY_ANNOTATION)));
+}
+
+static bool has_enforce_label(yyjson_val *labels)
+{
+    return tt_json_str_of(yyjson_obj_get(labels, LABEL "enforce")).len > 0;
+}
+
+static enum tt_pod_security enforced_level(const struct tt_admission *admission, struct tt_str ns,
+                                           yyjson_val *labels)
+{
+    return has_enforce_label(labels) ? level_of(labels, LABEL "enforce")
+                                     : default_level(admission, ns);
+}
+
 static int pod_security_create(struct tt_admission *admission, struct tt_object *pod,
                                struct tt_err *err)
 {
@@ -42,16 +70,19 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
     TT_AUTO_BUF struct tt_buf found;
     tt_buf_init(&found, FINDINGS_SIZE_MAX);
     int r = read_labels(admission, tt_object_namespace(pod), &labels, err);
-    enum tt_pod_security level = level_of(labels, LABEL "enforce");
+    enum tt_pod_security level = enforced_level(admission, tt_object_namespace(pod), labels);
     tt_pod_security_check(level, yyjson_mut_obj_get(pod->root, "metadata"),
                           yyjson_mut_obj_get(pod->root, "spec"), &found);
     if (r != TT_OK || (found.len == 0 && tt_buf_ok(&found))) {
         return r;
     }
     const char *text = tt_arena_printf(
-        admission->arena, "%s is forbidden: violates PodSecurity \"%s:latest\": %.*s",
+        admission->arena, "%s is forbidden: violates PodSecurity \"%s:latest\": %.*s%s",
         admission_title(pod, admission->arena), tt_pod_security_name(level),
-        TT_STR_ARG(tt_buf_view(&found)));
+        TT_STR_ARG(tt_buf_view(&found)),
+        has_enforce_label(labels) ? ""
+                                  : "; this is the cluster's default level, which an administrator "
+                                    "can override with the namespace label " LABEL "enforce");
     if (text != NULL && admission->causes != NULL) {
         admission->causes->rejection = tt_str_c(text);
     }
@@ -84,6 +115,10 @@ enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
         return TT_POD_PRIVILEGED;
     }
     enum tt_pod_security warns = level_of(labels, LABEL "warn");
+    /* A workload is accepted even if its pods will be rejected, so its author gets a warning. */
+    if (yyjson_obj_get(labels, LABEL "warn") == NULL && !tt_str_eq_c(object->kind->kind, "Pod")) {
+        warns = enforced_level(admission, tt_object_namespace(object), labels);
+    }
     enum tt_pod_security audits = level_of(labels, LABEL "audit");
     return warns > audits ? warns : audits;
 }

@@ -1,7 +1,7 @@
 /* Allocates a Service's cluster IP and node ports during admission, so that the response contains
  * them.
  *
- *   requested value              → must be in range and free
+ *   requested value              → must be in range, free and not reserved
  *   no value                     → the next free one
  *   value omitted from an update → unchanged
  *
@@ -10,11 +10,14 @@
  * be admitted again. Nothing needs to be released, and a restored cluster loses no allocation.
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include "api/admission/plugin.h"
+#include "lib/json/find.h"
 #include "model/kinds/core/service_range.h"
+#include "model/kinds/core/system_namespace.h"
 
 enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
+    PORT_DIGITS = 5,
     ADDRESSES_RESERVED = 16 /* the first addresses are reserved for the cluster */
 };
 
@@ -35,35 +38,24 @@ static void set(uint8_t *bits, uint32_t at)
 
 /* ---- existing allocations ---- */
 
-/* Searches the text instead of parsing it, so a thousand Services take a millisecond. Quotes in
- * annotations are escaped and cannot match. */
-static struct tt_str next_value(struct tt_str *text, struct tt_str member)
-{
-    ptrdiff_t at = tt_str_find_str(*text, member);
-    if (at < 0) {
-        return TT_STR_NONE;
-    }
-    *text = tt_str_skip(*text, (size_t)at + member.len);
-    size_t size = 0;
-    while (size < text->len && text->ptr[size] != '"' && text->ptr[size] != ',' &&
-           text->ptr[size] != '}') {
-        size++;
-    }
-    return tt_str_head(*text, size);
-}
-
+/* Reads only spec.clusterIP and spec.ports, without building a document, so that a thousand
+ * Services take about a millisecond. Within the ports, the schema defines every key. */
 static void mark_allocated(const struct allocated *allocated, struct tt_str json)
 {
-    struct tt_str rest = json;
-    struct tt_str value = next_value(&rest, TT_STR("\"clusterIP\":\""));
+    const struct tt_str member = TT_STR("\"nodePort\":");
+    struct tt_str spec = tt_json_find_value(json, TT_STR("spec"));
+    struct tt_str value = tt_json_find_value(spec, TT_STR("clusterIP"));
     uint32_t address;
-    uint64_t port;
-    if (tt_ipv4_parse(value, &address) && tt_cidr_has(tt_service_range(), address)) {
+    if (value.len > 2 && tt_ipv4_parse(tt_str(value.ptr + 1, value.len - 2), &address) &&
+        tt_cidr_has(tt_service_range(), address)) {
         set(allocated->addresses, address - TT_SERVICE_RANGE_FIRST);
     }
-    rest = json;
-    while ((value = next_value(&rest, TT_STR("\"nodePort\":"))).ptr != NULL) {
-        if (tt_str_to_u64(value, &port) && port >= TT_NODE_PORT_FIRST &&
+    struct tt_str rest = tt_json_find_value(spec, TT_STR("ports"));
+    ptrdiff_t at;
+    while ((at = tt_str_find_str(rest, member)) >= 0) {
+        uint64_t port;
+        rest = tt_str_skip(rest, (size_t)at + member.len);
+        if (tt_str_to_u64(tt_str_head(rest, PORT_DIGITS), &port) && port >= TT_NODE_PORT_FIRST &&
             port <= TT_NODE_PORT_LAST) {
             set(allocated->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
         }
@@ -94,7 +86,20 @@ static bool needs_address(const struct tt_object *object)
            !tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.clusterIP"), "None");
 }
 
-static int check_address(const struct allocated *allocated, struct tt_str text, struct tt_err *err)
+/* Reports whether the Service may not request this address of the Service range. */
+static bool is_reserved(const struct tt_object *service, uint32_t address)
+{
+    uint32_t slot = address - TT_SERVICE_RANGE_FIRST;
+    struct tt_str ns = tt_object_namespace(service);
+    if (address == TT_SERVICE_API) {
+        return !tt_str_eq_c(ns, "default") || !tt_str_eq_c(tt_object_name(service), "kubernetes");
+    }
+    return slot == 0 || slot == ADDRESSES - 1 ||
+           (slot < ADDRESSES_RESERVED && !tt_namespace_is_system(ns));
+}
+
+static int check_address(const struct allocated *allocated, const struct tt_object *service,
+                         struct tt_str text, struct tt_err *err)
 {
     uint32_t address;
     if (!tt_ipv4_parse(text, &address) || !tt_cidr_has(tt_service_range(), address)) {
@@ -104,6 +109,12 @@ static int check_address(const struct allocated *allocated, struct tt_str text, 
             "provided IP is not in the valid range. The range of valid IPs "
             "is " TT_SERVICE_RANGE_TEXT,
             TT_STR_ARG(text), TT_STR_ARG(text));
+    }
+    if (is_reserved(service, address)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.clusterIPs: Invalid value: [\"%.*s\"]: failed to allocate IP %.*s: "
+                       "provided IP is reserved for the cluster; choose another or omit clusterIP",
+                       TT_STR_ARG(text), TT_STR_ARG(text));
     }
     if (is_set(allocated->addresses, address - TT_SERVICE_RANGE_FIRST)) {
         return TT_FAIL(err, TT_EINVALID,
@@ -136,10 +147,14 @@ static int allocate_address(const struct allocated *allocated, struct tt_object 
     uint32_t slot = 0;
     struct tt_str requested = tt_json_mut_get_str(object->root, "spec.clusterIP");
     if (!needs_address(object)) {
-        return TT_OK;
+        return requested.len == 0 || tt_str_eq_c(requested, "None")
+                   ? TT_OK
+                   : TT_FAIL(
+                         err, TT_EINVALID,
+                         "spec.clusterIPs: Forbidden: may not be set for ExternalName services");
     }
     if (requested.len > 0) {
-        int r = check_address(allocated, requested, err);
+        int r = check_address(allocated, object, requested, err);
         if (r != TT_OK) {
             return r;
         }

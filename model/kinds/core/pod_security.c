@@ -150,6 +150,22 @@ static void check_required(const struct checker *checker, yyjson_mut_val *contex
            "must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\"");
 }
 
+/* Forbids probes and hooks for other hosts. The agent sends them from the node, so they would reach
+ * its loopback interface and bypass NetworkPolicies. */
+static void check_handlers(const struct checker *checker, yyjson_mut_val *container)
+{
+    static const char *const paths[] = {"livenessProbe", "readinessProbe", "startupProbe",
+                                        "lifecycle.postStart", "lifecycle.preStop"};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        yyjson_mut_val *handler = tt_json_mut_get(container, paths[i]);
+        if (tt_json_mut_get_str(handler, "httpGet.host").len > 0 ||
+            tt_json_mut_get_str(handler, "tcpSocket.host").len > 0) {
+            add_violation(checker, "probe or lifecycle host", "must not set a host in ",
+                          tt_str_c(paths[i]));
+        }
+    }
+}
+
 static void check_container(const struct checker *checker, yyjson_mut_val *container)
 {
     static const char *const mounts[] = {"", "Default", NULL};
@@ -166,6 +182,7 @@ static void check_container(const struct checker *checker, yyjson_mut_val *conta
     }
     check_context(checker, context);
     check_capabilities(checker, context);
+    check_handlers(checker, container);
     if (checker->is_restricted) {
         check_required(checker, context);
     }

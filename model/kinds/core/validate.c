@@ -186,6 +186,12 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
                 rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
                            TT_STR_ARG(name));
             }
+            if (tt_json_mut_get_i64(port, "port", 0) == tt_json_mut_get_i64(other, "port", 0) &&
+                tt_str_eq(tt_json_mut_get_str(port, "protocol"),
+                          tt_json_mut_get_str(other, "protocol"))) {
+                rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "port", "Duplicate value: %s",
+                           rule_format_value(ctx, yyjson_mut_obj_get(port, "port")));
+            }
         }
     }
 }

@@ -31,6 +31,10 @@ static const struct {
      "allowPrivilegeEscalation=false), runAsNonRoot != true (container \"a\" must set "
      "securityContext.runAsNonRoot=true), seccompProfile (container \"a\" must set "
      "securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\")"},
+    {POD("", "\"securityContext\":{" GOOD "},\"startupProbe\":{\"httpGet\":{\"port\":1}},"
+             "\"lifecycle\":{\"preStop\":{\"httpGet\":{\"host\":\"127.0.0.1\"}}}"),
+     "probe or lifecycle host (container \"a\" must not set a host in lifecycle.preStop)",
+     "probe or lifecycle host (container \"a\" must not set a host in lifecycle.preStop)"},
     {POD("\"hostNetwork\":true,", "\"securityContext\":{" GOOD "}"),
      "host namespaces (pod must not set hostNetwork)",
      "host namespaces (pod must not set hostNetwork)"},
