@@ -22,12 +22,19 @@
  * it alive, so it exits once the owner has closed its handles. Messages posted until then are run;
  * then the mailbox is closed and drained a final time.
  * Watchdog: libuv caches the time when poll returns, so the age of that timestamp is the duration
- * of the callbacks (overestimated by up to 1 ms). At most one stall per second is logged, with the
- * number of suppressed reports.
+ * of the callbacks (overestimated by up to 1 ms). Short stalls are common on a busy machine, so
+ * is_stall_due limits the reports, each of which has the number of suppressed ones.
  * Failure modes: tt_loop_new fails without descriptors, and tt_loop_start without a thread. A
  * callback that never returns blocks the whole loop and is not reported. */
 
-enum { ROUNDS_MAX = 8, STALL_MS_DEFAULT = 10, STALL_REPORT_MS_MIN = 1000, LOOP_NAME_SIZE = 16 };
+enum {
+    ROUNDS_MAX = 8,
+    STALL_MS_DEFAULT = 10,
+    STALL_LONG_MS = 1000,     /* long enough to cause an election */
+    STALL_REPORT_MS = 600000, /* between reports of similar stalls */
+    STALL_LONG_REPORT_MS = 10000,
+    LOOP_NAME_SIZE = 16,
+};
 
 struct tt_loop {
     uv_loop_t uv;                 /* owned */
@@ -52,6 +59,7 @@ struct tt_loop {
     uint64_t slowest_ns;          /* its duration */
     uint64_t turn_start_ms;       /* uv_now when the last poll returned */
     uint64_t reported_ms;         /* time of the last stall report */
+    uint64_t reported_stall_ms;   /* duration in that report */
     uint64_t unreported;          /* stalls suppressed since then */
 };
 
@@ -102,9 +110,17 @@ static void record_operation(struct tt_loop *loop, uint64_t now_ns)
     }
 }
 
+/* Reports whether a stall is the first, is twice as long as the last reported one, or follows it
+ * late enough. */
+static bool is_stall_due(const struct tt_loop *loop, uint64_t stalled_ms, uint64_t now_ms)
+{
+    uint64_t pause_ms = stalled_ms >= STALL_LONG_MS ? STALL_LONG_REPORT_MS : STALL_REPORT_MS;
+    return stalled_ms >= 2 * loop->reported_stall_ms || now_ms - loop->reported_ms >= pause_ms;
+}
+
 static void report_stall(struct tt_loop *loop, uint64_t stalled_ms, uint64_t now_ms)
 {
-    if (loop->reported_ms != 0 && now_ms - loop->reported_ms < STALL_REPORT_MS_MIN) {
+    if (!is_stall_due(loop, stalled_ms, now_ms)) {
         loop->unreported++;
         return;
     }
@@ -112,6 +128,7 @@ static void report_stall(struct tt_loop *loop, uint64_t stalled_ms, uint64_t now
            TT_F_C("op", loop->slowest ? loop->slowest : "unmarked"), TT_F_U64("dur_ms", stalled_ms),
            TT_F_U64("op_ms", loop->slowest_ns / 1000000u), TT_F_U64("left_out", loop->unreported));
     loop->reported_ms = now_ms;
+    loop->reported_stall_ms = stalled_ms;
     loop->unreported = 0;
 }
 

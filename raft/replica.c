@@ -33,6 +33,7 @@ struct tt_replica {
     bool log_is_stopped;                       /* the STOP request has completed */
     bool removed;                              /* removed from the cluster; has no peers */
     struct tt_wal_req stop_req;                /* final log request, submitted at stop */
+    struct tt_histogram sync_duration;         /* written by the log thread */
 };
 
 _Static_assert(1 + PEER_PAYLOADS_MAX <= (int)TT_TRANSPORT_PARTS_MAX,
@@ -285,6 +286,7 @@ static int new_threads(struct tt_replica *replica, struct tt_err *err)
     const struct tt_wal_thread_config log = {.log = TT_TAKE(replica->core.wal),
                                              .reply = tt_loop_mailbox(replica->loop),
                                              .pool = replica->core.config.pool,
+                                             .sync_duration = &replica->sync_duration,
                                              .fatal = env_fault,
                                              .ctx = replica};
     int r = tt_wal_thread_start(&log, &replica->log, err);
@@ -428,4 +430,18 @@ void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
 void tt_replica_stats(struct tt_replica *replica, struct tt_replica_stats *ret_stats)
 {
     tt_cell_read(replica->stats, ret_stats);
+}
+
+void tt_replica_write_metrics(const struct tt_replica *replica, struct tt_buf *buf)
+{
+    static const struct tt_metric sync = {"tutti_wal_fsync_duration_seconds", "histogram",
+                                          "Time to write and sync one batch of the Raft log.",
+                                          NULL};
+    static const struct tt_metric commit = {
+        "tutti_raft_commit_duration_seconds", "histogram",
+        "Time from proposing a write until it is applied or times out.", NULL};
+    tt_metric_begin(buf, &sync);
+    tt_metric_write_histogram(buf, &sync, NULL, &replica->sync_duration);
+    tt_metric_begin(buf, &commit);
+    tt_metric_write_histogram(buf, &commit, NULL, &replica->core.commit_duration);
 }

@@ -10,6 +10,7 @@
 #ifndef RAFT_REPLICA_H
 #define RAFT_REPLICA_H
 
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/loop.h"
 #include "base/work.h"
@@ -78,5 +79,7 @@ struct tt_replica_stats {
     struct tt_transport_stats transport; /* up to a second old */
 };
 void tt_replica_stats(struct tt_replica *replica, struct tt_replica_stats *ret_stats);
+/* Appends the fsync and commit latency histograms in the Prometheus text format. Any thread. */
+void tt_replica_write_metrics(const struct tt_replica *replica, struct tt_buf *buf);
 
 #endif

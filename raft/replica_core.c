@@ -66,8 +66,16 @@ static void run_change_done(struct tt_msg *msg)
 
 static void io_propose_done(void *ctx, struct tt_propose_op *op)
 {
+    struct replica_core *core = ctx;
+    uint64_t submitted_ns; /* 0 for the core's own proposals */
+    memcpy(&submitted_ns, op->internal, sizeof submitted_ns);
+    if (submitted_ns != 0 &&
+        (op->code == TT_OK || op->code == TT_ECONFLICT || op->code == TT_ETIMEOUT)) {
+        tt_histogram_observe(&core->commit_duration,
+                             tt_clock_ns(core->config.clock) - submitted_ns);
+    }
     op->msg.run = run_propose_done;
-    reply(ctx, op->reply, &op->msg);
+    reply(core, op->reply, &op->msg);
 }
 
 /* Returns the highest revision published so far. The store is behind it during a snapshot
@@ -200,8 +208,10 @@ static int submit_command(struct tt_proposer *proposer, struct tt_propose_op *op
     TT_ASSERT(op->command != NULL && op->reply != NULL && op->done != NULL);
     op->handler = core;
     op->msg.run = core_propose;
+    uint64_t now_ns = tt_clock_ns(core->config.clock);
+    memcpy(op->internal, &now_ns, sizeof now_ns);
     if (op->deadline_ms == 0) {
-        op->deadline_ms = tt_clock_ms(core->config.clock) + OP_DEADLINE_MS;
+        op->deadline_ms = now_ns / 1000000 + OP_DEADLINE_MS;
     }
     int r = tt_mailbox_post(core->env.box, &op->msg);
     if (r != TT_OK) {

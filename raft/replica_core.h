@@ -16,6 +16,7 @@
 #define RAFT_REPLICA_CORE_H
 
 #include "base/cell.h"
+#include "base/metrics.h"
 #include "base/pace.h"
 #include "base/work.h"
 #include "raft/node/membership.h"
@@ -117,6 +118,7 @@ struct replica_core {
     bool is_leaderless;        /* the missing leader was logged */
     uint64_t revision_floor;   /* highest revision ever published, kept during an install */
     bool stopping;             /* completed jobs are only freed */
+    struct tt_histogram commit_duration; /* any thread may read it */
 #ifdef TT_SIM
     struct replica_faults faults; /* all false unless the simulator injects one */
 #endif

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/metrics.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/sites/sites.h"
@@ -173,6 +174,17 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
                TT_F_U64("disabled", reconcilers->disabled_count));
     }
     return TT_OK;
+}
+
+void server_reconcilers_write_metrics(const struct server_reconcilers *reconcilers,
+                                      struct tt_buf *buf)
+{
+    struct tt_engine *engines[TT_ENGINE_COUNT];
+    for (size_t id = 0; id < TT_ENGINE_COUNT; id++) {
+        engines[id] = reconcilers->engines[id].engine;
+    }
+    tt_engines_write_metrics(engines, TT_ENGINE_COUNT, buf);
+    tt_effects_write_metrics(reconcilers->effects, tt_clock_ms(tt_clock_real()), buf);
 }
 
 void server_reconcilers_fini(struct server_reconcilers *reconcilers)

@@ -35,6 +35,9 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
 /* Returns the controller with this name, even if it is disabled, or NULL. */
 const struct tt_controller *server_reconcilers_find(const struct server_reconcilers *reconcilers,
                                                     struct tt_str name);
+/* Appends the metrics of the controllers and effect classes. Any thread may call it. */
+void server_reconcilers_write_metrics(const struct server_reconcilers *reconcilers,
+                                      struct tt_buf *buf);
 /* Stops the threads and frees the engines, controllers and effectors. Call it also if
  * server_reconcilers_start failed. Accepts a zeroed struct. */
 void server_reconcilers_fini(struct server_reconcilers *reconcilers);

@@ -26,6 +26,7 @@
 #include "lib/tls/stream.h"
 #include "raft/replica.h"
 #include "server/ca.h"
+#include "server/census.h"
 #include "server/crash.h"
 #include "server/introduce.h"
 #include "server/join.h"
@@ -76,6 +77,7 @@ struct server {
     struct tt_cell *ca_bundle; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
     struct server_crashes *crashes; /* owned */
+    struct server_census *census;   /* owned */
     char actor[256];                /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];               /* SPIFFE trust domain, from the certificate */
     char cluster_id[40];            /* derived from the CA; used at the first start */
@@ -273,6 +275,9 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                       counters[i].value);
     }
     server_crashes_write_metrics(server->crashes, buf);
+    server_reconcilers_write_metrics(&server->reconcilers, buf);
+    server_census_write_metrics(server->census, buf);
+    tt_replica_write_metrics(server->replica, buf);
     tt_buf_printf(buf,
                   "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
@@ -397,6 +402,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .egress_hosts = server->options.egress};
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};
+    server->census = server_census_new(&common);
     server->crashes = server_crashes_new(&crashes);
     common.crash_guard = server_crashes_guard(server->crashes);
     server->reconcilers.selection = server->options.controllers;
@@ -528,6 +534,7 @@ static void tick_fired(struct tt_timer *timer)
     rediscover_members(server);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
+    server_census_tick(server->census);
     server_reclaimer_tick(&server->reclaimer);
 }
 
@@ -695,6 +702,7 @@ void server_free(struct server *server)
         tt_loop_free(server->threads[i].loop);
     }
     tt_api_free(server->api);
+    server_census_free(server->census);
     tt_webhook_caller_free(server->webhooks);
     tt_replica_free(server->replica);
     tt_cell_free(server->ca_bundle);

@@ -139,7 +139,7 @@ const struct ctl_command ctl_doctor_commands[] = {
     {
         .name = "doctor",
         .usage = "",
-        .summary = "Diagnose servers and nodes, and suggest the next command.",
+        .summary = "Diagnose servers, controllers and nodes, and suggest the next command.",
         .help = "Exit codes: 0 no problems; 2 problems were found. See docs/ops/monitoring.md for\n"
                 "the checks.\n\n"
                 "Examples:\n"

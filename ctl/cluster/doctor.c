@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "ctl/cluster/doctor_metrics.h"
 #include "lib/json/json.h"
 
 enum {
@@ -348,6 +349,8 @@ uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *t
     {
         check_server(&findings, value, input->metrics[i]);
         check_controllers(&findings, value, input->metrics[i]);
+        findings.count +=
+            doctor_check_metrics(tt_json_get_str(value, "name"), input->metrics[i], text);
     }
     check_versions(&findings, &summary);
     yyjson_arr_foreach(input->quarantines, i, n, value)

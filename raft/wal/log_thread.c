@@ -24,6 +24,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "base/pace.h"
 
 enum {
@@ -330,6 +331,9 @@ static void flush(struct tt_wal_thread *self)
     } else {
         self->sync_count++;
         self->sync_ns = tt_clock_ns(tt_clock_real()) - begin;
+        if (self->config.sync_duration != NULL) {
+            tt_histogram_observe(self->config.sync_duration, self->sync_ns);
+        }
     }
     complete_staged(self);
 }

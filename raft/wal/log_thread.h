@@ -13,10 +13,13 @@
 #include "base/work.h"
 #include "raft/wal/log_queue.h"
 
+struct tt_histogram;
+
 struct tt_wal_thread_config {
     struct tt_wal *log;       /* takes ownership, even on failure */
     struct tt_mailbox *reply; /* borrowed; receives completions; drained by the core thread */
     struct tt_pool *pool;     /* borrowed; preallocates and removes segments, and runs reads */
+    struct tt_histogram *sync_duration; /* borrowed; observes each write and sync; may be NULL */
     /* Called on the log thread; must stop the member. */
     void (*fatal)(void *ctx, const struct tt_err *err);
     void *ctx; /* passed to `fatal` */

@@ -96,8 +96,9 @@ static void finish(struct tt_engine *engine, struct lane *lane, struct tt_str ke
     tt_key_queue_done(lane->queue, key, TT_KEY_DONE, now);
 }
 
-static void log_failure(const struct lane *lane, struct tt_str key, const struct tt_err *err)
+static void log_failure(struct lane *lane, struct tt_str key, const struct tt_err *err)
 {
+    atomic_fetch_add(&lane->error_count, 1);
     TT_LOG(TT_LOG_WARN, "reconciler", "reconcile failed; retrying with backoff",
            TT_F_C("controller", lane->controller->name), TT_F_STR("name", key), TT_F_ERR(err));
 }
@@ -299,7 +300,9 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
                                           .key = key,
                                           .revision = tt_version_revision(engine->seen)});
     if (r == TT_OK) {
+        uint64_t began_ns = tt_clock_ns(engine->config.clock);
         r = tt_controller_reconcile(lane->controller, pass, key, &err);
+        tt_histogram_observe(&lane->duration, tt_clock_ns(engine->config.clock) - began_ns);
     }
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
         r = call_webhooks(lane, waiting, pass, &err);
@@ -402,6 +405,7 @@ static void on_more(struct tt_poke *poke)
 static void sync_store(struct tt_engine *engine)
 {
     engine_follow(engine);
+    atomic_store(&engine->unobserved_since_ms, 0);
     dispatch(engine);
     if (engine->term != 0 && engine->config.sync_interval_ms > 0) {
         atomic_store(&engine->is_throttled, true);
@@ -420,6 +424,7 @@ static void on_sync_timer(struct tt_timer *timer)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, sync_timer);
     atomic_store(&engine->is_throttled, false);
+    atomic_store(&engine->unobserved_since_ms, 0);
     if (engine->term == 0) {
         return;
     }
@@ -433,6 +438,9 @@ static void store_published(struct tt_store_listener *listener, uint64_t revisio
 {
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, store_listener);
     (void)revision; /* the newest version is read when the poke runs */
+    if (engine->is_leader && atomic_load(&engine->unobserved_since_ms) == 0) {
+        atomic_store(&engine->unobserved_since_ms, now_ms(engine));
+    }
     /* A follower can ignore publications, because a new leader lists everything first. */
     if (engine->is_leader && !atomic_load(&engine->is_throttled)) {
         tt_poke_fire(&engine->published);
@@ -482,6 +490,7 @@ static void leadership_lost(struct tt_leadership_listener *listener)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, leadership);
     engine->is_leader = false;
+    atomic_store(&engine->unobserved_since_ms, 0);
     post_leadership(engine, 0);
 }
 
@@ -543,8 +552,8 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
     }
-    const char *name = config->name != NULL ? config->name : "reconcile";
-    const struct tt_loop_config loop_config = {.name = name,
+    engine->config.name = config->name != NULL ? config->name : "reconcile";
+    const struct tt_loop_config loop_config = {.name = engine->config.name,
                                                .mailbox_max = MAILBOX_MAX,
                                                .on_start = loop_started,
                                                .on_stop = loop_stopping,

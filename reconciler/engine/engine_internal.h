@@ -8,6 +8,7 @@
 
 #include "api/admission/async.h"
 #include "base/loop.h"
+#include "base/metrics.h"
 #include "base/poke.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
@@ -18,6 +19,8 @@ struct lane {
     struct tt_key_queue *queue;           /* owned */
     size_t waiting_count;                 /* active keys that wait for webhooks */
     struct tt_quarantine_set quarantined; /* as of the last listing */
+    _Atomic uint64_t error_count;         /* any thread may read it, like `duration` */
+    struct tt_histogram duration;
 };
 
 struct tt_engine {
@@ -36,7 +39,9 @@ struct tt_engine {
     bool is_leader;                           /* core thread only */
     struct tt_poke published;                 /* fired by the store on the core thread */
     struct tt_timer sync_timer;               /* runs for sync_interval_ms after a sync */
-    atomic_bool is_throttled;        /* set on the loop: the core thread need not wake it */
+    atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
+    /* When the core thread published the oldest version that is not observed yet; 0: none. */
+    _Atomic uint64_t unobserved_since_ms;
     struct tt_poke more;             /* fired by dispatch when it yields with work left */
     uint64_t term;                   /* 0 = not leading */
     struct tt_history_cursor cursor; /* position in the observed history */

@@ -5,20 +5,27 @@
  *     └─add_at──▶ delayed ──due──▶ ready              └──retry──▶ delayed
  *
  * An entry that becomes idle is freed. A failed entry stays until it succeeds. The heap holds each
- * entry at most once (heap_slot), so key_count_max bounds every structure. */
+ * entry at most once (heap_slot), so key_count_max bounds every structure.
+ *
+ * The queue's thread holds `lock` while it changes what tt_key_queue_stats reads, but never during
+ * a pass, so the statistics remain available when a controller hangs. */
 #include "reconciler/engine/key_queue.h"
+
+#include <pthread.h>
 
 #include "base/intmath.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
 
+enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
+
 enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
 struct entry {
-    struct tt_list link;  /* in `ready`, while KEY_READY */
+    struct tt_list link;  /* in `ready` or `active`, unless KEY_DELAYED */
     struct tt_str key;    /* the map's own copy */
-    uint64_t due_ms;      /* while KEY_DELAYED */
+    uint64_t due_ms;      /* when it is or was due; while KEY_ACTIVE: when it was taken */
     size_t heap_slot;     /* index in `heap`, while KEY_DELAYED */
     uint32_t failures;    /* consecutive */
     enum key_state state; /* never idle: idle entries are freed */
@@ -34,6 +41,9 @@ struct tt_key_queue {
     struct entry **heap;               /* owned array of borrowed entries, by due_ms */
     size_t heap_count;                 /* KEY_DELAYED entries */
     size_t heap_cap;                   /* doubles, never shrinks */
+    struct tt_list active;             /* KEY_ACTIVE entries, oldest first */
+    pthread_mutex_t lock;
+    size_t failing_count; /* entries with at least FAILING_MIN failures */
     size_t ready_count;
     size_t active_count; /* taken and not done; they survive a clear */
 };
@@ -46,6 +56,8 @@ struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
     queue->limits = *limits;
     queue->entries = tt_map_new(limits->key_count_max, tt_free);
     tt_list_init(&queue->ready);
+    tt_list_init(&queue->active);
+    TT_ASSERT(pthread_mutex_init(&queue->lock, NULL) == 0);
     return queue;
 }
 
@@ -56,7 +68,18 @@ void tt_key_queue_free(struct tt_key_queue *queue)
     }
     tt_map_free(queue->entries);
     tt_free(queue->heap);
+    TT_ASSERT(pthread_mutex_destroy(&queue->lock) == 0);
     tt_free(queue);
+}
+
+static void lock(struct tt_key_queue *queue)
+{
+    TT_ASSERT(pthread_mutex_lock(&queue->lock) == 0);
+}
+
+static void unlock(struct tt_key_queue *queue)
+{
+    TT_ASSERT(pthread_mutex_unlock(&queue->lock) == 0);
 }
 
 static void heap_put(struct tt_key_queue *queue, size_t slot, struct entry *entry)
@@ -157,15 +180,19 @@ bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t
         if (entry == NULL) {
             return false;
         }
+        lock(queue);
         delay(queue, entry, due_ms);
+        unlock(queue);
         return true;
     }
     if (entry->state == KEY_ACTIVE) {
         entry->again_ms = entry->again ? tt_u64_min(entry->again_ms, due_ms) : due_ms;
         entry->again = true;
     } else if (entry->state == KEY_DELAYED && !entry->backing_off && due_ms < entry->due_ms) {
+        lock(queue);
         undelay(queue, entry);
         delay(queue, entry, due_ms);
+        unlock(queue);
     }
     return true;
 }
@@ -181,17 +208,21 @@ static void wake_due(struct tt_key_queue *queue, uint64_t now_ms)
 
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key)
 {
-    wake_due(queue, now_ms);
-    struct tt_list *link = tt_list_pop_front(&queue->ready);
-    if (link == NULL) {
+    if (tt_key_queue_next_due_ms(queue, now_ms) > now_ms ||
+        queue->ready_count + queue->heap_count == 0) {
         return false;
     }
-    struct entry *entry = TT_CONTAINER_OF(link, struct entry, link);
+    lock(queue);
+    wake_due(queue, now_ms);
+    struct entry *entry = TT_CONTAINER_OF(tt_list_pop_front(&queue->ready), struct entry, link);
     TT_ASSERT(entry->state == KEY_READY);
     queue->ready_count--;
     queue->active_count++;
     entry->state = KEY_ACTIVE;
     entry->again = false;
+    entry->due_ms = now_ms;
+    tt_list_push_back(&queue->active, &entry->link);
+    unlock(queue);
     *ret_key = entry->key;
     return true;
 }
@@ -211,19 +242,21 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
     struct entry *entry = tt_map_get(queue->entries, key);
     TT_ASSERT(entry != NULL);
     TT_ASSERT(entry->state == KEY_ACTIVE);
+    lock(queue);
     queue->active_count--;
+    tt_list_remove(&entry->link);
+    queue->failing_count -= entry->failures >= FAILING_MIN;
+    entry->failures = outcome == TT_KEY_RETRY ? entry->failures + 1 : 0;
+    queue->failing_count += entry->failures >= FAILING_MIN;
     if (outcome == TT_KEY_RETRY) {
-        entry->failures++;
         delay(queue, entry, now_ms + backoff_ms(queue, entry->failures));
         entry->backing_off = true;
-        return;
-    }
-    entry->failures = 0;
-    if (entry->again) {
+    } else if (entry->again) {
         delay(queue, entry, entry->again_ms);
-        return;
+    } else {
+        (void)tt_map_remove(queue->entries, key); /* frees the entry, which was found above */
     }
-    (void)tt_map_remove(queue->entries, key); /* frees the entry, which was found above */
+    unlock(queue);
 }
 
 uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms)
@@ -238,24 +271,53 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
 {
     struct tt_str key;
     void *value;
+    lock(queue);
     for (size_t i = 0; tt_map_next(queue->entries, &i, &key, &value);) {
         struct entry *entry = value;
         entry->again = false;
         if (entry->state != KEY_ACTIVE) {
+            queue->failing_count -= entry->failures >= FAILING_MIN;
             (void)tt_map_remove(queue->entries, key); /* removes the current entry */
         }
     }
     tt_list_init(&queue->ready);
     queue->ready_count = 0;
     queue->heap_count = 0;
-}
-
-size_t tt_key_queue_ready_count(const struct tt_key_queue *queue)
-{
-    return queue->ready_count;
+    unlock(queue);
 }
 
 size_t tt_key_queue_active_count(const struct tt_key_queue *queue)
 {
     return queue->active_count;
+}
+
+/* Counts the due entries in the heap's subtree at `slot`. Its height bounds the recursion. */
+static size_t count_due(const struct tt_key_queue *queue, size_t slot, uint64_t now_ms)
+{
+    if (slot >= queue->heap_count || queue->heap[slot]->due_ms > now_ms) {
+        return 0;
+    }
+    return 1 + count_due(queue, 2 * slot + 1, now_ms) + count_due(queue, 2 * slot + 2, now_ms);
+}
+
+/* Returns due_ms of the first entry in `list`, or now_ms if that is earlier or there is none. */
+static uint64_t first_ms(struct tt_list *list, uint64_t now_ms)
+{
+    return tt_list_empty(list)
+               ? now_ms
+               : tt_u64_min(now_ms, TT_CONTAINER_OF(list->next, struct entry, link)->due_ms);
+}
+
+struct tt_key_queue_stats tt_key_queue_stats(struct tt_key_queue *queue, uint64_t now_ms)
+{
+    lock(queue);
+    uint64_t due_ms = tt_u64_min(first_ms(&queue->ready, now_ms),
+                                 queue->heap_count > 0 ? queue->heap[0]->due_ms : now_ms);
+    const struct tt_key_queue_stats stats = {
+        .depth = queue->ready_count + count_due(queue, 0, now_ms),
+        .oldest_wait_ms = now_ms - due_ms,
+        .longest_running_ms = now_ms - first_ms(&queue->active, now_ms),
+        .failing_count = queue->failing_count};
+    unlock(queue);
+    return stats;
 }

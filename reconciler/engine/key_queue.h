@@ -5,7 +5,7 @@
  * missed and no key is processed concurrently. Failures back off exponentially.
  *
  * Ownership: keys are copied.
- * Thread: one (the engine's loop). The caller passes the time as now_ms.
+ * Thread: one (the engine's loop), except for tt_key_queue_stats. The caller passes the time.
  * Errors: a full queue rejects the key; the caller must then list everything again. */
 #ifndef RECONCILER_ENGINE_KEY_QUEUE_H
 #define RECONCILER_ENGINE_KEY_QUEUE_H
@@ -45,9 +45,17 @@ uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms);
 /* Drops all queued and delayed keys, as the engine does when leadership changes. Keys that are
  * being reconciled lose any pending requeue, but still need tt_key_queue_done. */
 void tt_key_queue_clear(struct tt_key_queue *queue);
-/* Returns the number of ready keys. A key that is due counts only after the next
- * tt_key_queue_take. */
-size_t tt_key_queue_ready_count(const struct tt_key_queue *queue);
 size_t tt_key_queue_active_count(const struct tt_key_queue *queue);
+
+struct tt_key_queue_stats {
+    uint64_t depth;              /* keys that are due and not active */
+    uint64_t oldest_wait_ms;     /* since the first of them became due */
+    uint64_t longest_running_ms; /* since the oldest active key was taken */
+    uint64_t failing_count;      /* keys that failed at least five times in a row */
+};
+/* Returns the state of the queue at now_ms. Any thread may call it, and it does not depend on the
+ * progress of the queue's own thread. Takes time proportional to the keys that became due since the
+ * last tt_key_queue_take. */
+struct tt_key_queue_stats tt_key_queue_stats(struct tt_key_queue *queue, uint64_t now_ms);
 
 #endif

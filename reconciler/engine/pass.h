@@ -63,6 +63,8 @@ struct tt_pass_replay_state {
     bool has_uids;      /* a uid was generated */
 };
 
+struct tt_contention_table;
+
 struct tt_pass {
     struct tt_version *version;         /* referenced */
     struct tt_kinds *kinds;             /* referenced snapshot */
@@ -98,7 +100,8 @@ struct tt_pass {
     const char *component;  /* static; the source of Events */
     struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
     size_t event_count;
-    struct tt_arena *event_arena; /* owned; NULL before the first event */
+    struct tt_arena *event_arena;           /* owned; NULL before the first event */
+    struct tt_contention_table *contention; /* borrowed (contention.h); NULL: not tracked */
 };
 
 /* Creates a pass: one run of a reconcile function, which reads the store snapshot `version` and

@@ -77,3 +77,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod, namespace: shop}
             exp_annotations: {summary: Namespace shop is at 90% of its share of the store.}
+  - name: provider calls hang, and only long waits alert
+    interval: 1m
+    input_series:
+      - {series: 'tutti_effect_oldest_wait_seconds{job="tutti-prod", instance="s1", class="program"}', values: 0+60x20}
+      - {series: 'tutti_effect_oldest_wait_seconds{job="tutti-prod", instance="s2", class="program"}', values: 0x20}
+      - {series: 'tutti_effect_oldest_wait_seconds{job="tutti-prod", instance="s1", class="dns"}', values: 2x20}
+      - {series: 'tutti_workqueue_longest_running_seconds{job="tutti-prod", instance="s1", controller="stack"}', values: 0+60x20}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: TuttiEffectsQueued
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti-prod, class: program}
+            exp_annotations: {summary: "An external call of class program has been queued for 10m 0s."}
+      - eval_time: 5m
+        alertname: TuttiControllerStuck
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tutti-prod, controller: stack}
+            exp_annotations: {summary: "A pass of the stack controller has been running for 5m 0s."}

@@ -356,7 +356,7 @@ class Cluster:
             [*self.enter, f"{self.build}/tuttictl", *args], capture_output=True, text=True,
             timeout=HANG_S, env=environment,
         )  # fmt: skip
-        if done.returncode != code:
+        if code is not None and done.returncode != code:
             raise RuntimeError(f"tuttictl {' '.join(args)}: {done.returncode}: {done.stderr}")
         return done.stdout
 

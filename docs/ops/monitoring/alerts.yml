@@ -32,6 +32,72 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Controllers skip {{ $value }} objects that crashed a server."
+      - alert: TuttiControllerStuck
+        expr: max by (job, controller) (tutti_workqueue_longest_running_seconds) > 120
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A pass of the {{ $labels.controller }} controller has been running for {{ $value | humanizeDuration }}."
+      - alert: TuttiControllerThreadStuck
+        expr: max by (job, thread) (tutti_reconcile_lag_seconds) > 120
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.thread }} thread has not observed changes for {{ $value | humanizeDuration }}."
+      - alert: TuttiControllerBehind
+        expr: max by (job, controller) (tutti_workqueue_oldest_wait_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An object has waited {{ $value | humanizeDuration }} for the {{ $labels.controller }} controller."
+      - alert: TuttiControllerFailing
+        expr: max by (job, controller) (tutti_workqueue_failing_keys) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.controller }} controller fails repeatedly on {{ $value }} objects."
+      - alert: TuttiEffectsQueued
+        expr: max by (job, class) (tutti_effect_oldest_wait_seconds) > 120
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An external call of class {{ $labels.class }} has been queued for {{ $value | humanizeDuration }}."
+      - alert: TuttiEffectsSlow
+        expr: max by (job, class) (tutti_effect_longest_running_seconds) > 1800
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An external call of class {{ $labels.class }} has been running for {{ $value | humanizeDuration }}."
+      - alert: TuttiEffectsFailing
+        expr: sum by (job, class) (rate(tutti_effect_errors_total[15m])) > 0.5 * sum by (job, class) (rate(tutti_effect_duration_seconds_count[15m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than half of the external calls of class {{ $labels.class }} fail."
+      - alert: TuttiObjectsNotReady
+        expr: max by (job, kind) (tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} objects of kind {{ $labels.kind }} are not ready."
+      - alert: TuttiSiteUnreachable
+        expr: max by (job) (tutti_sites{status="Unreachable"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} sites of {{ $labels.job }} have stopped sending heartbeats."
+      - alert: TuttiSlowDisk
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(tutti_wal_fsync_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One in a hundred log syncs on {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more."
+      - alert: TuttiSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(tutti_raft_commit_duration_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One in a hundred commits on {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more."
       - alert: TuttiDiskFilling
         expr: tutti_disk_free_bytes > 0 and tutti_disk_free_bytes < 2 * 1024 * 1024 * 1024
         for: 5m

@@ -23,6 +23,7 @@
 #include "base/sm.h"
 #include "reconciler/engine/effects/lane.h"
 #include "reconciler/engine/effects/preview.h"
+#include "reconciler/engine/metrics.h"
 #include "store/txn.h"
 #include "store/usage.h"
 
@@ -45,21 +46,23 @@ struct class_lane {
     struct tt_effector *effector; /* owned */
     struct lane queue;            /* its queued and running runs */
     uint64_t next_start_ms;       /* monotonic; earliest start of the next call */
+    struct effect_metrics metrics;
 };
 
 struct run {
-    struct tt_list link;          /* in effects->runs */
-    struct lane_entry entry;      /* queued in WAITING; running from CLAIMING to RUNNING */
-    struct tt_sm sm;              /* enum run_state */
-    struct tt_effects *effects;   /* borrowed */
-    struct class_lane *lane;      /* borrowed; NULL: no effector for this class */
-    struct tt_arena *arena;       /* owned; the row and effector data; empty while queued */
-    struct tt_str key;            /* of the row; the map's copy once queued */
-    uint64_t mod_revision;        /* compared by the claim and the result */
-    struct tt_effect_row row;     /* in the arena; its item is unused */
-    uint64_t term;                /* the leader's term when it was offered */
-    bool is_offered_again;        /* the row changed: read it again when the run ends */
-    bool is_cancelled;            /* `cancel` was called */
+    struct tt_list link;        /* in effects->runs */
+    struct lane_entry entry;    /* queued in WAITING; running from CLAIMING to RUNNING */
+    struct tt_sm sm;            /* enum run_state */
+    struct tt_effects *effects; /* borrowed */
+    struct class_lane *lane;    /* borrowed; NULL: no effector for this class */
+    struct tt_arena *arena;     /* owned; the row and effector data; empty while queued */
+    struct tt_str key;          /* of the row; the map's copy once queued */
+    uint64_t mod_revision;      /* compared by the claim and the result */
+    struct tt_effect_row row;   /* in the arena; its item is unused */
+    uint64_t term;              /* the leader's term when it was offered */
+    bool is_offered_again;      /* the row changed: read it again when the run ends */
+    bool is_cancelled;          /* `cancel` was called */
+    struct effect_times times;
     uint64_t deadline_ms;         /* monotonic; of the call */
     struct tt_effect_call call;   /* lent to the effector while RUNNING */
     struct tt_msg ended;          /* posted by tt_effect_done */
@@ -119,6 +122,27 @@ static uint64_t now_ms(const struct tt_effects *effects)
 static bool is_current_term(const struct run *run)
 {
     return run->term == run->effects->term;
+}
+
+/* ---- metrics ---- */
+
+static void publish_metrics(struct tt_effects *effects, uint64_t now)
+{
+    struct effect_tally tallies[TT_EFFECTORS_MAX] = {0};
+    for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = at->next) {
+        const struct run *run = TT_CONTAINER_OF(at, struct run, link);
+        if (tt_sm_state(&run->sm) <= RUNNING) { /* implies that it has a lane */
+            effect_tally_add(&tallies[run->lane - effects->lanes], &run->times, now);
+        }
+    }
+    for (size_t i = 0; i < effects->config.effector_count; i++) {
+        effect_metrics_publish(&effects->lanes[i].metrics, &tallies[i]);
+    }
+}
+
+const struct effect_metrics *effects_metrics(const struct tt_effects *effects, size_t index)
+{
+    return index < effects->config.effector_count ? &effects->lanes[index].metrics : NULL;
 }
 
 /* ---- run lifecycle ---- */
@@ -243,6 +267,9 @@ static void call_ended(struct tt_msg *msg)
     struct class_lane *lane = run->lane;
     lane_release(&run->entry);
     atomic_fetch_sub(&effects->running, 1);
+    tt_histogram_observe(&lane->metrics.duration,
+                         (now_ms(effects) - run->times.started_ms) * 1000000);
+    lane->metrics.error_count += run->code != TT_OK && is_current_term(run);
     run->row.state = TT_EFFECT_DONE;
     run->row.code = run->code;
     run->row.message = run->message;
@@ -278,7 +305,8 @@ static void start(struct run *run)
 {
     struct tt_effects *effects = run->effects;
     tt_sm_move(&run->sm, RUNNING);
-    run->deadline_ms = now_ms(effects) + run->row.timeout_ms;
+    effect_metrics_start(&run->lane->metrics, &run->times, now_ms(effects), run->row.timeout_ms);
+    run->deadline_ms = run->times.started_ms + run->row.timeout_ms;
     run->call.token = run->row.token;
     run->call.request = run->row.request;
     run->call.is_repeated = run->row.is_repeated;
@@ -424,6 +452,7 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
     run->effects = effects;
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     run->term = effects->term;
+    run->times.queued_ms = now_ms(effects);
     tt_buf_init(&run->result, TT_EFFECT_RESULT_SIZE_MAX);
     char *key = tt_arena_strndup(run->arena, item->key.ptr, item->key.len);
     run->key = tt_str(key, item->key.len);
@@ -559,6 +588,7 @@ static void on_tick(struct tt_timer *timer)
         effects->next_scan_ms = now + SCAN_EVERY_MS;
         scan(effects);
     }
+    publish_metrics(effects, now);
     bool is_scanning = effects->is_scan_due || effects->scanned.len > 0;
     if (tt_list_empty(&effects->runs) && !is_scanning && !effects->is_stopping) {
         tt_timer_stop(&effects->tick);
@@ -714,6 +744,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     for (size_t i = 0; i < config->effector_count; i++) {
         effects->lanes[i].effector = config->effectors[i];
         const struct tt_effector *effector = config->effectors[i];
+        effects->lanes[i].metrics.class = effector->class;
         lane_init(&effects->lanes[i].queue, LANE_MAX, effector->running_max,
                   effector->namespace_max);
     }

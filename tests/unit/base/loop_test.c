@@ -151,10 +151,11 @@ static void broken_pipe_returns_epipe_without_signal(void **state)
 struct stall {
     struct tt_msg msg;
     struct fixture *f;
-    int log_end;     /* non-blocking read end of the log pipe */
-    char text[8192]; /* log output so far */
-    size_t size;     /* bytes in text */
-    uint64_t end_ns; /* deadline */
+    int log_end;          /* non-blocking read end of the log pipe */
+    char text[8192];      /* log output so far */
+    size_t size;          /* bytes in text */
+    uint64_t end_ns;      /* deadline */
+    uint64_t duration_ms; /* of the last stall */
 };
 
 static void read_log(struct stall *stall)
@@ -164,8 +165,8 @@ static void read_log(struct stall *stall)
     stall->size += r > 0 ? (size_t)r : 0;
 }
 
-/* Repeats the stall until it is logged. The OS scheduler can also stall a turn, and reports are
- * limited to one per second. */
+/* Repeats the stall until it is logged. The OS scheduler can also stall a turn, after which only a
+ * stall of twice that duration is logged. */
 static void stall_until_logged(struct tt_msg *msg)
 {
     struct stall *stall = TT_CONTAINER_OF(msg, struct stall, msg);
@@ -175,7 +176,8 @@ static void stall_until_logged(struct tt_msg *msg)
         return;
     }
     tt_loop_mark(stall->f->loop, "test.stall");
-    uint64_t until_ns = uv_hrtime() + 30 * UINT64_C(1000000);
+    stall->duration_ms = 2 * stall->duration_ms + 30;
+    uint64_t until_ns = uv_hrtime() + stall->duration_ms * UINT64_C(1000000);
     while (uv_hrtime() < until_ns) {
         /* Busy-wait to trigger the watchdog. */
     }

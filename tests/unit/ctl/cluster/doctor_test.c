@@ -3,6 +3,7 @@
 #include "ctl/cluster/doctor.h"
 
 #include "base/clock.h"
+#include "ctl/cluster/doctor_metrics.h"
 #include "lib/json/json.h"
 #include "tests/support/golden.h"
 
@@ -56,9 +57,33 @@ static void metric_names_of_previous_release_are_read(void **state)
     assert_findings("doctor_former_metrics", 9);
 }
 
+static void metrics_above_their_thresholds_are_findings(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, GOLDEN_SIZE_MAX);
+    const struct tt_str metrics =
+        TT_STR("tutti_workqueue_oldest_wait_seconds{controller=\"job\"} 29.999\n"
+               "tutti_workqueue_oldest_wait_seconds{controller=\"stack\"} 31.500\n"
+               "tutti_objects_longest_not_ready_seconds{kind=\"Pod\"} 5000.000\n"
+               "tutti_sites{status=\"Ready\"} 7\n"
+               "tutti_sites{status=\"Unreachable\"} 2\n"
+               "tutti_effect_slow_calls{class=\"dns\"\n"
+               "tutti_wal_fsync_duration_seconds_bucket{le=\"0.25\"} 150\n"
+               "tutti_wal_fsync_duration_seconds_bucket{le=\"+Inf\"} 200\n");
+    assert_int_equal(doctor_check_metrics(TT_STR("s1"), metrics, &text), 3);
+    const char *expected[] = {
+        "s1 is slow: 50 of 200", "heartbeats: 2\n",
+        "the stack controller is behind: an object has waited for 31 seconds"};
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(tt_str_find_str(tt_buf_view(&text), tt_str_c(expected[i])) >= 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(metrics_above_their_thresholds_are_findings),
         cmocka_unit_test(healthy_cluster_has_no_findings),
         cmocka_unit_test(findings_suggest_next_command),
         cmocka_unit_test(leaderless_cluster_reports_what_is_missing),

@@ -130,9 +130,42 @@ static void random_operations_lose_no_add(void **state)
     }
 }
 
+static void stats_age_without_progress_of_the_queue(void **state)
+{
+    struct tt_key_queue *queue = *state;
+    struct tt_str key;
+    assert_true(tt_key_queue_add(queue, TT_STR("hangs"), 100));
+    assert_true(tt_key_queue_add(queue, TT_STR("waits"), 110));
+    assert_true(tt_key_queue_add_at(queue, TT_STR("later"), 500));
+    assert_true(tt_key_queue_take(queue, 120, &key));
+    assert_int_equal(tt_key_queue_stats(queue, 499).depth, 1);
+    struct tt_key_queue_stats stats = tt_key_queue_stats(queue, 1000);
+    assert_int_equal(stats.depth, 2);
+    assert_int_equal(stats.oldest_wait_ms, 890);
+    assert_int_equal(stats.longest_running_ms, 880);
+    tt_key_queue_done(queue, key, TT_KEY_DONE, 1000);
+    tt_key_queue_clear(queue); /* a former leader must not report work */
+    stats = tt_key_queue_stats(queue, 2000);
+    assert_int_equal(stats.depth + stats.oldest_wait_ms + stats.longest_running_ms, 0);
+}
+
+static void a_key_counts_as_failing_until_it_succeeds(void **state)
+{
+    struct tt_key_queue *queue = *state;
+    struct tt_str key;
+    assert_true(tt_key_queue_add(queue, TT_STR("a"), 0));
+    for (uint64_t i = 1; i <= 7; i++) {
+        assert_true(tt_key_queue_take(queue, i * 100, &key));
+        tt_key_queue_done(queue, key, i < 7 ? TT_KEY_RETRY : TT_KEY_DONE, i * 100);
+        assert_int_equal(tt_key_queue_stats(queue, i * 100).failing_count, i == 5 || i == 6);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(stats_age_without_progress_of_the_queue, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_key_counts_as_failing_until_it_succeeds, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_added_twice_is_taken_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_added_while_active_runs_again, setup, teardown),
         cmocka_unit_test_setup_teardown(failures_back_off_and_an_add_does_not_shorten_it, setup,

@@ -1,0 +1,125 @@
+/* Each check is a threshold on the series of one family. The thresholds are those of the alerts or
+ * lower, because a user who runs doctor already suspects a problem. */
+#include "ctl/cluster/doctor_metrics.h"
+
+#include <inttypes.h>
+
+enum { FSYNC_COUNT_MIN = 100 };
+
+struct check {
+    const char *metric; /* has one label */
+    uint64_t min;       /* a value of at least this is a finding */
+    const char *only;   /* checks only this label value; NULL: all but `except` */
+    const char *except; /* comma-separated label values; may be NULL */
+    /* In both texts, $l is the label's value, $v the sample's and $s the server's name. */
+    const char *finding, *hint;
+};
+
+static const struct check checks[] = {
+    {"tutti_reconcile_lag_seconds", 30,
+     .finding = "the $l thread of $s has not observed changes for $v seconds",
+     .hint = "restart $s, so that another server leads: docs/ops/controllers.md"},
+    {"tutti_workqueue_longest_running_seconds", 90,
+     .finding = "a pass of the $l controller has been running for $v seconds",
+     .hint = "restart $s, so that another server leads: docs/ops/controllers.md"},
+    {"tutti_workqueue_oldest_wait_seconds", 30,
+     .finding = "the $l controller is behind: an object has waited for $v seconds",
+     .hint = "check the CPU and disk load of $s: docs/ops/controllers.md"},
+    {"tutti_workqueue_failing_keys", 1,
+     .finding = "the $l controller fails repeatedly on $v of its objects",
+     .hint = "on the host of $s: journalctl -u tuttid-server | grep \"reconcile failed\""},
+    {"tutti_effect_slow_calls", 1,
+     .finding = "external calls of class $l are slow or hang: $v in progress",
+     .hint = "check the external system; docs/ops/controllers.md lists the kinds of each class"},
+    {"tutti_effect_oldest_wait_seconds", 30,
+     .finding = "external calls of class $l are queued: one has waited for $v seconds",
+     .hint = "earlier calls occupy the slots of the class: docs/ops/controllers.md"},
+    {"tutti_objects_longest_not_ready_seconds", 900, .except = "CustomResource,Node,Pod,Site",
+     .finding = "an object of kind $l has not been ready for $v seconds",
+     .hint = "find it with \"tuttictl get KIND -A\", then: tuttictl why KIND/NAME -n NAMESPACE"},
+    {"tutti_sites", 1, .only = "Unreachable",
+     .finding = "sites that have stopped sending heartbeats: $v", .hint = "tuttictl get sites"},
+};
+
+struct series {
+    struct tt_str label; /* the value of its only label */
+    uint64_t value;      /* rounded down */
+};
+
+/* Consumes *lines up to the next sample of `metric`. Returns false at the end. */
+static bool next_series(struct tt_str *lines, const char *metric, struct series *ret_series)
+{
+    struct tt_str line, name, skipped, whole;
+    while (tt_str_cut(lines, '\n', &line)) {
+        if (tt_str_cut(&line, '{', &name) && tt_str_eq_c(name, metric) &&
+            tt_str_cut(&line, '"', &skipped) && tt_str_cut(&line, '"', &ret_series->label) &&
+            tt_str_cut(&line, ' ', &skipped) && tt_str_cut(&line, '.', &whole) &&
+            tt_str_to_u64(whole, &ret_series->value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool applies_to(const struct check *check, struct tt_str label)
+{
+    struct tt_str rest = tt_str_c(check->except != NULL ? check->except : ""), item;
+    while (tt_str_cut(&rest, ',', &item)) {
+        if (tt_str_eq(item, label)) {
+            return false;
+        }
+    }
+    return check->only == NULL || tt_str_eq_c(label, check->only);
+}
+
+static void write_line(struct tt_buf *text, const char *pattern, struct tt_str server,
+                       const struct series *series)
+{
+    for (const char *at = pattern; *at != '\0'; at++) {
+        if (*at != '$') {
+            tt_buf_char(text, *at);
+        } else if (*++at == 'v') {
+            tt_buf_printf(text, "%" PRIu64, series->value);
+        } else {
+            tt_buf_str(text, *at == 'l' ? series->label : server);
+        }
+    }
+    tt_buf_char(text, '\n');
+}
+
+/* Reports a disk on which over a tenth of the syncs were slow. Returns the number of findings. */
+static uint32_t check_fsync(struct tt_str server, struct tt_str metrics, struct tt_buf *text)
+{
+    struct series bucket;
+    uint64_t fast = 0, all = 0;
+    while (next_series(&metrics, "tutti_wal_fsync_duration_seconds_bucket", &bucket)) {
+        fast = tt_str_eq_c(bucket.label, "0.25") ? bucket.value : fast;
+        all = bucket.value; /* the last bucket is +Inf */
+    }
+    if (all < FSYNC_COUNT_MIN || fast >= all - all / 10) {
+        return 0;
+    }
+    tt_buf_printf(text,
+                  "the disk of %.*s is slow: %" PRIu64 " of %" PRIu64
+                  " log syncs took more than 250 ms\n  next: on its host: iostat -x 1\n",
+                  TT_STR_ARG(server), all - fast, all);
+    return 1;
+}
+
+uint32_t doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_buf *text)
+{
+    uint32_t count = check_fsync(server, metrics, text);
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+        struct tt_str lines = metrics;
+        struct series series;
+        while (next_series(&lines, checks[i].metric, &series)) {
+            if (series.value >= checks[i].min && applies_to(&checks[i], series.label)) {
+                write_line(text, checks[i].finding, server, &series);
+                tt_buf_c(text, "  next: ");
+                write_line(text, checks[i].hint, server, &series);
+                count++;
+            }
+        }
+    }
+    return count;
+}

@@ -1,0 +1,348 @@
+/* A count scans the keys of one store version, but parses only the objects that changed since the
+ * previous count, so finished executions stay on disk. It remembers the other objects by their
+ * revision, which is unique, and only if their state is not STATE_READY.
+ *
+ * The pause between counts keeps their cost near 1% of a core. */
+#include "server/census.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/cell.h"
+#include "base/intmath.h"
+#include "base/metrics.h"
+#include "base/work.h"
+#include "model/kinds/area.h"
+#include "model/object/condition.h"
+#include "model/object/renames.h"
+
+enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
+
+enum state {
+    STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
+    STATE_NOT_READY,
+    STATE_NOT_JOINED, /* a Site */
+    STATE_RUNNING,    /* this and the following: an Execution */
+    STATE_FAILED,
+    STATE_TIMED_OUT,
+    STATE_ABORTED,
+    STATE_COUNT,
+};
+static const char *const phases[STATE_COUNT] = {[STATE_READY] = "Succeeded",
+                                                [STATE_RUNNING] = "Running",
+                                                [STATE_FAILED] = "Failed",
+                                                [STATE_TIMED_OUT] = "TimedOut",
+                                                [STATE_ABORTED] = "Aborted"};
+static const char *const site_statuses[STATE_COUNT] = {
+    [STATE_READY] = "Ready", [STATE_NOT_READY] = "Unreachable", [STATE_NOT_JOINED] = "NotJoined"};
+
+struct kind_count {
+    char kind[40];
+    uint64_t total;
+    uint64_t by_state[STATE_COUNT];
+    uint64_t not_ready_since_ms; /* Unix time of the earliest transition; 0: unknown */
+};
+struct counts {
+    uint64_t term; /* in which the count started */
+    size_t kind_count;
+    struct kind_count kinds[KINDS_MAX];
+};
+
+struct object_state {
+    uint64_t revision;
+    uint32_t since_s; /* Unix time of the Ready condition's last transition; 0: unknown */
+    enum state state;
+};
+struct object_states {
+    struct object_state *items; /* owned; sorted by revision once complete */
+    size_t count, capacity;
+};
+
+struct server_census {
+    struct tt_engine_config config;
+    struct tt_pool *pool;   /* owned */
+    struct tt_cell *counts; /* owned; struct counts */
+    atomic_bool is_counting, is_cancelled;
+    /* The pool's thread owns the rest while is_counting is set. */
+    struct tt_work work;
+    uint64_t term, revision, kinds_generation; /* of the last count */
+    uint64_t next_ms;                          /* monotonic; earliest start of the next count */
+    struct object_states known;                /* as of `revision` */
+};
+
+/* A count in progress. */
+struct count {
+    struct server_census *census;
+    struct tt_version *version;
+    struct tt_arena *arena; /* holds one object */
+    struct counts counts;
+    struct object_states found;
+};
+
+/* ---- counting ---- */
+
+/* Returns the `kind` label for objects of this kind, or "" if they have no readiness. Users choose
+ * the names of custom kinds, so those share two labels. */
+static struct tt_str label_of(const struct tt_kind *kind)
+{
+    if (kind->is_other_version || kind->alias != NULL) {
+        return TT_STR("");
+    }
+    if (kind->schema != NULL || kind->hooks == NULL) {
+        return tt_str_eq_c(kind->group, "terraform.tutti.dev") ? TT_STR("TerraformResource")
+                                                               : TT_STR("CustomResource");
+    }
+    const struct tt_readiness *readiness = &kind->hooks->readiness;
+    bool has_readiness =
+        readiness->is_ready != NULL || tt_str_eq_c(kind->kind, "Pod") ||
+        tt_str_eq_c(kind->kind, "Node") ||
+        (tt_str_ends(kind->group, TT_STR(".tutti.dev")) && !readiness->has_no_condition);
+    return has_readiness ? kind->kind : TT_STR("");
+}
+
+static enum state execution_state(struct tt_str phase)
+{
+    for (enum state state = STATE_READY; state < STATE_COUNT; state++) {
+        if (phases[state] != NULL && tt_str_eq_c(phase, phases[state])) {
+            return state;
+        }
+    }
+    return STATE_RUNNING; /* it has no phase yet */
+}
+
+static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjson_val *root)
+{
+    char missing[TT_MISSING_SIZE];
+    struct tt_str phase = tt_json_get_str(root, "status.phase");
+    struct tt_str reason = tt_json_get_str(tt_condition_find(root, "Ready"), "reason");
+    bool is_ready;
+    if (tt_str_eq_c(label, "Execution")) {
+        return execution_state(phase);
+    }
+    if (tt_str_eq_c(label, "Site") && (reason.len == 0 || tt_str_eq_c(reason, "NotJoined"))) {
+        return STATE_NOT_JOINED;
+    }
+    if (tt_str_eq_c(label, "Pod")) {
+        is_ready =
+            tt_str_eq_c(phase, "Succeeded") || ready_is_true(tt_condition_find(root, "Ready"));
+    } else if (tt_kind_runs_to_completion(kind->group, kind->kind)) {
+        is_ready = !tt_object_has_failed(kind->group, kind->kind, root);
+    } else {
+        is_ready = tt_str_eq_c(reason, "Suspended") ||
+                   tt_object_is_ready(kind->group, kind->kind, root, missing);
+    }
+    return is_ready ? STATE_READY : STATE_NOT_READY;
+}
+
+static int by_revision(const void *a, const void *b)
+{
+    const struct object_state *x = a, *y = b;
+    return (x->revision > y->revision) - (x->revision < y->revision);
+}
+
+static struct object_state read_state(struct count *count, const struct tt_kind *kind,
+                                      struct tt_str label, const struct tt_item *item)
+{
+    const struct server_census *census = count->census;
+    struct object_state object = {.revision = item->mod_revision, .state = STATE_READY};
+    if (item->mod_revision <= census->revision) {
+        const struct object_state *known =
+            census->known.count == 0 ? NULL
+                                     : bsearch(&object, census->known.items, census->known.count,
+                                               sizeof object, by_revision);
+        return known != NULL ? *known : object;
+    }
+    struct tt_str text;
+    yyjson_doc *doc;
+    object.state = STATE_NOT_READY;
+    if (tt_item_json(census->config.seal, item, count->arena, &text) &&
+        tt_renames_read(count->arena, text, &doc, NULL) == TT_OK) {
+        yyjson_val *root = yyjson_doc_get_root(doc);
+        yyjson_val *ready = tt_condition_find(root, "Ready");
+        uint64_t since_ms;
+        object.state = state_of(kind, label, root);
+        if (!ready_is_true(ready) &&
+            tt_time_parse(tt_json_get_str(ready, "lastTransitionTime"), &since_ms)) {
+            object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
+        }
+    }
+    tt_arena_reset(count->arena);
+    return object;
+}
+
+static void add_object(struct count *count, struct kind_count *row, struct object_state object)
+{
+    struct object_states *found = &count->found;
+    uint64_t since_ms = (uint64_t)object.since_s * 1000;
+    row->total++;
+    row->by_state[object.state]++;
+    if (object.state == STATE_READY) {
+        return;
+    }
+    if (since_ms != 0 && (row->not_ready_since_ms == 0 || since_ms < row->not_ready_since_ms)) {
+        row->not_ready_since_ms = since_ms;
+    }
+    if (found->count == found->capacity) { /* the store's limit bounds it */
+        found->capacity = 2 * found->capacity + 64;
+        found->items = tt_xrealloc(found->items, found->capacity * sizeof object);
+    }
+    found->items[found->count++] = object;
+}
+
+static struct kind_count *row_of(struct counts *counts, struct tt_str label)
+{
+    for (size_t i = 0; i < counts->kind_count; i++) {
+        if (tt_str_eq_c(label, counts->kinds[i].kind)) {
+            return &counts->kinds[i];
+        }
+    }
+    TT_ASSERT(counts->kind_count < KINDS_MAX); /* labels name only built-in kinds */
+    struct kind_count *row = &counts->kinds[counts->kind_count++];
+    (void)snprintf(row->kind, sizeof row->kind, "%.*s", TT_STR_ARG(label));
+    return row;
+}
+
+static void count_kind(struct count *count, const struct tt_kind *kind)
+{
+    const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural};
+    struct tt_str label = label_of(kind);
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    if (label.len == 0 || tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
+        return;
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    struct kind_count *row = row_of(&count->counts, label);
+    const struct tt_item *item;
+    int r = tt_scan_new(count->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
+    while (r == TT_OK && !count->census->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
+        add_object(count, row, read_state(count, kind, label, item));
+    }
+}
+
+static void count_all(struct tt_work *work)
+{
+    struct server_census *census = TT_CONTAINER_OF(work, struct server_census, work);
+    uint64_t began_ns = tt_clock_thread_ns();
+    TT_AUTO(tt_version) version = tt_store_version(census->config.store);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(census->config.registry);
+    struct count count = {.census = census,
+                          .version = version,
+                          .arena = tt_arena_new(16 << 10, ARENA_MAX),
+                          .counts.term = census->term};
+    if (census->kinds_generation != tt_kinds_generation(kinds)) {
+        census->kinds_generation = tt_kinds_generation(kinds);
+        census->revision = 0; /* the last count may have skipped a kind */
+    }
+    for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
+        count_kind(&count, tt_kinds_at(kinds, i));
+    }
+    if (count.found.count > 0) {
+        qsort(count.found.items, count.found.count, sizeof count.found.items[0], by_revision);
+    }
+    tt_cell_write(census->counts, &count.counts);
+    tt_arena_free(count.arena);
+    tt_free(census->known.items);
+    census->known = count.found;
+    census->revision = tt_version_revision(version);
+    uint64_t pause_ms = (tt_clock_thread_ns() - began_ns) * PAUSE_FACTOR / 1000000;
+    census->next_ms = tt_clock_ms(census->config.clock) + tt_u64_max(pause_ms, PAUSE_MS_MIN);
+    atomic_store(&census->is_counting, false);
+}
+
+/* Returns the term in which this server leads, or 0. */
+static uint64_t leading_term(const struct server_census *census)
+{
+    struct tt_cluster_status status;
+    census->config.cluster->status(census->config.cluster, &status);
+    return status.state == TT_STATE_LEADER ? status.term : 0;
+}
+
+void server_census_tick(struct server_census *census)
+{
+    uint64_t term = leading_term(census);
+    if (term == 0 || atomic_load(&census->is_counting)) {
+        return;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(census->config.store);
+    if (term == census->term && (tt_version_revision(version) == census->revision ||
+                                 tt_clock_ms(census->config.clock) < census->next_ms)) {
+        return;
+    }
+    census->term = term;
+    census->work = (struct tt_work){.work = count_all};
+    atomic_store(&census->is_counting, true);
+    if (tt_pool_submit(census->pool, &census->work) != TT_OK) {
+        atomic_store(&census->is_counting, false);
+    }
+}
+
+/* ---- metrics ---- */
+
+static void write_states(struct tt_buf *buf, const struct tt_metric *metric,
+                         const struct kind_count *row, const char *const labels[STATE_COUNT])
+{
+    tt_metric_begin(buf, metric);
+    for (size_t state = 0; state < STATE_COUNT; state++) {
+        if (labels[state] != NULL) {
+            tt_metric_write(buf, metric, labels[state], row->by_state[state]);
+        }
+    }
+}
+
+void server_census_write_metrics(struct server_census *census, struct tt_buf *buf)
+{
+    static const struct tt_metric by_kind[] = {
+        {"tutti_objects", "gauge", "Objects of the kinds that have a readiness.", "kind"},
+        {"tutti_objects_not_ready", "gauge", "Objects that are not ready.", "kind"},
+        {"tutti_objects_longest_not_ready_seconds", "gauge",
+         "Longest time for which a Ready condition has not been True.", "kind"},
+    };
+    static const struct tt_metric executions = {"tutti_executions", "gauge",
+                                                "Stored workflow executions.", "phase"};
+    static const struct tt_metric sites = {"tutti_sites", "gauge", "Sites of this hub.", "status"};
+    struct counts counts;
+    tt_cell_read(census->counts, &counts);
+    if (counts.term == 0 || counts.term != leading_term(census)) {
+        return;
+    }
+    uint64_t now_ms = tt_clock_wall_ms(census->config.clock);
+    for (size_t f = 0; f < sizeof by_kind / sizeof by_kind[0]; f++) {
+        tt_metric_begin(buf, &by_kind[f]);
+        for (size_t i = 0; i < counts.kind_count; i++) {
+            const struct kind_count *row = &counts.kinds[i];
+            const uint64_t values[] = {
+                row->total, row->by_state[STATE_NOT_READY] + row->by_state[STATE_NOT_JOINED],
+                tt_metric_age_ms(row->not_ready_since_ms, now_ms)};
+            tt_metric_write(buf, &by_kind[f], row->kind, values[f]);
+        }
+    }
+    write_states(buf, &executions, row_of(&counts, TT_STR("Execution")), phases);
+    write_states(buf, &sites, row_of(&counts, TT_STR("Site")), site_statuses);
+}
+
+/* ---- lifecycle ---- */
+
+struct server_census *server_census_new(const struct tt_engine_config *config)
+{
+    struct server_census *census = TT_NEW(struct server_census);
+    census->config = *config;
+    census->pool = tt_pool_new(1, NICE, 2);
+    census->counts = tt_cell_new(sizeof(struct counts));
+    return census;
+}
+
+void server_census_free(struct server_census *census)
+{
+    if (census == NULL) {
+        return;
+    }
+    atomic_store(&census->is_cancelled, true);
+    tt_pool_free(census->pool);
+    tt_cell_free(census->counts);
+    tt_free(census->known.items);
+    tt_free(census);
+}
