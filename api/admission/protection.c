@@ -5,10 +5,11 @@
 #include "api/admission/protection.h"
 
 #include "api/admission/context.h"
+#include "base/map.h"
 #include "model/crd/crd.h"
 #include "model/stack/inventory.h"
 
-enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20 };
+enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20, NESTED_MAX = 1 << 20 };
 #define ROWS "t/" TT_STACK_TABLE "/"
 
 /* An inventory row whose object exists. */
@@ -22,6 +23,7 @@ struct search {
     struct tt_admission *admission;  /* borrowed; only for authorize_row */
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
+    struct tt_map *seen;             /* borrowed; the Stacks reached through other Stacks */
     int (*visit)(const struct search *search, const struct row *row, struct tt_err *err);
 };
 
@@ -74,7 +76,8 @@ static int each_row(const struct search *search, struct tt_str ns, struct tt_str
     return r;
 }
 
-/* Continues the search in the inventory of the row's object, if that is a Stack. */
+/* Continues the search in the inventory of the row's object, if that is a Stack. Several
+ * inventories can list the same Stack, so following every path would take exponential time. */
 static int visit_nested(const struct search *search, const struct row *row, struct tt_err *err)
 {
     const struct tt_object_ref *ref = &row->entry.ref;
@@ -82,11 +85,28 @@ static int visit_nested(const struct search *search, const struct row *row, stru
     if (!is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)) {
         return TT_OK;
     }
-    return ++nested.depth > NESTING_MAX
+    TT_AUTO_BUF struct tt_buf id;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&id, "%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    if (tt_map_get(search->seen, tt_buf_view(&id)) != NULL) {
+        return TT_OK;
+    }
+    return ++nested.depth > NESTING_MAX ||
+                   tt_map_set(search->seen, tt_buf_view(&id), search->seen, NULL) != TT_OK
                ? TT_FAIL(err, TT_ECONFLICT,
                          "the stack %.*s/%.*s is nested too deeply to check: delete it first",
                          TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name))
                : each_row(&nested, ref->ns, ref->name, err);
+}
+
+/* Visits the rows like each_row, for a search whose visitor follows nested Stacks. */
+static int each_nested_row(struct search search, struct tt_str ns, struct tt_str name,
+                           struct tt_err *err)
+{
+    search.seen = tt_map_new(NESTED_MAX, NULL);
+    int r = each_row(&search, ns, name, err);
+    tt_map_free(search.seen);
+    return r;
 }
 
 static int reject(const struct row *row, struct tt_err *err)
@@ -141,10 +161,10 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
         return r;
     }
     if (is_namespace) {
-        return each_row(&any, ref->name, TT_STR(""), err);
+        return each_nested_row(any, ref->name, TT_STR(""), err);
     }
     return target->checks_inventory && is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL)
-               ? each_row(&any, ref->ns, ref->name, err)
+               ? each_nested_row(any, ref->ns, ref->name, err)
                : TT_OK;
 }
 
@@ -179,7 +199,7 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
                                        .ref = &target.ref,
                                        .admission = admission,
                                        .visit = authorize_row};
-        r = each_row(&outside, target.ref.name, TT_STR(""), &why);
+        r = each_nested_row(outside, target.ref.name, TT_STR(""), &why);
     }
     return r == TT_OK ? r
                       : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s is forbidden: %s",
