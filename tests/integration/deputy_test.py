@@ -304,6 +304,48 @@ class Deputies(unittest.TestCase):
         self.call("PATCH", f"{self.stacks}/web", {"spec": {"resources": unprotected}})
         wait_for("collection", lambda: not self.exists("/api/v1/namespaces/data/configmaps/db"))
 
+    def leave_rows(self, name, *children):
+        """Leaves a suspended Stack whose inventory lists Stacks that no longer exist."""
+        paths = [f"{self.stacks}/{child}" for child in children]
+        nested = [{"name": child, "object": stack(child)} for child in children]
+        self.call("POST", self.stacks, stack(name, *nested), "ann")
+        self.wait_reason(f"{self.stacks}/{name}", "Synced")
+        self.call("PATCH", f"{self.stacks}/{name}", {"spec": {"suspend": True}}, "ann")
+        for path in paths:
+            self.call("DELETE", path, user="ann")
+        wait_for("the nested Stacks are gone", lambda: not any(map(self.exists, paths)))
+
+    def test_inventories_are_searched_once(self):
+        """Following every path through inventories that share Stacks takes exponential time."""
+        self.grant("stacks", rule(INFRA, "stacks"))
+        # A second visit of "b", at the end of the chain, would exceed the limit on nesting.
+        self.leave_rows("a", "b", "c1")
+        for i in range(1, 9):
+            self.leave_rows(f"c{i}", f"c{i + 1}" if i < 8 else "b")
+        self.call("POST", self.stacks, stack("b"), "ann")
+        self.call("DELETE", f"/api/v1/namespaces/{self.ns}?dryRun=All")
+
+    def test_stack_rejects_foreign_overrides(self):
+        self.grant("all", rule(INFRA, "stacks"), rule(SITE, "placements"), rule("", "secrets"))
+        self.grant("place-overrides", rule(SITE, "sites", "place"), is_cluster_wide=True)
+        spec = {"kinds": ["Stack"], "selector": {"matchLabels": {"a": "b"}}, "sites": {}}
+        placement = {"apiVersion": f"{SITE}/v1", "kind": "Placement", "spec": spec}
+        self.call("POST", self.stacks, stack("base", {"name": "all", "object": placement}))
+        path = self.path(SITE, "placements") + "/all"
+        wait_for("the Placement", lambda: self.exists(path))
+        # The parameter makes the patch incomplete, so only the controller can authorize it.
+        foreign = config_map("planted", "kube-system")
+        foreign["object"]["data"] = {"a": "${parameters.a}"}
+        overrides = [{"sites": {}, "spec": {"resources": [foreign]}}]
+        drift = {"matchLabels": {"a": "c"}}
+        self.call("PATCH", path, {"spec": {"overrides": overrides, "selector": drift}}, "ann")
+        wait_for("the Stack reacts", lambda: self.status(path)["author"]["username"] != "ann" or
+                 "spec.overrides" in str(self.status(f"{self.stacks}/base")))
+        self.assertEqual(self.status(path)["author"]["username"], "ann")
+
+        self.call("PATCH", path, {"spec": {"overrides": None}}, "ann")
+        wait_for("the repair", lambda: self.status(path)["author"]["username"] == "admin")
+
     def test_balancer_needs_its_secret(self):
         self.grant("balancers", rule(INFRA, "loadbalancers"), is_cluster_wide=True)
         aws = {"credentialsSecretRef": {"namespace": self.ns, "name": "key"}}

@@ -13,6 +13,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
 #include "model/kinds/site/placed.h"
+#include "model/patch/three_way.h"
 
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
 
@@ -218,6 +219,33 @@ static int placement_delete(struct tt_admission *admission, struct tt_object *pl
     return tt_object_is_deleting(placement) ? TT_OK : admit_deletion(admission, placement, err);
 }
 
+/* Rejects a Stack's update that keeps the overrides of another author. Overrides of Stacks and
+ * StateMachines are authorized only when they are used, which would then be for that Stack. */
+static int check_kept_overrides(const struct tt_admission *admission,
+                                const struct tt_object *placement, const struct tt_object *old,
+                                struct tt_err *err)
+{
+    static const char field[] = "spec.overrides";
+    yyjson_mut_val *overrides = tt_json_mut_get(placement->root, field), *applied = NULL;
+    if (old == NULL || admission->subject != NULL || admission->deputy == NULL ||
+        yyjson_mut_arr_size(overrides) == 0 ||
+        !(has_kind(placement, "Stack") || has_kind(placement, "StateMachine"))) {
+        return TT_OK;
+    }
+    struct tt_str author = tt_json_mut_get_str(old->root, "status.author.username");
+    if (author.len == 0 || tt_str_eq(author, admission->deputy->subject.user) ||
+        !tt_json_equal(overrides, tt_json_mut_get(old->root, field))) {
+        return TT_OK;
+    }
+    tt_applied_get(admission->arena, placement->root, &applied);
+    return tt_json_equal(overrides, tt_json_mut_get(applied, field))
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: \"%.*s\" has set spec.overrides; remove them, or list "
+                         "them in the stack",
+                         admission_title(placement, admission->arena), TT_STR_ARG(author));
+}
+
 static int placement_update(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_object *old, struct tt_err *err)
 {
@@ -228,7 +256,11 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
         return admission_has_new_owners(placement, old) ? admit_deletion(admission, old, err)
                                                         : TT_OK;
     }
-    int r = admission_run_as(admission, placement, authorize_write, &write, err);
+    int r = check_kept_overrides(admission, placement, old, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = admission_run_as(admission, placement, authorize_write, &write, err);
     return r != TT_OK ? r : admission_record_author(admission, placement, err);
 }
 
