@@ -89,7 +89,7 @@ struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *va
     return part;
 }
 
-static uint64_t cost_of(const struct tt_item *item)
+uint64_t tt_usage_of_item(const struct tt_item *item)
 {
     size_t size = item->value.bytes.len;
     return tt_usage_of_row(item->key, store_item_of(item)->is_cold ? size / COLD_DIVISOR : size);
@@ -107,7 +107,7 @@ static uint64_t adjust(struct counter *counter, uint64_t delta)
 void store_usage_add(struct store_usage *usage, const struct tt_item *item)
 {
     struct tt_str ns = tt_usage_namespace_of(item->key, &item->value);
-    uint64_t cost = cost_of(item);
+    uint64_t cost = tt_usage_of_item(item);
     (void)adjust(&usage->total, cost);
     if (ns.len == 0) {
         return;
@@ -129,7 +129,7 @@ void store_usage_add(struct store_usage *usage, const struct tt_item *item)
 void store_usage_remove(struct store_usage *usage, const struct tt_item *item)
 {
     struct tt_str ns = tt_usage_namespace_of(item->key, &item->value);
-    uint64_t cost = cost_of(item);
+    uint64_t cost = tt_usage_of_item(item);
     (void)adjust(&usage->total, -cost);
     struct counter *counter = ns.len > 0 ? tt_map_get(usage->namespaces, ns) : NULL;
     if (counter != NULL && adjust(counter, -cost) == 0) {

@@ -29,6 +29,8 @@ struct tt_store_limits tt_usage_limits(const struct tt_version *version);
 /* Returns the estimated bytes of memory for a row whose value of `value_size` bytes is in memory,
  * including its entries in the store's tree and in the controllers' caches. */
 uint64_t tt_usage_of_row(struct tt_str key, size_t value_size);
+/* Returns the bytes that a stored item is charged, which are fewer if its value is on disk. */
+uint64_t tt_usage_of_item(const struct tt_item *item);
 /* Returns the namespace that is charged for a row, borrowed from the arguments, or "". An internal
  * row ("t/...") names it in value->key_id. */
 struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *value);

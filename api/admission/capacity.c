@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "lib/json/find.h"
+#include "model/execution/journal.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -89,6 +90,11 @@ int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn
     const struct tt_item *old = tt_version_get(version, op->key);
     uint64_t before = old != NULL ? tt_usage_of_row(op->key, old->value.bytes.len) : 0;
     uint64_t after = op->kind == TT_OP_PUT ? tt_usage_of_row(op->key, op->value.bytes.len) : 0;
+    /* A value that moves from disk into memory adds usage even if it becomes shorter. */
+    uint64_t charged = old != NULL ? tt_usage_of_item(old) : 0;
+    if (charged < before && after > 0 && !tt_journal_is_cold(op->key, op->value.bytes)) {
+        before = charged;
+    }
     return (int64_t)after - (int64_t)before;
 }
 

@@ -5,6 +5,8 @@
 
 #include "api/admission/capacity.h"
 
+enum { DELETION_GROWTH_MAX = 1024 }; /* bytes per write, for a deletion mark or a condition */
+
 static struct tt_txn_op op_of(const struct tt_pass_write *write)
 {
     return (struct tt_txn_op){.kind = write->kind,
@@ -48,21 +50,32 @@ static bool is_deletion(const struct tt_pass *pass)
                                   ? tt_str_starts(write->key, TT_STR("o/"))
                                   : tt_capacity_is_deleting(write->json, write->splice));
     }
-    return pass->is_essential || (deletes && !creates);
+    return deletes && !creates;
+}
+
+/* Reports whether `growth` is no more than a deletion needs. A tenant can make any pass of a
+ * workflow or a Stack include a deletion, which must not exempt its history or its outputs. */
+static bool is_deletion_overhead(const struct tt_pass *pass, int64_t growth)
+{
+    for (size_t i = 0; growth > 0 && i < pass->write_count; i++) {
+        if (pass->writes[i].kind == TT_OP_PUT && pass->writes[i].mod_revision == 0) {
+            return false;
+        }
+    }
+    return growth <= (int64_t)pass->write_count * DELETION_GROWTH_MAX;
 }
 
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err)
 {
-    bool is_essential = is_deletion(pass);
-    *ret_verb = is_essential ? TT_STR(TT_TXN_VERB_ESSENTIAL) : TT_STR("reconcile");
-    if (pass->ns.len == 0) {
-        return TT_OK;
-    }
+    bool deletes = is_deletion(pass), is_charged = pass->ns.len > 0;
     const struct tt_capacity_request request = {
         .ns = pass->ns,
-        .growth = tt_capacity_charge(pass->version, ops, count, pass->ns),
-        .priority = TT_WRITE_PROGRESS};
+        .growth = is_charged ? tt_capacity_charge(pass->version, ops, count, pass->ns) : 0,
+        .priority = deletes ? TT_WRITE_REPORT : TT_WRITE_PROGRESS};
+    bool is_essential =
+        pass->is_essential || (deletes && is_deletion_overhead(pass, request.growth));
+    *ret_verb = is_essential ? TT_STR(TT_TXN_VERB_ESSENTIAL) : TT_STR("reconcile");
     return is_essential ? TT_OK : tt_capacity_check(pass->version, &request, err);
 }
 

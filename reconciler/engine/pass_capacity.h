@@ -3,8 +3,8 @@
  *     receives TT_EFORBIDDEN and reports it like an exceeded ResourceQuota.
  *   - The whole transaction is checked against the reserve before it is proposed. The engine
  *     reports a rejection and retries with backoff.
- * A pass that takes part in a deletion, or sets is_essential, skips the second step, and is also
- * accepted when disk space is low.
+ * A pass that sets is_essential, or takes part in a deletion and adds little else, skips the second
+ * step, and is also accepted when disk space is low.
  *
  * Ownership: borrows the pass.
  * Thread: the engine's loop.

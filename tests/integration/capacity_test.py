@@ -130,6 +130,63 @@ class Capacity(unittest.TestCase):
             items = self.cluster.call("GET", f"{flow}/executions")["items"]
             self.assertLess(len(items), 100)
 
+    def test_workflow_cannot_pose_as_a_teardown(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            default = f"{NAMESPACES}/default"
+            flow = "/apis/workflow.tutti.dev/v1/namespaces/default"
+            maps, server = f"{default}/configmaps", self.cluster.servers["s1"]
+
+            def task(action, name, following, **fields):
+                self.create(maps, name, metadata={"finalizers": ["a.dev/b"]}, data={"a": "x" * 36})
+                self.cluster.call("DELETE", f"{maps}/{name}")
+                target = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+                return {"Type": "Task", "Resource": f"object:{action}", "ResultPath": None,
+                        "Parameters": {**target, **fields}, "Next": following}
+
+            # After the gate, each step writes an object that is being deleted, and adds history.
+            data = {"a.$": "States.UUID()", "padding": "x" * 5000}
+            states = {"A": task("apply", "a", "B", data=data),
+                      "B": task("apply", "b", "G", data=data),
+                      "G": task("delete.sync", "gate", "C"),
+                      "C": task("apply", "a", "D", data=data),
+                      "D": task("apply", "b", "E", data=data),
+                      "E": {"Type": "Choice", "Default": "C",
+                            "Choices": [{"Variable": "$.a", "IsPresent": True, "Next": "F"}]},
+                      "F": {"Type": "Succeed"}}
+            self.create(f"{flow}/statemachines", "grow",
+                        spec={"definition": json.dumps({"StartAt": "A", "States": states})})
+            self.create(f"{flow}/executions", "grow", spec={"stateMachine": "grow"})
+            wait_for("the gate", lambda: self.cluster.call(
+                "GET", f"{flow}/executions/grow")["status"].get("state") == "G")
+            self.assertEqual(self.annotate("default", "6Mi").code, 200)
+            for i in range(5):
+                self.create(maps, f"m{i}", data={"a": "x" * 900_000})
+            wait_for("the metric", lambda: usage_of(server, "default") > 4_500_000)
+            room = 5 * MIB - usage_of(server, "default")  # in the share and both reserves
+            self.create(maps, "rest", data={"a": "x" * (room - 40_000)})
+            self.assertEqual(self.annotate("default", None).code, 200)
+            self.cluster.call("PATCH", f"{maps}/gate", {"metadata": {"finalizers": None}}, MERGE)
+            wait_for("the execution is held back", lambda: usage_of(server, "default") > 5 * MIB or
+                     "StoreLimitExceeded" in str(self.cluster.call("GET", f"{default}/events")))
+            self.assertLess(usage_of(server, "default"), 5 * MIB)
+            self.cluster.call("DELETE", f"{flow}/executions/grow")
+            self.wait_gone(f"{flow}/executions/grow")
+
+    def test_execution_that_returns_to_memory_must_fit(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            executions = "/apis/workflow.tutti.dev/v1/namespaces/default/executions"
+            # The label makes the store keep an execution on disk, like a finished one.
+            metadata = {"labels": {"completionTime": "a"}, "annotations": {"a": "x" * 200_000}}
+            states = {"A": {"Type": "Wait", "Seconds": 9999, "End": True}}
+            self.create(executions.replace("executions", "statemachines"), "wait",
+                        spec={"definition": json.dumps({"StartAt": "A", "States": states})})
+            for i in range(25):
+                self.create(executions, f"e{i}", metadata=metadata, spec={"stateMachine": "wait"})
+            for i in range(25):
+                self.cluster.call("PATCH", f"{executions}/e{i}", {"metadata": {"labels": None}},
+                                  MERGE, codes=(200, 403))
+            self.assertLess(usage_of(self.cluster.servers["s1"], "default"), 3.1 * MIB)
+
     def test_controller_reports_the_limit_and_resumes(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             default, sets = f"{NAMESPACES}/default", "/apis/apps/v1/namespaces/default/replicasets"
