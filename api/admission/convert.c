@@ -55,11 +55,11 @@ static const char *check_converted(const struct tt_object *object, const struct 
                : "it changed the name or uid of the object";
 }
 
-static int read_response(struct tt_admission *admission, struct tt_object *object,
-                         const struct tt_kind *target, const struct tt_webhook_call *call,
+/* Parses the webhook's result into *other, whose kind and arena are set. */
+static int read_response(struct tt_admission *admission, const struct tt_object *object,
+                         const struct tt_webhook_call *call, struct tt_object *other,
                          struct tt_err *err)
 {
-    struct tt_object other = {.kind = target, .arena = object->arena};
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
     if (call->code != TT_OK || tt_json_read(object->arena, call->response, &doc, NULL) != TT_OK) {
@@ -76,38 +76,46 @@ static int read_response(struct tt_admission *admission, struct tt_object *objec
                       text != NULL && message.len > 0 ? text : "it did not convert the object",
                       err);
     }
-    int r = tt_json_mutable(object->arena, yyjson_arr_get_first(list), &other.doc, err);
+    int r = tt_json_mutable(object->arena, yyjson_arr_get_first(list), &other->doc, err);
     if (r) {
         return r;
     }
-    other.root = yyjson_mut_doc_get_root(other.doc);
-    const char *problem = check_converted(object, &other);
+    other->root = yyjson_mut_doc_get_root(other->doc);
+    const char *problem = check_converted(object, other);
     if (problem != NULL) {
         return failed(admission, object, problem, err);
     }
     tt_issues_init(&ignored, object->arena);
-    r = tt_object_adopt(&other, TT_FIELDS_IGNORE, &ignored, err);
-    return r || tt_versions_put(object, &other)
-               ? r
-               : TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
+    return tt_object_adopt(other, TT_FIELDS_IGNORE, &ignored, err);
 }
 
-static int convert_to(struct tt_admission *admission, struct tt_object *object,
-                      const struct tt_kind *target, struct tt_err *err)
+static int too_large(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
+}
+
+static int convert_to(struct tt_admission *admission, const struct tt_object *object,
+                      const struct tt_kind *target, struct tt_object *ret_other, struct tt_err *err)
 {
     const struct tt_kind *kind = object->kind;
+    *ret_other = (struct tt_object){.kind = target, .arena = object->arena};
+    if (admission->reviews == NULL) {
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "the conversion webhook for %.*s cannot be called in this context",
+                       TT_STR_ARG(kind->kind));
+    }
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
                                     .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);
     write_request(&body, object, target, &probe.uid_end);
     if (!tt_buf_ok(&body)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
+        return too_large(err);
     }
     probe.body = tt_buf_view(&body);
     const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &probe);
     if (call != NULL) {
-        return read_response(admission, object, target, call, err);
+        return read_response(admission, object, call, ret_other, err);
     }
     const struct tt_webhook_options options = {
         .client = admission_freeze(admission, yyjson_mut_obj_get(kind->conversion, "clientConfig")),
@@ -121,14 +129,14 @@ static int convert(struct tt_admission *admission, struct tt_object *object, str
     const struct tt_kind *kind = object->kind;
     bool is_pending = false;
     int r = TT_OK;
-    if (admission->reviews == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "the conversion webhook for %.*s cannot be called in this context",
-                       TT_STR_ARG(kind->kind));
-    }
     for (size_t i = 0; r == TT_OK && i < kind->sibling_count; i++) {
-        if (kind->siblings[i] != kind) {
-            r = convert_to(admission, object, kind->siblings[i], err);
+        struct tt_object other;
+        if (kind->siblings[i] == kind) {
+            continue;
+        }
+        r = convert_to(admission, object, kind->siblings[i], &other, err);
+        if (r == TT_OK && !tt_versions_put(object, &other)) {
+            r = too_large(err);
         }
         is_pending |= r == TT_EPENDING;
         r = r == TT_EPENDING ? TT_OK : r;
@@ -146,10 +154,67 @@ int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
     if (kind->conversion == NULL && object->versions == NULL) {
         return TT_OK;
     }
+    stored = stored != NULL && tt_versions_available(kind, stored->value.bytes) ? stored : NULL;
     int r = stored != NULL
                 ? tt_object_stored(kind, admission->arena, stored->value.bytes, 0, &old, err)
                 : TT_OK;
     bool is_same = r == TT_OK && stored != NULL && tt_versions_equal(object, &old);
     object->versions = is_same ? old.versions : NULL;
     return r || is_same || kind->conversion == NULL ? r : convert(admission, object, err);
+}
+
+static int encode(const struct tt_object *object, struct tt_str *ret_text, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf buf;
+    uint32_t splice;
+    tt_buf_init(&buf, TT_OBJECT_GROWN_MAX);
+    int r = tt_object_encode(object, &buf, &splice, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    char *copy = tt_arena_strndup(object->arena, buf.ptr, buf.len);
+    if (copy == NULL) {
+        return too_large(err);
+    }
+    *ret_text = tt_str(copy, buf.len);
+    return TT_OK;
+}
+
+int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind,
+                      enum tt_convert_mode mode, struct tt_str *text, struct tt_err *err)
+{
+    bool may_use_cache = mode == TT_CONVERT_CACHED || !kind->is_other_version;
+    if (kind->conversion == NULL || (may_use_cache && tt_versions_available(kind, *text))) {
+        return TT_OK;
+    }
+    const struct tt_kind *source = tt_versions_source(kind, admission->arena, *text);
+    if (source == NULL) {
+        return too_large(err);
+    }
+    if (tt_str_eq(source->api_version, kind->api_version)) {
+        return TT_OK;
+    }
+    struct tt_object object, other;
+    int r = tt_object_stored(source, admission->arena, *text, 0, &object, err);
+    if (r == TT_OK) {
+        r = tt_object_default(&object, err);
+    }
+    if (r == TT_OK) {
+        r = convert_to(admission, &object, kind, &other, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    /* Going through the cache keeps the metadata that a webhook may not change. */
+    object.versions = NULL;
+    if (!tt_versions_put(&object, &other) ||
+        !tt_json_put(object.doc, object.root, TT_STR(TT_VERSIONS_MEMBER), object.versions)) {
+        return too_large(err);
+    }
+    object.kind = kind;
+    if (!tt_versions_take(&object)) {
+        return too_large(err);
+    }
+    object.versions = NULL;
+    return encode(&object, text, err);
 }

@@ -1,5 +1,5 @@
-/* Calls conversion webhooks to compute the other versions of an object that is about to be written
- * (model/crd/conversion.h). Used for writes by both clients and controllers.
+/* Calls conversion webhooks, for a stored object that is read in another version and for an object
+ * that is about to be written (model/crd/conversion.h). Used by both clients and controllers.
  *
  * Ownership: as for struct tt_admission.
  * Thread: any.
@@ -18,5 +18,17 @@
  * TT_EUNAVAILABLE if it must but admission->reviews is NULL. */
 int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
                      const struct tt_item *stored, struct tt_err *err) TT_MUST_USE;
+
+enum tt_convert_mode {
+    TT_CONVERT_CACHED, /* use a valid cached conversion */
+    TT_CONVERT_FRESH,  /* use one only for the storage version */
+};
+/* Makes *text, a stored object, readable as `kind`. Leaves it unchanged if that needs no webhook.
+ * Otherwise replaces it with the webhook's result in admission->arena, whose splice offset is
+ * kind->head.len. Uses only the arena and the reviews of `admission`. Returns TT_EPENDING or
+ * TT_EUNAVAILABLE as tt_admit_convert does. */
+int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind,
+                      enum tt_convert_mode mode, struct tt_str *text,
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

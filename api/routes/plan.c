@@ -14,6 +14,7 @@
 #include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
+#include "api/serve/convert.h"
 #include "api/serve/worker.h"
 #include "model/stack/plan.h"
 
@@ -30,6 +31,13 @@ struct pending {
     yyjson_mut_doc *doc;    /* document that holds plan */
     yyjson_mut_val *plan;   /* before the previews are merged */
 };
+
+static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err)
+{
+    const struct planning *planning = ctx;
+    return api_convert(planning->rq, kind, TT_CONVERT_CACHED, arena, text, err);
+}
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
@@ -292,6 +300,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
                                           .stacks = yyjson_obj_get(body, "stacks"),
                                           .is_full = yyjson_is_true(yyjson_obj_get(body, "whole")),
                                           .text = text_of,
+                                          .convert = convert,
                                           .may_read = may_read,
                                           .admit = admit,
                                           .preview = add_preview,
@@ -317,7 +326,7 @@ static int start_plan(struct api_request *rq, struct tt_version *version, struct
     struct tt_preview *preview = tt_preview_new(PLAN_MEMORY_MAX);
     int r = preview ? plan_and_respond(rq, version, preview, err) : api_no_memory(err);
     tt_arena_reset(scratch);
-    return r;
+    return r == TT_EPENDING ? api_reviews_send(rq, start_plan, err) : r;
 }
 
 static int handle_plan(struct api_request *rq, struct tt_err *err)

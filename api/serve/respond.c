@@ -4,6 +4,7 @@
  * re-encoding. The HTTP server copies small objects; large ones stay in the store's item, which is
  * retained until they are sent. Each response ends the request exactly once. Failure: a rendering
  * error becomes a Status. */
+#include "api/serve/convert.h"
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
@@ -308,12 +309,17 @@ int api_respond_item(struct api_request *rq, const struct tt_item *item, struct 
     if (r) {
         return r;
     }
-    uint32_t splice = item->value.splice;
+    const char *stored = text.ptr;
+    r = api_convert(rq, rq->kind, TT_CONVERT_FRESH, rq->arena, &text, err);
+    if (r) {
+        return r;
+    }
+    uint32_t splice = text.ptr == stored ? item->value.splice : (uint32_t)rq->kind->head.len;
     struct tt_str own = tt_object_text(rq->kind, rq->arena, text, item->mod_revision, &splice);
     if (own.len == 0) {
         return api_no_memory(err);
     }
-    bool is_shared = item->value.codec == TT_CODEC_JSON && own.ptr == text.ptr;
+    bool is_shared = item->value.codec == TT_CODEC_JSON && own.ptr == stored;
     struct api_view view = {own, splice, item->mod_revision, is_shared ? item : NULL};
     return api_respond_object(rq, 200, &view, err);
 }

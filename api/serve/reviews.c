@@ -2,6 +2,7 @@
  * client disconnects, its calls still complete and are then freed. */
 #include "api/serve/reviews.h"
 
+#include "api/serve/convert.h"
 #include "api/serve/worker.h"
 
 /* Nodes, servers and sites report facts, so their requests skip webhooks. This keeps the cluster's
@@ -51,6 +52,30 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
     reviews->warnings = &rq->warnings;
     *ret_reviews = reviews;
     return TT_OK;
+}
+
+int api_convert(struct api_request *rq, const struct tt_kind *kind, enum tt_convert_mode mode,
+                struct tt_arena *arena, struct tt_str *text, struct tt_err *err)
+{
+    if (kind->conversion == NULL) {
+        return TT_OK;
+    }
+    if (rq->reviews == NULL && rq->worker->api->config.webhooks != NULL) {
+        rq->reviews = reviews_new(rq);
+    }
+    struct tt_admission admission = {
+        .arena = arena, .reviews = rq->reviews != NULL ? &rq->reviews->async.reviews : NULL};
+    int r = tt_convert_stored(&admission, kind, mode, text, err);
+    if (admission.reviews != NULL) {
+        admission.reviews->rejection = TT_STR(""); /* `arena` may not last until the response */
+    }
+    return r;
+}
+
+void api_convert_restart(struct api_request *rq)
+{
+    api_reviews_clear(rq);
+    rq->reviews->async.deadline_ms = api_now_ms(rq->worker) + API_REVIEW_MS_MAX;
 }
 
 void api_reviews_free(struct api_reviews *reviews)

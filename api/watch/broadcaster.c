@@ -229,9 +229,44 @@ static void block(struct tt_watch *watch)
     tt_list_remove(&watch->in_work);
 }
 
+/* Sends an ERROR event and ends the watch at the next tick, outside any traversal. */
+static void fail(struct tt_watch *watch, const struct tt_err *err)
+{
+    struct tt_bytes *line = watch_line_error(err);
+    if (line != NULL) {
+        (void)send_line(watch, line, true); /* best effort */
+    }
+    watch->deadline_ms = 1;
+}
+
+/* Makes the change sendable, which may replace *context. Returns an error if it is not. */
+static int prepare_change(struct tt_watch *watch, struct watch_context **context)
+{
+    struct watch_context *from = *context;
+    /* An object that is missing from the initial events counts as deleted. */
+    bool is_lost =
+        watch->state == STATE_LISTING && watch_context_is_unreadable(from, &watch->filter);
+    if (!is_lost && !watch_context_needs_webhook(from, &watch->filter)) {
+        return TT_OK;
+    }
+    struct tt_err err;
+    tt_err_init(&err);
+    *context = &watch->broadcaster->private;
+    int r = is_lost ? TT_FAIL(&err, TT_ECORRUPT, "an object cannot be decrypted")
+                    : watch_context_convert(*context, from, &watch->filter, &watch->sink, &err);
+    if (r != TT_OK && r != TT_EPENDING) {
+        fail(watch, &err);
+    }
+    return r;
+}
+
 /* Sends the current change to a watch. Returns 0 if it was sent or filtered out. */
 static int send_change(struct tt_watch *watch, struct watch_context *context)
 {
+    int r = prepare_change(watch, &context);
+    if (r) {
+        return r;
+    }
     enum watch_event event = watch_context_event(context, &watch->filter);
     if (event == WATCH_NONE) {
         return TT_OK;
@@ -240,7 +275,7 @@ static int send_change(struct tt_watch *watch, struct watch_context *context)
     if (!line) {
         return TT_OK;
     }
-    int r = send_line(watch, line, false);
+    r = send_line(watch, line, false);
     if (r == TT_OK) {
         watch->form.columns = false;
         watch->resume_revision = context->revision;
@@ -503,20 +538,6 @@ bool tt_broadcaster_work(struct tt_broadcaster *broadcaster)
 
 /* ---- watch lifecycle ---- */
 
-/* Builds the filter. Empty selectors are dropped, so that objects need not be parsed. */
-static struct watch_filter filter_of(const struct tt_watch_config *config)
-{
-    struct watch_filter filter = {config->labels, config->fields, config->kind,
-                                  config->omits_status};
-    if (filter.labels && tt_label_selector_empty(filter.labels)) {
-        filter.labels = NULL;
-    }
-    if (filter.fields && tt_field_selector_empty(filter.fields)) {
-        filter.fields = NULL;
-    }
-    return filter;
-}
-
 /* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
  * scope is dropped, so large objects are not parsed just for their name. */
 static int build_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
@@ -530,6 +551,7 @@ static int build_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *
                     name.len > 0 && (ns.len > 0 || !watch->kind->namespaced);
     if (one_name) {
         ref.name = name;
+        watch->filter.is_by_name = true;
         if (tt_field_selector_only(watch->filter.fields, "metadata.name", &name)) {
             watch->filter.fields = NULL;
         }
@@ -656,7 +678,7 @@ int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_con
                                       .form = config->form,
                                       .include = config->include,
                                       .columns = config->form == TT_WATCH_TABLE};
-    watch->filter = filter_of(config);
+    watch->filter = watch_filter_of(config);
     watch->sink = config->sink;
     watch->bookmarks = config->bookmarks;
     watch->sparse_bookmarks = config->sparse_bookmarks;

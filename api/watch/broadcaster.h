@@ -36,7 +36,11 @@ struct tt_watch_sink {
     /* Called when the watch ends; the watch is freed afterwards. Not called after
      * tt_watch_cancel. */
     void (*ended)(void *ctx);
-    void *ctx; /* first argument of both callbacks */
+    /* Converts the stored objects `texts` ("" if absent) through the kind's conversion webhook, as
+     * tt_convert_stored does. After TT_EPENDING, call tt_watch_drained once the webhook has
+     * responded. Any other error ends the watch. Required only for kinds with such a webhook. */
+    int (*convert)(void *ctx, struct tt_arena *arena, struct tt_str texts[2], struct tt_err *err);
+    void *ctx; /* first argument of the callbacks */
 };
 enum tt_watch_form { TT_WATCH_JSON, TT_WATCH_METADATA, TT_WATCH_TABLE, TT_WATCH_FORM_COUNT };
 enum tt_watch_start {

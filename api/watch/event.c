@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "api/auth/pod_node.h"
+#include "api/watch/undecryptable.h"
 #include "base/log.h"
 #include "lib/json/find.h"
 #include "lib/json/stored.h"
@@ -74,10 +75,13 @@ static struct tt_str side_text(struct watch_context *context, struct watch_side 
         return side->text;
     }
     side->read = true;
+    side->splice = side->item->value.splice;
     struct tt_err err;
     tt_err_init(&err);
     if (tt_item_text(side->item, context->sealer, context->arena, &side->text, &err)) {
-        side->text = TT_STR("");
+        side->text = tt_item_placeholder(side->item, context->sealer, context->arena);
+        side->splice = TT_PLACEHOLDER_SPLICE;
+        side->is_placeholder = side->text.len > 0;
         TT_LOG(TT_LOG_WARN, "watch", "failed to read object", TT_F_STR("name", side->item->key),
                TT_F_ERR(&err));
     }
@@ -146,6 +150,9 @@ static bool side_matches(struct watch_context *context, struct watch_side *side,
                          node);
     }
     yyjson_val *root = root_for(context, side, filter->kind);
+    if (side->is_placeholder) {
+        return true; /* its labels are unknown, and omitting it would report a deletion */
+    }
     if (!root) {
         return false;
     }
@@ -168,9 +175,18 @@ static bool is_status_change(struct watch_context *context)
     return context->is_status_only;
 }
 
+bool watch_context_is_unreadable(struct watch_context *context, const struct watch_filter *filter)
+{
+    return context->now.item != NULL && (side_text(context, &context->now).len == 0 ||
+                                         (filter->is_by_name && context->now.is_placeholder));
+}
+
 enum watch_event watch_context_event(struct watch_context *context,
                                      const struct watch_filter *filter)
 {
+    if (filter->is_by_name && watch_context_is_unreadable(context, filter)) {
+        return WATCH_NONE;
+    }
     bool now = side_matches(context, &context->now, filter);
     bool before = side_matches(context, &context->before, filter);
     if (now && before) {
@@ -180,6 +196,47 @@ enum watch_event watch_context_event(struct watch_context *context,
         return WATCH_ADDED;
     }
     return before ? WATCH_DELETED : WATCH_NONE;
+}
+
+/* Returns the stored text of the previous state if the event depends on it, else "". */
+static struct tt_str needed_before(const struct watch_context *context,
+                                   const struct watch_filter *filter)
+{
+    bool is_needed = !context->now.item || filter->labels || filter->fields || filter->omits_status;
+    return is_needed && context->before.item ? context->before.item->value.bytes : TT_STR("");
+}
+
+bool watch_context_needs_webhook(const struct watch_context *context,
+                                 const struct watch_filter *filter)
+{
+    const struct tt_kind *kind = filter->kind;
+    if (kind == NULL || kind->conversion == NULL) {
+        return false;
+    }
+    struct tt_str before = needed_before(context, filter);
+    return (context->now.item && !tt_versions_available(kind, context->now.item->value.bytes)) ||
+           (before.len > 0 && !tt_versions_available(kind, before));
+}
+
+int watch_context_convert(struct watch_context *context, const struct watch_context *from,
+                          const struct watch_filter *filter, const struct tt_watch_sink *sink,
+                          struct tt_err *err)
+{
+    const struct tt_change change = {
+        .revision = from->revision, .item = from->now.item, .prev = from->before.item};
+    watch_context_set(context, &change);
+    struct watch_side *sides[] = {&context->now, &context->before};
+    struct tt_str texts[] = {change.item ? change.item->value.bytes : TT_STR(""),
+                             needed_before(context, filter)};
+    int r = sink->convert(sink->ctx, context->arena, texts, err);
+    for (size_t i = 0; r == TT_OK && i < 2; i++) {
+        if (texts[i].len > 0 && texts[i].ptr != sides[i]->item->value.bytes.ptr) {
+            sides[i]->read = true;
+            sides[i]->text = texts[i];
+            sides[i]->splice = (uint32_t)filter->kind->head.len;
+        }
+    }
+    return r;
 }
 
 static struct tt_bytes *buf_to_bytes(const struct tt_buf *buf)
@@ -252,7 +309,7 @@ static struct tt_bytes *build_line(struct watch_context *context, enum watch_eve
     struct watch_side *side = event == WATCH_DELETED ? &context->before : &context->now;
     TT_ASSERT(side->item != NULL);
     struct tt_str text = side_text(context, side);
-    uint32_t splice = side->item->value.splice;
+    uint32_t splice = side->splice;
     if (text.len <= splice) {
         return NULL;
     }
@@ -317,18 +374,44 @@ struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_f
     return buf_to_bytes(&buf);
 }
 
-struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted)
+static struct tt_bytes *status_line(const struct tt_status *status)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 4096);
+    tt_buf_c(&buf, "{\"type\":\"ERROR\",\"object\":");
+    tt_status_write(&buf, status);
+    tt_buf_c(&buf, "}\n");
+    return buf_to_bytes(&buf);
+}
+
+struct tt_bytes *watch_line_error(const struct tt_err *err)
+{
+    const struct tt_status status = {.http_code = 500,
+                                     .reason = TT_STR("InternalError"),
+                                     .message = tt_str_c(tt_err_cause(err))};
+    return status_line(&status);
+}
+
+struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted)
+{
     char message[96];
     int size = snprintf(message, sizeof message,
                         "too old resource version: %" PRIu64 " (%" PRIu64 ")", revision, compacted);
     TT_ASSERT(size > 0 && (size_t)size < sizeof message);
     struct tt_status status = {
         .http_code = 410, .reason = TT_STR("Expired"), .message = tt_str(message, (size_t)size)};
-    tt_buf_c(&buf, "{\"type\":\"ERROR\",\"object\":");
-    tt_status_write(&buf, &status);
-    tt_buf_c(&buf, "}\n");
-    return buf_to_bytes(&buf);
+    return status_line(&status);
+}
+
+struct watch_filter watch_filter_of(const struct tt_watch_config *config)
+{
+    struct watch_filter filter = {config->labels, config->fields, config->kind,
+                                  config->omits_status, false};
+    if (filter.labels && tt_label_selector_empty(filter.labels)) {
+        filter.labels = NULL;
+    }
+    if (filter.fields && tt_field_selector_empty(filter.fields)) {
+        filter.fields = NULL;
+    }
+    return filter;
 }

@@ -6,7 +6,8 @@
  * Ownership: lines are shared bytes; everything else lives in the context's arena until the next
  * change.
  * Thread: the broadcaster's.
- * Errors: an unreadable value is logged and produces no event. */
+ * Errors: an unreadable value is logged and produces no event, except that an undecryptable Secret
+ * is sent as a placeholder (api/watch/undecryptable.h). */
 #ifndef API_WATCH_EVENT_H
 #define API_WATCH_EVENT_H
 
@@ -20,6 +21,8 @@ struct watch_side {
     bool read, parsed;          /* text / root were computed */
     struct tt_str text;         /* "" if unreadable */
     yyjson_val *root;           /* NULL if unreadable */
+    uint32_t splice;            /* of text */
+    bool is_placeholder;        /* text stands for an undecryptable Secret */
 };
 struct watch_context {
     struct tt_arena *arena;           /* reset for each change */
@@ -39,6 +42,7 @@ struct watch_filter {
     const struct tt_field_selector *fields; /* NULL: everything */
     const struct tt_kind *kind;             /* version to match against; NULL: as stored */
     bool omits_status;                      /* skip status-only changes */
+    bool is_by_name;                        /* skip placeholders: the client wants the data */
 };
 
 void watch_context_init(struct watch_context *context, const struct tt_sealer *sealer,
@@ -79,5 +83,21 @@ struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_f
 /* Returns the JSON line of an ERROR watch event (410 Expired), for a watch at `revision` whose
  * history was compacted up to `compacted`. The caller owns the returned reference. */
 struct tt_bytes *watch_line_expired(uint64_t revision, uint64_t compacted);
+/* Returns the line of an ERROR watch event (500) for `err`, or NULL if it is too large. The caller
+ * owns the returned reference. */
+struct tt_bytes *watch_line_error(const struct tt_err *err);
+/* Reports whether a watch with `filter` needs a conversion webhook for the current change. */
+bool watch_context_needs_webhook(const struct watch_context *context,
+                                 const struct watch_filter *filter);
+/* Sets `context` to the change of `from`, which may be the same context, with its objects converted
+ * by `sink`. The result is valid only for that sink's watch. */
+int watch_context_convert(struct watch_context *context, const struct watch_context *from,
+                          const struct watch_filter *filter, const struct tt_watch_sink *sink,
+                          struct tt_err *err) TT_MUST_USE;
+/* Reports whether the changed object cannot be sent to a watch with `filter`, not even as a
+ * placeholder. */
+bool watch_context_is_unreadable(struct watch_context *context, const struct watch_filter *filter);
+/* Builds the filter of a watch. Drops empty selectors, so that objects need not be parsed. */
+struct watch_filter watch_filter_of(const struct tt_watch_config *config);
 
 #endif

@@ -1,6 +1,9 @@
 #include "model/crd/conversion.h"
 
+#include "lib/json/find.h"
 #include "lib/json/stored.h"
+
+#define GENERATION "generation"
 
 /* Metadata that a conversion may change. */
 static const char *const client_metadata[] = {"labels", "annotations"};
@@ -96,6 +99,8 @@ bool tt_versions_put(struct tt_object *object, const struct tt_object *other)
         object->versions = yyjson_mut_obj(object->doc);
     }
     return content != NULL && object->versions != NULL &&
+           tt_json_put_i64(object->doc, object->versions, TT_STR(GENERATION),
+                           tt_json_mut_get_i64(object->kind->conversion, GENERATION, 0)) &&
            tt_json_put(object->doc, object->versions, other->kind->api_version, content);
 }
 
@@ -118,4 +123,111 @@ bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b)
             same && (one == other || (one != NULL && other != NULL && tt_json_equal(one, other)));
     }
     return same;
+}
+
+/* ---- validity of cached conversions ---- */
+
+bool tt_versions_define(yyjson_mut_doc *doc, yyjson_mut_val *spec, int64_t generation)
+{
+    yyjson_mut_val *webhook = tt_json_mut_get(spec, "conversion.webhook"), *version;
+    size_t i, n;
+    if (!yyjson_mut_is_obj(webhook)) {
+        return true;
+    }
+    yyjson_mut_val *names = yyjson_mut_obj(doc);
+    bool ok = names != NULL && tt_json_put(doc, webhook, TT_STR("versions"), names) &&
+              tt_json_put_i64(doc, webhook, TT_STR(GENERATION), generation);
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "versions"), i, n, version)
+    {
+        ok = ok &&
+             tt_json_put(doc, names, tt_json_mut_get_text(version, "name"), yyjson_mut_true(doc));
+    }
+    return ok;
+}
+
+static bool is_defined(const struct tt_kind *kind, struct tt_str api_version)
+{
+    return api_version.len > kind->group.len &&
+           tt_json_member(yyjson_mut_obj_get(kind->conversion, "versions"),
+                          tt_str_skip(api_version, kind->group.len + 1)) != NULL;
+}
+
+/* Reports whether conversions that were cached at `generation` may be used. Outdated ones are the
+ * best available if the written version is gone, because the webhook need not know it any more. */
+static bool is_cache_valid(const struct tt_kind *kind, struct tt_str written, int64_t generation)
+{
+    return generation >= tt_json_mut_get_i64(kind->conversion, GENERATION, 0) ||
+           !is_defined(kind, written);
+}
+
+static struct tt_str written_version(struct tt_str stored)
+{
+    struct tt_str quoted = tt_json_find_value(stored, TT_STR("apiVersion"));
+    return quoted.len >= 2 ? tt_str(quoted.ptr + 1, quoted.len - 2) : TT_STR("");
+}
+
+static bool is_cached(struct tt_str cache, const struct tt_kind *kind)
+{
+    return cache.len > 0 && tt_json_find_value(cache, kind->api_version).len > 0;
+}
+
+bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored)
+{
+    if (kind->conversion == NULL || tt_str_eq(written_version(stored), kind->api_version)) {
+        return true;
+    }
+    struct tt_str cache = tt_json_find_value(stored, TT_STR(TT_VERSIONS_MEMBER));
+    uint64_t generation = 0;
+    if (!is_cached(cache, kind)) {
+        return false;
+    }
+    bool has_generation = tt_str_to_u64(tt_json_find_value(cache, TT_STR(GENERATION)), &generation);
+    return is_cache_valid(kind, written_version(stored), has_generation ? (int64_t)generation : 0);
+}
+
+bool tt_versions_contain(const struct tt_object *object)
+{
+    const struct tt_kind *kind = object->kind;
+    if (kind->conversion == NULL) {
+        return true;
+    }
+    struct tt_str written = tt_json_mut_get_str(object->root, "apiVersion");
+    yyjson_mut_val *cache = yyjson_mut_obj_get(object->root, TT_VERSIONS_MEMBER);
+    return tt_str_eq(written, kind->api_version) ||
+           (tt_json_member(cache, kind->api_version) != NULL &&
+            is_cache_valid(kind, written, tt_json_mut_get_i64(cache, GENERATION, 0)));
+}
+
+static const struct tt_kind *unserved_version(const struct tt_kind *kind, struct tt_arena *arena,
+                                              struct tt_str api_version)
+{
+    static const struct tt_type opaque = {
+        .kind = TT_TYPE_ANY, .keeps_unknown = true, .by_schema = true};
+    struct tt_kind *copy = tt_arena_alloc(arena, sizeof *copy);
+    if (copy != NULL) {
+        *copy = *kind;
+        copy->api_version = api_version;
+        copy->type = &opaque;
+    }
+    return copy;
+}
+
+const struct tt_kind *tt_versions_source(const struct tt_kind *kind, struct tt_arena *arena,
+                                         struct tt_str stored)
+{
+    struct tt_str written = written_version(stored);
+    struct tt_str cache = is_defined(kind, written)
+                              ? TT_STR("")
+                              : tt_json_find_value(stored, TT_STR(TT_VERSIONS_MEMBER));
+    const struct tt_kind *cached = NULL;
+    for (size_t i = 0; i < kind->sibling_count; i++) {
+        const struct tt_kind *sibling = kind->siblings[i];
+        if (tt_str_eq(sibling->api_version, written)) {
+            return sibling;
+        }
+        if (is_cached(cache, sibling) && (cached == NULL || !sibling->is_other_version)) {
+            cached = sibling;
+        }
+    }
+    return cached != NULL ? cached : unserved_version(kind, arena, written);
 }

@@ -1,9 +1,10 @@
 /* Storage of custom resources whose versions are converted by a webhook (spec.conversion of the
- * CRD). The webhook is called when an object is written, and its results for the other versions are
- * stored with the object, so that get, list and watch never call it.
+ * CRD). An object is stored in the version in which it was written, its source. The webhook's
+ * results for the other versions are cached with it, until the CRD's generation changes:
  *   stored: {"kind", "apiVersion": V, "metadata", ...,
- *            "tutti.dev/versions": {W: {"metadata", ...}}}
- * An object without this member differs between versions only in apiVersion.
+ *            "tutti.dev/versions": {W: {"metadata", ...}, "generation": N}}
+ * A reader of any other version must call the webhook (api/admission/convert.h); tt_object_stored
+ * and tt_object_text fail rather than return unconverted fields.
  *
  * Ownership: values are moved within the object's document.
  * Thread: the document's.
@@ -35,5 +36,17 @@ bool tt_versions_put(struct tt_object *object, const struct tt_object *other) TT
 /* Reports whether two objects are equal, ignoring kind, apiVersion and all metadata except labels
  * and annotations. */
 bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b);
+/* Adds to a CRD's spec.conversion.webhook, in `doc`, what decides whether cached conversions are
+ * valid: the CRD's generation and the names of its versions. Returns false if the arena is full. */
+bool tt_versions_define(yyjson_mut_doc *doc, yyjson_mut_val *spec, int64_t generation) TT_MUST_USE;
+/* Reports whether the stored object can be read as `kind` without calling a conversion webhook. */
+bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored);
+/* Like tt_versions_available, for a freshly parsed object, before tt_versions_take. */
+bool tt_versions_contain(const struct tt_object *object);
+/* Returns the version of `kind` from which a stored object is converted: the one in which it was
+ * written, or a cached one if the CRD no longer has that version. The result for a version that is
+ * not served is allocated in the arena and has no defaults. Returns NULL if the arena is full. */
+const struct tt_kind *tt_versions_source(const struct tt_kind *kind, struct tt_arena *arena,
+                                         struct tt_str stored);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "lib/json/json.h"
 #include "model/crd/cel_rules.h"
+#include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/schema/schema_hash.h"
 
@@ -467,7 +468,9 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
         d.spec = own != NULL ? tt_json_copy(own, keyword(root, "spec")) : NULL;
         d.fingerprint = kinds_fingerprint(0, definition->json);
         d.revision = tt_json_mut_get(root, "metadata.deletionTimestamp") ? 0 : definition->revision;
-        r = d.spec != NULL ? TT_OK : fail_too_large(&d);
+        int64_t generation = tt_json_mut_get_i64(root, "metadata.generation", 0);
+        bool ok = d.spec != NULL && tt_versions_define(own, d.spec, generation);
+        r = ok ? TT_OK : fail_too_large(&d);
     }
     if (r == TT_OK) {
         r = define_versions(&d);

@@ -197,6 +197,9 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
     if (defaulted.len > 0) { /* otherwise serve it without the new defaults */
         return defaulted;
     }
+    if (!tt_versions_available(kind, stored)) {
+        return TT_STR("");
+    }
     if (kind->alias != NULL || (kind->schema != NULL && tt_versions_present(stored))) {
         return convert_stored(kind, arena, stored, false, splice);
     }

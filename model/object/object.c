@@ -191,6 +191,10 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
     }
     object.root = yyjson_mut_doc_get_root(object.doc);
     tt_renames_convert_as(kind, object.root);
+    if (!tt_versions_contain(&object)) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the stored %.*s has not been converted to %.*s",
+                       TT_STR_ARG(kind->kind), TT_STR_ARG(kind->api_version));
+    }
     if (kind->schema != NULL && !tt_versions_take(&object)) {
         return no_memory(err);
     }

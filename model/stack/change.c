@@ -48,6 +48,33 @@ const struct tt_item *tt_world_item(const struct tt_stack_world *world,
                : NULL;
 }
 
+/* Reads a resource's object as tt_world_get does, in the API version that the resource uses. */
+static int get_resource(const struct tt_stack_world *world,
+                        const struct tt_stack_resource *resource, const struct tt_item **ret_item,
+                        yyjson_val **ret_root, struct tt_err *err)
+{
+    const struct tt_kind *kind = resource->kind;
+    yyjson_doc *doc = NULL;
+    int r = tt_world_get(world, &resource->ref, ret_item, ret_root, err);
+    if (r != TT_OK || *ret_item == NULL || kind == NULL || kind->conversion == NULL) {
+        return r;
+    }
+    struct tt_str text = (*ret_item)->value.bytes;
+    uint32_t splice = (*ret_item)->value.splice;
+    r = world->convert != NULL ? world->convert(world->ctx, kind, world->arena, &text, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    text = tt_object_text(kind, world->arena, text, UINT64_MAX, &splice);
+    if (text.len == 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot convert %.*s to %.*s",
+                       TT_STR_ARG((*ret_item)->key), TT_STR_ARG(kind->api_version));
+    }
+    r = tt_renames_read(world->arena, text, &doc, err);
+    *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    return r;
+}
+
 static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
                       struct tt_err *err)
 {
@@ -60,7 +87,7 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
         return TT_OK;
     }
     if (resource != NULL) {
-        return tt_world_get(world, ref, &item, ret_root, err);
+        return get_resource(world, resource, &item, ret_root, err);
     }
     int r = tt_world_may_read(world, ref, err);
     r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err)
@@ -382,7 +409,7 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
     *change = (struct tt_stack_change){.resource = resource, .kind = TT_STACK_UNCHANGED};
     struct tt_stack_world reading = *world;
     reading.arena = world->stored_arena != NULL ? world->stored_arena : world->arena;
-    int r = tt_world_get(&reading, &resource->ref, &change->item, &change->stored, err);
+    int r = get_resource(&reading, resource, &change->item, &change->stored, err);
     if (r != TT_OK) {
         return r;
     }

@@ -51,6 +51,10 @@ struct tt_stack_world {
      * fails. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
+    /* Converts *text, a stored custom resource, as tt_convert_stored does. If NULL, an object that
+     * needs its conversion webhook is an error. */
+    int (*convert)(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err);
     /* For plans: checks that the user may read the object or learn that it does not exist. NULL
      * allows everything. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);

@@ -41,6 +41,7 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
                                    .arena = planner->scratch,
                                    .graph = graph,
                                    .text = source->text,
+                                   .convert = source->convert,
                                    .may_read = source->may_read,
                                    .ctx = source->ctx,
                                    .planned_state =

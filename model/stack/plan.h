@@ -40,6 +40,9 @@ struct tt_plan_source {
     /* As in tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
+    /* As in struct tt_stack_world. */
+    int (*convert)(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err);
     /* As in tt_stack_world; called before a stored object is read. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
     /* Checks that the user may read the object and perform the write. NULL allows everything. */

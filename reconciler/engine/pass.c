@@ -6,10 +6,11 @@
  * reconciles again. */
 #include "reconciler/engine/pass.h"
 
-#include "api/admission/convert.h"
+#include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/pass_capacity.h"
+#include "reconciler/engine/pass_convert.h"
 
 enum {
     ARENA_CHUNK = 64 << 10,
@@ -264,6 +265,9 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
         return missing(view, err);
     }
     const struct tt_kind *kind = tt_pass_kind(pass, &view->ref);
+    if (kind != NULL && !tt_versions_available(kind, view->item->value.bytes)) {
+        kind = tt_versions_source(kind, pass->arena, view->item->value.bytes);
+    }
     if (kind != NULL && view->root != NULL && view->arena == pass->arena) {
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
     }
@@ -328,24 +332,6 @@ bool tt_pass_is_full(const struct tt_pass *pass)
            (pass->write_count > 0 && pass->write_size + largest > TT_PASS_SIZE_MAX);
 }
 
-/* Computes the object's other API versions if its kind uses a conversion webhook. */
-static int convert(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
-                   struct tt_object *object, struct tt_err *err)
-{
-    if (object->kind->conversion == NULL && object->versions == NULL) {
-        return TT_OK; /* most kinds need no conversion */
-    }
-    struct tt_admission admission = {.version = pass->version,
-                                     .arena = pass->arena,
-                                     .kinds = pass->kinds,
-                                     .reviews = pass->reviews,
-                                     .now_ms = pass->now_ms};
-    const struct tt_item *stored = mod_revision > 0 ? tt_version_get(pass->version, key) : NULL;
-    int r = tt_admit_convert(&admission, object, stored, err);
-    pass->is_pending |= r == TT_EPENDING;
-    return r == TT_EPENDING ? TT_OK : r;
-}
-
 static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
                    const struct tt_object *object, struct tt_err *err)
 {
@@ -353,7 +339,10 @@ static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisio
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TT_OBJECT_GROWN_MAX);
     struct tt_pass_write write = {.kind = TT_OP_PUT, .key = key, .mod_revision = mod_revision};
-    int r = convert(pass, key, mod_revision, &whole, err);
+    bool has_versions = whole.kind->conversion != NULL || whole.versions != NULL;
+    const struct tt_item *stored =
+        has_versions && mod_revision > 0 ? tt_version_get(pass->version, key) : NULL;
+    int r = has_versions ? pass_convert_written(pass, stored, &whole, err) : TT_OK;
     r = r ? r : tt_object_encode(&whole, &buf, &write.splice, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "encode %.*s", TT_STR_ARG(key));
@@ -569,7 +558,7 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
         return missing(view, err);
     }
     struct tt_object old;
-    int r = tt_pass_edit(pass, view, &old, err);
+    int r = tt_pass_edit_as(pass, view, object->kind, &old, err);
     if (r == TT_OK) {
         r = tt_object_prepare_update(object, &old, part, err);
     }
@@ -585,7 +574,7 @@ int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
     struct tt_object old;
     struct checkpoint before;
     checkpoint_init(&before, pass);
-    int r = tt_pass_edit(pass, view, &old, err);
+    int r = tt_pass_edit_as(pass, view, object->kind, &old, err);
     if (r == TT_OK) {
         r = tt_object_prepare_update(object, &old, TT_PART_MAIN, err);
     }

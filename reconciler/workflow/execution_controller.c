@@ -568,7 +568,7 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     int r = tt_pass_edit(pass, &step.view, &step.object, err);
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
     r = r == TT_OK ? sync_execution(&step, err) : r;
-    if (r == TT_EBUSY) { /* a partial step must never commit */
+    if (r == TT_EBUSY && !pass->is_pending) { /* a partial step must never commit */
         r = TT_FAIL(err, TT_ETOOLARGE,
                     "a step of the execution exceeds the transaction size limit");
     }

@@ -11,6 +11,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
+#include "reconciler/engine/pass_convert.h"
 #include "reconciler/workflow/step.h"
 
 enum { POLL_MS = 500 };
@@ -61,7 +62,7 @@ static int create(const struct execution_step *step, const struct tt_kind *kind,
 }
 
 static int update(const struct execution_step *step, const struct tt_view *view,
-                  yyjson_mut_val *desired, struct tt_err *err)
+                  const struct tt_kind *kind, yyjson_mut_val *desired, struct tt_err *err)
 {
     struct tt_object object;
     struct tt_issues issues;
@@ -69,7 +70,7 @@ static int update(const struct execution_step *step, const struct tt_view *view,
     tt_buf_init(&patch, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&patch, desired);
     tt_issues_init(&issues, step->pass->arena);
-    int r = tt_pass_edit(step->pass, view, &object, err);
+    int r = tt_pass_edit_as(step->pass, view, kind, &object, err);
     r = r == TT_OK ? tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch),
                                      TT_FIELDS_STRICT, &issues, err)
                    : r;
@@ -110,7 +111,8 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
         return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(ref.resource),
                        TT_STR_ARG(ref.name));
     }
-    return view.item == NULL ? create(step, kind, desired, err) : update(step, &view, desired, err);
+    return view.item == NULL ? create(step, kind, desired, err)
+                             : update(step, &view, kind, desired, err);
 }
 
 /* The next pass reads the outcome. */

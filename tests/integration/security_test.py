@@ -603,6 +603,42 @@ class Tokens(SecurityTest):
         self.assertEqual(self.code("", "POST", "/tutti/v1/join", body), 401)
 
 
+class Undecryptable(unittest.TestCase):
+    def test_a_secret_without_its_key_is_listed_and_can_be_deleted(self):
+        cluster = self.enterContext(Cluster(1))
+        cluster.call("POST", SECRETS, secret("lost", value="a"), codes=[201])
+        (server,) = cluster.running()
+        server.stop()
+        with open(f"{cluster.pki}/seal.key", "r+", encoding="ascii") as handle:
+            handle.write(secrets.token_hex(16))
+        server.start(wait=True)
+        cluster.call("POST", SECRETS, secret("new", value="b"), codes=[201])
+        client = self.enterContext(cluster.client())
+
+        def types(query=""):
+            items = client.call("GET", SECRETS + query).json["items"]
+            return {item["metadata"]["name"]: item["type"] for item in items}
+
+        def watch(query):
+            connection = self.enterContext(contextlib.closing(client.open()))
+            connection.request("GET", f"{SECRETS}?watch=1&{query}")
+            response = connection.getresponse()
+            return lambda: json.loads(response.readline())
+
+        self.assertEqual(types(), {"lost": "tutti.dev/undecryptable", "new": "Opaque"})
+        self.assertEqual(list(types("?labelSelector=a%3Db")), ["lost"])
+        by_name = "fieldSelector=metadata.name%3Dlost"
+        self.assertEqual(watch(by_name)()["type"], "ERROR")
+        next_event = watch("labelSelector=a%3Db")
+        self.assertEqual(next_event()["object"]["type"], "tutti.dev/undecryptable")
+        for method, path, body in (("GET", "/lost", None), ("GET", f"?{by_name}", None),
+                                   ("PUT", "/lost", secret("lost")), ("DELETE", "/lost", None)):
+            self.assertEqual(client.call(method, SECRETS + path, body).code, 503, method + path)
+        self.assertEqual(client.call("DELETE", f"{SECRETS}/lost?gracePeriodSeconds=0").code, 200)
+        self.assertEqual(next_event()["type"], "DELETED")
+        self.assertEqual(types(), {"new": "Opaque"})
+
+
 class Canaries(SecurityTest):
     def files_containing(self, text):
         """Returns the servers' data and log files that contain `text`."""

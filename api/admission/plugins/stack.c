@@ -14,6 +14,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
 #include "api/admission/policies.h"
+#include "model/crd/conversion.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
 #include "model/stack/retention.h"
@@ -106,7 +107,8 @@ static int merge_stored(const struct checker *checker, struct tt_object *object,
     int r = tt_key_object(&key, &checker->part->ref, err);
     const struct tt_item *item =
         r == TT_OK ? tt_version_get(checker->admission->version, tt_buf_view(&key)) : NULL;
-    if (item == NULL) {
+    /* No plugin inspects the content of a kind that has a conversion webhook. */
+    if (item == NULL || !tt_versions_available(kind, item->value.bytes)) {
         return r;
     }
     r = tt_object_stored(kind, checker->scratch, item->value.bytes, 0, &merged, err);

@@ -6,7 +6,9 @@
  * Failure: a failed precondition is a conflict and changes nothing. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
+#include "api/serve/convert.h"
 #include "api/serve/selection.h"
+#include "api/watch/undecryptable.h"
 #include "model/crd/conversion.h"
 #include "model/object/status.h"
 #include "store/usage.h"
@@ -100,10 +102,37 @@ static int delete_object(struct api_request *rq, struct api_write *op, struct tt
     return outcome == TT_DELETION_REMOVE ? TT_OK : api_write_encode(rq, op, object, err);
 }
 
+/* Loads the placeholder of a Secret that failed to load with `code`. Its labels, owners and
+ * finalizers are unknown, and another server may have its key, so the client must insist. */
+static int load_undecryptable(struct api_request *rq, struct api_write *op, int code,
+                              struct tt_object *ret_object, struct tt_err *err)
+{
+    struct tt_arena *scratch = rq->worker->scratch;
+    const struct tt_item *item = tt_version_get(op->admission.version, rq->key);
+    struct tt_str text = tt_item_placeholder(item, rq->worker->api->config.sealer, scratch);
+    if (text.len == 0) {
+        return code;
+    }
+    tt_err_init(err);
+    if (!op->delete_options.has_grace || op->delete_options.grace_s > 0) {
+        return TT_FAIL(err, code,
+                       "%s cannot be decrypted: check this server's encryption key, or delete it "
+                       "with \"kubectl delete --force\" (gracePeriodSeconds=0)",
+                       api_object_title(rq, rq->path.name));
+    }
+    op->key = rq->key;
+    op->old_revision = item->mod_revision;
+    int r = tt_admission_compare(&op->admission, rq->key, item->mod_revision, err);
+    return r ? r : tt_object_stored(rq->kind, scratch, text, 0, ret_object, err);
+}
+
 static int admit_delete(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object object;
     int r = api_write_load(rq, op, &object, err);
+    if (r == TT_ECORRUPT || r == TT_EUNAVAILABLE) {
+        r = load_undecryptable(rq, op, r, &object, err);
+    }
     return r ? r : delete_object(rq, op, &object, err);
 }
 
@@ -260,6 +289,9 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     struct tt_arena *scratch = rq->worker->scratch;
     tt_arena_reset(scratch);
     int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &text, err);
+    if (r == TT_OK) {
+        r = api_convert(rq, rq->kind, TT_CONVERT_CACHED, scratch, &text, err);
+    }
     yyjson_val *root = r ? NULL : tt_versions_read(rq->kind, scratch, text);
     if (r == TT_OK && root == NULL) {
         r = TT_FAIL(err, TT_ECORRUPT, "a stored %.*s cannot be read", TT_STR_ARG(rq->kind->kind));

@@ -9,7 +9,8 @@ static int get_from(struct api_request *rq, struct tt_version *version, struct t
     if (!item) {
         return api_not_found(rq, rq->path.name, err);
     }
-    return api_respond_item(rq, item, err);
+    int r = api_respond_item(rq, item, err);
+    return r == TT_EPENDING ? api_reviews_send(rq, get_from, err) : r;
 }
 
 static int handle_get(struct api_request *rq, struct tt_err *err)

@@ -9,18 +9,23 @@
  * With newestFirst=true, objects are ordered by creation (newest.h) and always paginated. The next
  * page holds older objects regardless of later writes, so its token never expires.
  *
+ * The scan pauses at an object that needs its conversion webhook, and converts a batch from there.
+ *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
  * the current revision. */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
+#include "api/serve/convert.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
+#include "api/watch/undecryptable.h"
 #include "model/crd/conversion.h"
 #include "model/render/table.h"
 
 enum {
     CHUNK_ITEMS = 64,
+    CONVERT_ITEMS = 32, /* objects per batch of conversions */
     CHUNK_SIZE = 64 << 10,
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
@@ -43,6 +48,7 @@ struct list_op {
     struct tt_scan *scan;          /* owned; pins its version; NULL when not scanning */
     struct tt_version *version;    /* borrowed from the scan */
     struct api_newest *newest;     /* owned; newestFirst order; NULL for key order */
+    const struct tt_item *pending; /* borrowed from the scan; waits for its conversion */
     uint64_t until;                /* newestFirst: highest create revision; 0 for any */
     struct tt_buf chunk;           /* encoded but not yet accepted by the stream */
     bool begun;                    /* the head has been encoded */
@@ -150,11 +156,12 @@ static bool matches(struct api_request *rq, struct tt_str text)
 }
 
 static int write_item(struct api_request *rq, struct list_op *op, const struct tt_item *item,
-                      struct tt_str text, struct tt_err *err)
+                      const struct api_view *view, struct tt_err *err)
 {
     struct tt_table_row row = {
-        .splice = item->value.splice, .revision = item->mod_revision, .first = op->sent == 0};
-    row.stored = tt_object_text(rq->kind, rq->worker->scratch, text, row.revision, &row.splice);
+        .splice = view->splice, .revision = item->mod_revision, .first = op->sent == 0};
+    row.stored =
+        tt_object_text(rq->kind, rq->worker->scratch, view->text, row.revision, &row.splice);
     if (row.stored.len == 0) {
         return api_no_memory(err);
     }
@@ -207,12 +214,54 @@ static bool is_full(const struct list_op *op)
     return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
 }
 
+/* Lists an undecryptable Secret as a placeholder, whatever its unknown labels and type are. A list
+ * by name fails with `code` as a get does, because its client wants the data. */
+static int read_undecryptable(struct api_request *rq, const struct tt_item *item, int code,
+                              struct api_view *ret_view, struct tt_err *err)
+{
+    ret_view->text = tt_item_placeholder(item, rq->worker->api->config.sealer, rq->worker->scratch);
+    ret_view->splice = TT_PLACEHOLDER_SPLICE;
+    if (ret_view->text.len == 0) {
+        return code;
+    }
+    if (api_selectors_exact(rq, "metadata.name").len > 0 && rq->path.ns.len > 0) {
+        return code;
+    }
+    tt_err_init(err);
+    return TT_OK;
+}
+
+/* Sets the text and splice of *ret_view. The text is "" if the selectors exclude the object. */
+static int read_item(struct api_request *rq, const struct tt_item *item, struct api_view *ret_view,
+                     struct tt_err *err)
+{
+    struct tt_arena *scratch = rq->worker->scratch;
+    struct tt_str stored;
+    tt_arena_reset(scratch);
+    int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &stored, err);
+    if (r) {
+        return read_undecryptable(rq, item, r, ret_view, err);
+    }
+    struct tt_str text = stored;
+    r = api_convert(rq, rq->kind, TT_CONVERT_CACHED, scratch, &text, err);
+    ret_view->splice = text.ptr == stored.ptr ? item->value.splice : (uint32_t)rq->kind->head.len;
+    ret_view->text = r == TT_OK && matches(rq, text) ? text : TT_STR("");
+    return r;
+}
+
+static const struct tt_item *next_item(struct list_op *op)
+{
+    if (op->pending != NULL) {
+        return TT_TAKE(op->pending);
+    }
+    return op->newest != NULL ? api_newest_next(op->newest) : tt_scan_next(op->scan);
+}
+
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
 {
     bool is_whole = (rq->format == API_FORMAT_TABLE && op->limit > 0) || rq->dialect;
     for (unsigned count = 0; is_whole || (count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE);) {
-        const struct tt_item *item =
-            op->newest != NULL ? api_newest_next(op->newest) : tt_scan_next(op->scan);
+        const struct tt_item *item = next_item(op);
         if (!item) {
             *ret_end = true;
             return TT_OK;
@@ -221,13 +270,13 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             *ret_end = true;
             return end_page(rq, op, item, err); /* the page may be empty */
         }
-        struct tt_str text;
-        tt_arena_reset(rq->worker->scratch);
-        int r = tt_item_text(item, rq->worker->api->config.sealer, rq->worker->scratch, &text, err);
+        struct api_view view = {0};
+        int r = read_item(rq, item, &view, err);
         if (r) {
+            op->pending = r == TT_EPENDING ? item : NULL;
             return r;
         }
-        if (!matches(rq, text)) {
+        if (view.text.len == 0) {
             continue;
         }
         if (is_full(op)) {
@@ -235,7 +284,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             return end_page(rq, op, item, err);
         }
         size_t before = op->chunk.len;
-        r = write_item(rq, op, item, text, err);
+        r = write_item(rq, op, item, &view, err);
         if (r) {
             return r;
         }
@@ -309,7 +358,9 @@ static void begin_chunk(struct api_request *rq, struct list_op *op)
 
 static int next_chunk(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
-    begin_chunk(rq, op);
+    if (op->pending == NULL) {
+        begin_chunk(rq, op);
+    }
     int r = fill_chunk(rq, op, &op->ended, err);
     if (r || !op->ended) {
         return r;
@@ -322,6 +373,29 @@ static int next_chunk(struct api_request *rq, struct list_op *op, struct tt_err 
     return TT_OK;
 }
 
+static int resume_list(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+
+/* Calls the conversion webhook for op->pending and the objects that follow it. */
+static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_err *err)
+{
+    struct tt_scan *scan = NULL;
+    int r = tt_scan_new(op->version, op->pending->key, op->to, op->at_revision, &scan, err);
+    if (r) {
+        return r;
+    }
+    api_convert_restart(rq);
+    const struct tt_item *item;
+    for (size_t i = 0; r == TT_OK && i < CONVERT_ITEMS && (item = tt_scan_next(scan)); i++) {
+        struct tt_str text = item->value.bytes;
+        tt_arena_reset(rq->worker->scratch);
+        tt_err_init(err);
+        r = api_convert(rq, rq->kind, TT_CONVERT_CACHED, rq->worker->scratch, &text, err);
+        r = r == TT_EPENDING ? TT_OK : r;
+    }
+    tt_scan_free(scan);
+    return r ? r : api_reviews_send(rq, resume_list, err);
+}
+
 /* Streams until the client's backlog is full or the list is complete. */
 static void pump(struct api_request *rq)
 {
@@ -329,7 +403,7 @@ static void pump(struct api_request *rq)
     struct tt_err err;
     tt_err_init(&err);
     for (;;) {
-        if (op->chunk.len > 0) {
+        if (op->chunk.len > 0 && op->pending == NULL) {
             struct tt_http_part part = {.bytes = tt_buf_view(&op->chunk)};
             int r = tt_http_stream_write(rq->ex, &part, 1);
             if (r == TT_EBUSY) {
@@ -344,7 +418,11 @@ static void pump(struct api_request *rq)
             api_stream_end(rq);
             return;
         }
-        if (next_chunk(rq, op, &err)) {
+        int r = next_chunk(rq, op, &err);
+        if (r == TT_EPENDING && convert_batch(rq, op, &err) == TT_OK) {
+            return;
+        }
+        if (r) {
             api_stream_abort(rq); /* a partial list must not appear complete */
             return;
         }
@@ -355,7 +433,8 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
     struct api_request *rq = tt_http_user(ex);
-    if (tt_sm_state(&rq->sm) == API_STREAMING) {
+    const struct list_op *op = rq->op;
+    if (tt_sm_state(&rq->sm) == API_STREAMING && op->pending == NULL) {
         pump(rq);
     }
 }
@@ -364,7 +443,7 @@ static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err
 {
     int r = next_chunk(rq, op, err);
     if (r) {
-        return r;
+        return r == TT_EPENDING ? convert_batch(rq, op, err) : r;
     }
     if (op->ended && rq->format == API_FORMAT_TABLE && op->limit > 0) {
         return wrap_table(rq, op, err);
@@ -378,6 +457,16 @@ static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err
         return TT_OK;
     }
     api_stream_begin(rq, "application/json", on_drain);
+    pump(rq);
+    return TT_OK;
+}
+
+static int resume_list(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    (void)version; /* the scan pins its own */
+    if (tt_sm_state(&rq->sm) != API_STREAMING) {
+        return first_chunk(rq, rq->op, err);
+    }
     pump(rq);
     return TT_OK;
 }

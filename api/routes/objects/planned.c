@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "api/routes/objects/write.h"
+#include "api/serve/convert.h"
 #include "model/object/keys.h"
 #include "model/stack/plan.h"
 
@@ -25,6 +26,13 @@ struct read_set {
     size_t count, capacity;
     bool is_full; /* the arena is full, or a key is too long */
 };
+
+static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err)
+{
+    const struct read_set *reads = ctx;
+    return api_convert(reads->rq, kind, TT_CONVERT_CACHED, arena, text, err);
+}
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
@@ -89,6 +97,7 @@ static int compute_plan(struct read_set *reads, const struct api_write *op, stru
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
+                                          .convert = convert,
                                           /* Already admitted with the write itself. */
                                           .admit = NULL,
                                           .visit = record_read,

@@ -6,6 +6,7 @@
  * updates. A negative or non-integer count is invalid. */
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
+#include "api/serve/convert.h"
 #include "base/json.h"
 #include "lib/json/patch.h"
 
@@ -140,8 +141,14 @@ static int scale_from(struct api_request *rq, struct tt_version *version, struct
         return api_not_found(rq, rq->path.name, err);
     }
     struct tt_object object;
-    struct tt_str text;
-    int r = tt_object_stored(rq->kind, rq->arena, item->value.bytes, 0, &object, err);
+    struct tt_str text = item->value.bytes;
+    int r = api_convert(rq, rq->kind, TT_CONVERT_FRESH, rq->arena, &text, err);
+    if (r == TT_EPENDING) {
+        return api_reviews_send(rq, scale_from, err);
+    }
+    if (r == TT_OK) {
+        r = tt_object_stored(rq->kind, rq->arena, text, 0, &object, err);
+    }
     if (r == TT_OK) {
         r = render(rq, &object, &text, err);
     }

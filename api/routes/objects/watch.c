@@ -9,6 +9,7 @@
 #include "api/watch/broadcaster.h"
 
 #include "api/routes/features.h"
+#include "api/serve/convert.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -42,6 +43,46 @@ static void sink_ended(void *ctx)
     struct api_request *rq = ctx;
     rq->op = NULL; /* the broadcaster frees the watch */
     api_stream_end(rq);
+}
+
+static int on_converted(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    (void)version, (void)err;
+    tt_watch_drained(rq->op);
+    return TT_OK;
+}
+
+static int convert_texts(struct api_request *rq, struct tt_arena *arena, struct tt_str texts[2],
+                         struct tt_err *err)
+{
+    int result = TT_OK;
+    for (size_t i = 0; i < 2 && (result == TT_OK || result == TT_EPENDING); i++) {
+        int r = texts[i].len > 0
+                    ? api_convert(rq, rq->kind, TT_CONVERT_CACHED, arena, &texts[i], err)
+                    : TT_OK;
+        result = r ? r : result;
+    }
+    return result;
+}
+
+static int sink_convert(void *ctx, struct tt_arena *arena, struct tt_str texts[2],
+                        struct tt_err *err)
+{
+    struct api_request *rq = ctx;
+    struct tt_str stored[] = {texts[0], texts[1]};
+    if (rq->reviews != NULL && rq->reviews->async.in_flight > 0) {
+        return TT_EPENDING;
+    }
+    int r = convert_texts(rq, arena, texts, err);
+    if (r != TT_EPENDING) {
+        return r;
+    }
+    api_convert_restart(rq); /* the responses for earlier events must not accumulate */
+    r = convert_texts(rq, arena, stored, err);
+    if (r == TT_EPENDING) {
+        r = api_reviews_send(rq, on_converted, err);
+    }
+    return r ? r : TT_EPENDING;
 }
 
 static void watch_cleanup(struct api_request *rq)
@@ -133,7 +174,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .initial_end_bookmark = query->send_initial_events && query->bookmarks,
         .deadline_ms = watch_deadline(rq),
         .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
-        .sink = {.write = sink_write, .ended = sink_ended, .ctx = rq},
+        .sink = {.write = sink_write, .ended = sink_ended, .convert = sink_convert, .ctx = rq},
     };
     if (!tt_table_include_parse(query->include_object, &config.include)) {
         return TT_FAIL(err, TT_EBADREQUEST, "Invalid value: \"%.*s\": unknown includeObject",

@@ -12,6 +12,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
+#include "api/serve/convert.h"
 #include "base/egress.h"
 #include "model/kinds/site/placed.h"
 
@@ -78,6 +79,11 @@ static int load(struct api_request *rq, const struct tt_item *item, uint64_t rev
     struct tt_arena *scratch = rq->worker->scratch;
     struct tt_str text;
     int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &text, err);
+    if (r == TT_OK) { /* a deletion stores no fields, so it need not depend on the webhook */
+        enum tt_convert_mode mode =
+            rq->verb == TT_VERB_DELETE ? TT_CONVERT_CACHED : TT_CONVERT_FRESH;
+        r = api_convert(rq, rq->kind, mode, scratch, &text, err);
+    }
     return r ? r : tt_object_stored(rq->kind, scratch, text, revision, ret_object, err);
 }
 

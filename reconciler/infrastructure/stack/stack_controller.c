@@ -13,6 +13,7 @@
 #include <stdarg.h>
 
 #include "model/stack/settled.h"
+#include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
@@ -127,6 +128,12 @@ int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bo
 }
 
 /* ---- the pass ---- */
+
+static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
+                   struct tt_str *text, struct tt_err *err)
+{
+    return tt_pass_convert(ctx, kind, arena, text, err);
+}
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
@@ -437,6 +444,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
                                            .graph = &stack->graph,
                                            .stack = stack->id,
                                            .text = text_of,
+                                           .convert = convert,
                                            .ctx = pass};
     r = r == TT_OK ? reconcile_view(stack, err) : r;
     stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);

@@ -123,7 +123,7 @@ static struct tt_watch_config config_for(struct bench *bench, unsigned index)
         .kind = bench->configmaps,
         .ns = TT_STR(""),
         .client = TT_STR("spiffe://c/user/u"),
-        .sink = {client_write, client_ended, &bench->client[index]},
+        .sink = {.write = client_write, .ended = client_ended, .ctx = &bench->client[index]},
     };
 }
 
