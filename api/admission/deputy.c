@@ -4,6 +4,7 @@
 
 #include "api/admission/context.h"
 #include "lib/json/build.h"
+#include "model/patch/three_way.h"
 
 enum { ACCOUNT_GROUP_COUNT = 3 };
 
@@ -133,14 +134,22 @@ int admission_record_author(struct tt_admission *admission, struct tt_object *ob
                : TT_TOO_LARGE(err, "the request");
 }
 
-static struct tt_str reauthorization_of(const struct tt_object *object)
+static struct tt_str annotation_of(const struct tt_object *object, const char *name)
 {
-    return tt_json_mut_str_of(yyjson_mut_obj_get(
-        tt_json_mut_get(object->root, "metadata.annotations"), TT_REAUTHORIZE_ANNOTATION));
+    return tt_json_mut_str_of(
+        yyjson_mut_obj_get(tt_json_mut_get(object->root, "metadata.annotations"), name));
 }
 
-bool admission_is_reauthorized(const struct tt_object *object, const struct tt_object *old)
+static bool sets_annotation(const struct tt_object *object, const struct tt_object *old,
+                            const char *name)
 {
-    struct tt_str value = reauthorization_of(object);
-    return value.len > 0 && !tt_str_eq(value, reauthorization_of(old));
+    struct tt_str value = annotation_of(object, name);
+    return value.len > 0 && !tt_str_eq(value, annotation_of(old, name));
+}
+
+bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
+                               const struct tt_object *old)
+{
+    return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION) ||
+           (admission->subject != NULL && sets_annotation(object, old, TT_STACK_ANNOTATION));
 }

@@ -39,8 +39,11 @@ bool admission_writer_may(struct tt_admission *admission, const char *verb,
 /* Records the writer in status.author, or removes that field if there is no writer. */
 int admission_record_author(struct tt_admission *admission, struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
-/* Reports whether an update changes TT_REAUTHORIZE_ANNOTATION to a value that is not empty. */
-bool admission_is_reauthorized(const struct tt_object *object, const struct tt_object *old);
+/* Reports whether an update changes TT_REAUTHORIZE_ANNOTATION to a value that is not empty. A
+ * client that so changes TT_STACK_ANNOTATION counts too, or it could attach an object that a Stack
+ * has released to that Stack's later identity. */
+bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
+                               const struct tt_object *old);
 
 /* The following functions repeat an admission decision for admission->subject, so that a
  * controller notices a revoked permission. */

@@ -346,6 +346,18 @@ class Deputies(unittest.TestCase):
         self.call("PATCH", path, {"spec": {"overrides": None}}, "ann")
         wait_for("the repair", lambda: self.status(path)["author"]["username"] == "admin")
 
+    def test_stack_annotation_lends_no_identity(self):
+        self.grant("all", rule(INFRA, "stacks"), rule(FLOW, "statemachines"))
+        spec = machine("m", "approval", {})
+        self.call("POST", self.stacks, stack("web", {"name": "m", "object": spec}))
+        path = f"{self.machines}/m"
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        self.call("PATCH", f"{self.stacks}/web", {"spec": {"suspend": True}})
+        for value in (None, f"{self.ns}/web"):
+            patch = {"metadata": {"annotations": {f"{INFRA}/stack": value}}}
+            author = self.call("PATCH", path, patch, "ann")["status"]["author"]
+        self.assertEqual((author["username"], author.get("stack")), ("ann", None))
+
     def test_balancer_needs_its_secret(self):
         self.grant("balancers", rule(INFRA, "loadbalancers"), is_cluster_wide=True)
         aws = {"credentialsSecretRef": {"namespace": self.ns, "name": "key"}}

@@ -250,7 +250,7 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
                             const struct tt_object *old, struct tt_err *err)
 {
     struct write write = {admission, placement, old};
-    if (old != NULL && !admission_is_reauthorized(placement, old) &&
+    if (old != NULL && !admission_is_reauthorized(admission, placement, old) &&
         tt_json_equal(yyjson_mut_obj_get(placement->root, "spec"),
                       yyjson_mut_obj_get(old->root, "spec"))) {
         return admission_has_new_owners(placement, old) ? admit_deletion(admission, old, err)

@@ -170,7 +170,7 @@ static int machine_update(struct tt_admission *admission, struct tt_object *mach
 {
     return has_same(machine, old, "spec.definition") &&
                    has_same(machine, old, "spec.serviceAccountName") &&
-                   !admission_is_reauthorized(machine, old)
+                   !admission_is_reauthorized(admission, machine, old)
                ? TT_OK
                : machine_create(admission, machine, err);
 }
