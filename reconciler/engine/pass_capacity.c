@@ -102,3 +102,10 @@ bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size
            (limit > 0 && tt_usage_total(pass->version) > limit / 4 * 3 &&
             usage > limit / 2 / parts);
 }
+
+bool tt_effect_has_room(struct tt_store *store, struct tt_str ns)
+{
+    TT_AUTO(tt_version) version = tt_store_version(store);
+    const struct tt_capacity_request request = {ns, 1, TT_WRITE_PROGRESS};
+    return tt_capacity_check(version, &request, NULL) == TT_OK;
+}

@@ -13,6 +13,7 @@
 #define RECONCILER_ENGINE_PASS_CAPACITY_H
 
 #include "reconciler/engine/pass.h"
+#include "store/store.h"
 
 /* Checks the pass's last write, which admission has accepted, and discards it if it does not fit.
  * Returns TT_EFORBIDDEN then. */
@@ -27,5 +28,8 @@ void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);
 /* Reports whether the namespace uses 75% of its share, or the store is that full and the namespace
  * uses more than half of an equal part among `parts` namespaces. */
 bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts);
+/* Reports whether the namespace `ns` has room to start a call. A result is never rejected, and can
+ * be far larger than the intent that was checked. Any thread may call this function. */
+bool tt_effect_has_room(struct tt_store *store, struct tt_str ns);
 
 #endif

@@ -42,7 +42,7 @@ tt_integration_test(webhooks 30)
 # Replication, security and upgrades
 tt_integration_test(abuse 40)
 tt_integration_test(failover 5)
-tt_integration_test(capacity 6)
+tt_integration_test(capacity 12)
 tt_integration_test(faults 100)
 tt_integration_test(identity 20)
 tt_integration_test(lincheck 1)

@@ -3,8 +3,10 @@
 
 Usage: capacity_test.py [--seed N] [unittest arguments]
 """
+import http.server
 import json
 import re
+import threading
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -30,6 +32,23 @@ def replica_set(replicas, padding):
     return {"replicas": replicas, "selector": {"matchLabels": {"a": "b"}},
             "template": {"metadata": {"labels": {"a": "b"}, "annotations": {"a": padding}},
                          "spec": {"containers": [{"name": "c", "image": "i"}]}}}
+
+
+class LargeResponses(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.gate.wait()
+        self.server.paths.append(self.path)
+        self.send_response(200)
+        self.send_header("Content-Length", "100000")
+        self.end_headers()
+        self.wfile.write(b"x" * 100_000)
+
+    def log_message(self, *_):
+        pass
+
+
+class Endpoint(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
 
 
 class Capacity(unittest.TestCase):
@@ -186,6 +205,37 @@ class Capacity(unittest.TestCase):
                 self.cluster.call("PATCH", f"{executions}/e{i}", {"metadata": {"labels": None}},
                                   MERGE, codes=(200, 403))
             self.assertLess(usage_of(self.cluster.servers["s1"], "default"), 3.1 * MIB)
+
+    def test_queued_http_tasks_wait_for_room(self):
+        endpoint = self.enterContext(Endpoint(("127.0.0.1", 0), LargeResponses))
+        endpoint.gate, endpoint.paths = threading.Event(), []
+        threading.Thread(target=endpoint.serve_forever, daemon=True).start()
+        self.addCleanup(endpoint.shutdown)
+        self.addCleanup(endpoint.gate.set)
+        url = f"http://127.0.0.1:{endpoint.server_port}"
+
+        def start(namespace, count):
+            tasks = f"/apis/workflow.tutti.dev/v1/namespaces/{namespace}/tasks"
+            spec = {"resource": "arn:aws:states:::http:invoke", "execution": "e", "state": "s",
+                    "input": {"ApiEndpoint": f"{url}/{namespace}", "Method": "GET"}}
+            self.create(tasks, "first", spec=spec)
+            with self.cluster.client() as client:
+                for i in range(1, count):
+                    response = client.call("POST", tasks, {"metadata": {"name": f"t{i}"},
+                                                           "spec": spec})
+                    self.assertEqual(response.code, 201, response.text)
+
+        options = ["--namespace-store-limit", "1Mi", "--egress", url]
+        with Cluster(count=1, options=options) as self.cluster:
+            start("default", 300)
+            endpoint.gate.set()
+            wait_for("the share is used",
+                     lambda: usage_of(self.cluster.servers["s1"], "default") > 3 * MIB)
+            start("kube-system", 100)  # namespaces are served in turn
+            wait_for("other calls", lambda: endpoint.paths.count("/kube-system") >= 100)
+            self.assertLess(endpoint.paths.count("/default"), 300)
+            self.assertEqual(self.annotate("default", "1Gi").code, 200)
+            wait_for("all calls", lambda: endpoint.paths.count("/default") >= 300)
 
     def test_controller_reports_the_limit_and_resumes(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:

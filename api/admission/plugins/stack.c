@@ -564,7 +564,8 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
             return r;
         }
     }
-    if (old && is_unchanged(admission, object, old) && !admission_is_reauthorized(admission, object, old)) {
+    if (old && is_unchanged(admission, object, old) &&
+        !admission_is_reauthorized(admission, object, old)) {
         return tt_retention_keep(old, object, err);
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);

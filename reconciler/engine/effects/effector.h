@@ -46,6 +46,7 @@ struct tt_effector {
     uint32_t running_max;   /* concurrent calls */
     uint32_t namespace_max; /* concurrent calls per namespace */
     uint32_t starts_per_s;  /* rate limit */
+    bool waits_for_room;    /* no deletion needs its calls, so the store's limits may delay them */
     struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
     /* Acquires resources on the loop before the first call. */
     void (*open)(struct tt_effector *self);

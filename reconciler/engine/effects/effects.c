@@ -24,6 +24,7 @@
 #include "reconciler/engine/effects/lane.h"
 #include "reconciler/engine/effects/preview.h"
 #include "reconciler/engine/metrics.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "store/txn.h"
 #include "store/usage.h"
 
@@ -419,6 +420,14 @@ static void pump(struct tt_effects *effects, struct class_lane *lane)
            (next = lane_take(&lane->queue)) != NULL) {
         struct run *run = TT_CONTAINER_OF(next, struct run, entry);
         if (!read_row(run)) {
+            end(run);
+            continue;
+        }
+        if (lane->effector->waits_for_room &&
+            !tt_effect_has_room(effects->config.store, namespace_of(run))) {
+            effects->is_scan_due = true; /* the next scan finds the row again */
+            keep_ticking(effects);
+            run->is_offered_again = false;
             end(run);
             continue;
         }
