@@ -6,7 +6,7 @@
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 30, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 31, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -58,6 +58,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"providers", 0, TT_OPTION_STRING, &o->providers, "DIR",
          "Directory of provider executables that provision Servers; see "
          "docs/guides/infrastructure/servers.md (default: none)"},
+        {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
+         "If the kernel lacks Landlock, required refuses to run providers and best-effort runs "
+         "them with access to this server's keys (default: required)"},
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
          "Comma-separated hosts that workflows, webhooks and AWS account endpoints may call over "
          "HTTPS; accepts *.example.com, and http://HOST:PORT without TLS (default: none)"},
@@ -96,6 +99,17 @@ static bool parse_size(const char *text, uint64_t *ret_bytes)
     return text == NULL || tt_capacity_parse(tt_str_c(text), ret_bytes);
 }
 
+static int parse_sandbox(struct server_options *o, struct tt_err *err)
+{
+    o->sandbox = (struct tt_sandbox){
+        .is_best_effort = strcmp(o->provider_sandbox, "best-effort") == 0,
+        .hidden = {o->data_dir, o->key, o->ca_key, o->encryption_key, o->encryption_passphrase,
+                   o->encryption_salt, o->config.path}};
+    return o->sandbox.is_best_effort || strcmp(o->provider_sandbox, "required") == 0
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "--provider-sandbox must be required or best-effort");
+}
+
 static int parse_values(struct server_options *o, struct tt_err *err)
 {
     if (!parse_size(o->store_limit, &o->store_limits.total) ||
@@ -113,7 +127,7 @@ static int parse_values(struct server_options *o, struct tt_err *err)
                        "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
-    return TT_OK;
+    return parse_sandbox(o, err);
 }
 
 static int check_required(const struct server_options *o, struct tt_err *err)
@@ -207,7 +221,8 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
     struct server_options o = {.api_listen = "127.0.0.1:6443",
                                .peer_listen = "127.0.0.1:7443",
                                .pod_network_cidr = "10.244.0.0/16",
-                               .controllers = "*",
+                               .provider_sandbox = "required",
+.controllers = "*",
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -132,6 +132,7 @@ cluster_write_servers() {
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
             --key "$pki/s$i.key" --ca "$pki/ca.crt" --ca-key "$pki/ca.key" \
             --encryption-key "$pki/seal.key" ${PROVIDERS:+--providers "$PROVIDERS"} \
+            ${PROVIDERS:+--provider-sandbox best-effort} \
             ${STORE_LIMIT:+--store-limit "$STORE_LIMIT" --namespace-store-limit "$STORE_LIMIT"} \
             ${EGRESS:+--egress "$EGRESS"} --bootstrap "$list"
     done

@@ -21,11 +21,11 @@ enum {
     IDLE_MS = 1000,
     START_TIMEOUT_MS = 60000,
     HELP_MAX = 8192,
-    OPTION_COUNT = 7,
+    OPTION_COUNT = 8,
 };
 
 struct options {
-    const char *data_dir, *providers, *egress; /* NULL: not given */
+    const char *data_dir, *providers, *provider_sandbox, *egress; /* NULL: not given */
     const char *log_level;
     uint64_t port; /* 0: the first free one */
     bool disable_agent, help;
@@ -66,6 +66,8 @@ static int parse_options(int argc, char **argv, struct options *o, struct tt_err
          "Run no node, and leave the host's network unchanged"},
         {"providers", 0, TT_OPTION_STRING, &o->providers, "DIR",
          "Directory of provider executables, as for \"tuttid server\" (default: none)"},
+        {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
+         "required or best-effort, as for \"tuttid server\" (default: required)"},
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
          "Comma-separated hosts that workflows and webhooks may call, as for \"tuttid server\" "
          "(default: none)"},
@@ -158,6 +160,7 @@ static int start_server(struct dev *dev, struct tt_err *err)
         {"encryption-key", dev_path(s, "pki/seal.key")},
         {"pod-network-cidr", DEV_POD_CIDR},
         {"providers", dev->options.providers},
+        {"provider-sandbox", dev->options.provider_sandbox},
         {"egress", dev->options.egress},
         {"log-level", dev->options.log_level},
     };

@@ -10,7 +10,7 @@
 
 #include "api/admission/context.h"
 
-enum { ADMISSION_PLUGIN_RESOURCES_MAX = 4 };
+enum { ADMISSION_PLUGIN_RESOURCES_MAX = 5 };
 
 struct tt_admission_resource {
     struct tt_str group; /* "" for the core group */
@@ -68,6 +68,7 @@ struct tt_admission_plugin {
     X(admission_webhook_configuration_plugin)                                                      \
     X(admission_provider_plugin)                                                                   \
     X(admission_secret_reference_plugin)                                                           \
+    X(admission_infrastructure_plugin) \
     X(admission_stack_plugin)                                                                      \
     X(admission_state_machine_plugin)                                                              \
     X(admission_version_plugin)                                                                    \

@@ -16,6 +16,7 @@ struct tt_cell;
 struct tt_cluster;
 struct tt_controller;
 struct tt_effector;
+struct tt_sandbox;
 
 /* The server's settings and services that constructors may use. */
 struct tt_domain_env {
@@ -24,6 +25,7 @@ struct tt_domain_env {
     struct tt_cidr pod_cidr;
     const char *data_dir;
     const char *providers_dir; /* executables that objects may name; NULL: none */
+    const struct tt_sandbox *sandbox; /* confines those executables */
     const char *egress_hosts;  /* in the format of tt_egress_allows; NULL: none */
 };
 

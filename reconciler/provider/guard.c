@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -24,6 +25,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/intmath.h"
+#include "reconciler/provider/sandbox.h"
 
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 5 };
 
@@ -32,6 +34,8 @@ struct guard {
     uint64_t timeout_ms;      /* until SIGTERM */
     uint64_t cpu_s;           /* 0: no limit */
     uint64_t memory_size;     /* 0: no limit */
+    char **rules; /* of the sandbox */
+    size_t rule_count; /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
     pid_t pid;                /* the child and its process group */
     int signals;              /* signalfd for SIGCHLD and SIGTERM */
@@ -56,6 +60,18 @@ static void limit(int resource, uint64_t value)
     }
 }
 
+static void enter_sandbox(const struct guard *guard)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    if (guard->rule_count > 0 &&
+        sandbox_enter(guard->dir, guard->rules, guard->rule_count, &err) != TT_OK) {
+        (void)dprintf(STDERR_FILENO, "%s\n", tt_err_cause(&err));
+        report(GUARD_NOT_CONFINED, 0);
+        _exit(EXIT_FAILURE);
+    }
+}
+
 _Noreturn static void exec_program(const struct guard *guard)
 {
     sigset_t none;
@@ -64,6 +80,7 @@ _Noreturn static void exec_program(const struct guard *guard)
     (void)signal(SIGPIPE, SIG_DFL);
     (void)setpgid(0, 0); /* the parent does the same, to avoid a race */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    enter_sandbox(guard);
     limit(RLIMIT_CORE, 0); /* a core dump may contain Secrets */
     if (guard->cpu_s > 0) {
         limit(RLIMIT_CPU, guard->cpu_s);
@@ -138,8 +155,14 @@ static int reap(const struct guard *guard)
 
 static bool read_arguments(int argc, char **argv, struct guard *ret)
 {
-    *ret = (struct guard){.dir = argv[0], .program = argv + ARGUMENTS_MIN - 1};
-    return argc >= ARGUMENTS_MIN && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&
+    *ret = (struct guard){.dir = argv[0], .rules = argv + ARGUMENTS_MIN - 1};
+    if (argc < ARGUMENTS_MIN) {
+        return false;
+    }
+    for (ret->program = ret->rules; *ret->program != NULL && **ret->program != '/'; ret->program++) {
+        ret->rule_count++;
+    }
+    return *ret->program != NULL && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&
            tt_str_to_u64(tt_str_c(argv[2]), &ret->cpu_s) &&
            tt_str_to_u64(tt_str_c(argv[3]), &ret->memory_size);
 }

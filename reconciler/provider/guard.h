@@ -18,6 +18,7 @@ enum guard_outcome {
     GUARD_TIMED_OUT,   /* terminated by the guard */
     GUARD_CANCELLED,   /* terminated by the guard */
     GUARD_NOT_STARTED, /* value: errno */
+    GUARD_NOT_CONFINED, /* the sandbox failed; the cause is on stderr */
 };
 struct guard_report {
     int32_t outcome; /* enum guard_outcome */
@@ -26,7 +27,8 @@ struct guard_report {
 
 /* Runs the guard, a supervisor that starts PROGRAM with resource limits and kills its processes on
  * timeout, cancellation or the server's death. The arguments are DIR TIMEOUT_MS CPU_S MEMORY_SIZE
- * PROGRAM [ARGUMENT...]. Writes PROGRAM's outcome to TT_GUARD_REPORT_FD as a struct guard_report
+ * [RULE...] PROGRAM [ARGUMENT...], where PROGRAM is an absolute path. If there are rules, PROGRAM
+ * runs in a sandbox (sandbox.h). Writes PROGRAM's outcome to TT_GUARD_REPORT_FD as a struct guard_report
  * and removes DIR. Returns EXIT_SUCCESS unless the arguments or that descriptor are invalid. */
 int tt_guard_run(int argc, char **argv);
 

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/sm.h"
 #include "reconciler/provider/guard.h"
+#include "reconciler/provider/sandbox.h"
 
 enum {
     READ_SIZE = 16 << 10,
@@ -33,6 +34,7 @@ enum pipe_index { PIPE_IN, PIPE_OUT, PIPE_LOG, PIPE_REPORT, PIPES };
 struct tt_process_runner {
     struct tt_loop *loop; /* borrowed */
     char *dir;            /* owned copy */
+    const struct tt_sandbox *sandbox; /* borrowed; may be NULL */
     size_t calls_max;
     size_t call_count; /* running calls */
 };
@@ -72,6 +74,7 @@ struct tt_process_runner *tt_process_runner_new(struct tt_loop *loop,
     struct tt_process_runner *runner = TT_NEW(struct tt_process_runner);
     runner->loop = loop;
     runner->dir = tt_xstrdup(config->dir);
+    runner->sandbox = config->sandbox;
     runner->calls_max = config->calls_max;
     return runner;
 }
@@ -120,6 +123,8 @@ static int report_to_error(const struct tt_process_call *call, const struct guar
         return TT_FAIL(err, TT_ETIMEOUT, "the program was cancelled");
     case GUARD_NOT_STARTED:
         return TT_FAIL_ERRNO(err, report->value, "the program cannot be started");
+    case GUARD_NOT_CONFINED:
+        return TT_FAIL(err, TT_EFORBIDDEN, "the program cannot be sandboxed");
     default:
         break; /* the guard wrote no report */
     }
@@ -354,6 +359,41 @@ static int spawn_guard(struct tt_process_call *call, char **args, char **env)
     return r;
 }
 
+/* Writes the sandbox rules for a request to `rules`, which the caller frees. Returns their number. */
+static size_t write_rules(const struct tt_process_runner *runner,
+                          const struct tt_process_request *request, char **rules)
+{
+    const struct tt_sandbox *sandbox = runner->sandbox;
+    size_t count = 0;
+    if (sandbox == NULL) {
+        return 0;
+    }
+    const struct {
+        enum sandbox_rule kind;
+        const char *path; /* NULL: no rule */
+    } own[] = {{SANDBOX_BEST_EFFORT, sandbox->is_best_effort ? "" : NULL},
+               {SANDBOX_HIDE, runner->dir},
+               {SANDBOX_READ, request->argv[0]},
+               {SANDBOX_READ, request->readable},
+               {SANDBOX_WRITE, request->writable},
+               {SANDBOX_PROFILE, request->profile}};
+    _Static_assert(sizeof own / sizeof own[0] + 1 + TT_SANDBOX_HIDDEN_MAX <= SANDBOX_RULES_MAX,
+                   "the rules must fit");
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+        if (own[i].path != NULL) {
+            rules[count++] = tt_xasprintf("%c%s", own[i].kind, own[i].path);
+        }
+    }
+    rules[count++] = tt_xasprintf("%c%s.sandbox", SANDBOX_PROFILE, request->argv[0]);
+    for (size_t i = 0; i < TT_SANDBOX_HIDDEN_MAX; i++) {
+        char real[PATH_MAX]; /* the guard has another working directory */
+        if (sandbox->hidden[i] != NULL && realpath(sandbox->hidden[i], real) != NULL) {
+            rules[count++] = tt_xasprintf("%c%s", SANDBOX_HIDE, real);
+        }
+    }
+    return count;
+}
+
 static int spawn(struct tt_process_call *call, const struct tt_process_request *request)
 {
     char timeout[NUMBER_SIZE], cpu[NUMBER_SIZE], memory[NUMBER_SIZE];
@@ -367,13 +407,18 @@ static int spawn(struct tt_process_call *call, const struct tt_process_request *
     const char *const own_env[] = {
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", home,
         tmp};
-    char *args[GUARD_ARGS + TT_PROCESS_ARGS_MAX + 1];
+    char *args[GUARD_ARGS + SANDBOX_RULES_MAX + TT_PROCESS_ARGS_MAX + 1];
     char *env[OWN_ENV + TT_PROCESS_ENV_MAX + 1];
     copy_strings(args, guard_args, GUARD_ARGS);
-    copy_strings(args + GUARD_ARGS, request->argv, count_strings(request->argv));
+    size_t rule_count = write_rules(call->runner, request, args + GUARD_ARGS);
+    copy_strings(args + GUARD_ARGS + rule_count, request->argv, count_strings(request->argv));
     copy_strings(env, own_env, OWN_ENV);
     copy_strings(env + OWN_ENV, request->env, count_strings(request->env));
-    return spawn_guard(call, args, env);
+    int r = spawn_guard(call, args, env);
+    for (size_t i = 0; i < rule_count; i++) {
+        tt_free(args[GUARD_ARGS + i]);
+    }
+    return r;
 }
 
 static struct tt_process_call *new_call(struct tt_process_runner *runner,

@@ -29,6 +29,8 @@
 #include "base/loop.h"
 #include "base/str.h"
 
+struct tt_sandbox;
+
 enum { TT_PROCESS_FILES_MAX = 32, TT_PROCESS_ARGS_MAX = 256, TT_PROCESS_ENV_MAX = 32 };
 
 struct tt_process_file {
@@ -52,6 +54,9 @@ struct tt_process_request {
     const char *const *env;
     const struct tt_process_file *files; /* created in its directory */
     size_t file_count;                   /* at most TT_PROCESS_FILES_MAX */
+    /* Additions to the sandbox (sandbox.h), as absolute paths; each may be NULL. The executable and
+     * its profile, argv[0] with the suffix ".sandbox", are implied. */
+    const char *readable, *writable, *profile;
     struct tt_str input;                 /* for stdin; borrowed until done */
     uint32_t timeout_ms;                 /* until SIGTERM (SIGKILL 5 s later); not 0 */
     uint32_t cpu_s_max;                  /* per process; 0: no limit */
@@ -66,6 +71,7 @@ struct tt_process_request {
 
 struct tt_process_config {
     const char *dir;  /* parent of work directories; in memory, for Secrets */
+    const struct tt_sandbox *sandbox; /* must outlive the runner; NULL: no sandbox */
     size_t calls_max; /* concurrent processes; more fail with TT_EBUSY */
 };
 struct tt_process_runner;

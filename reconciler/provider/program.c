@@ -10,6 +10,7 @@
 #include "reconciler/provider/installed.h"
 #include "reconciler/provider/process.h"
 #include "reconciler/provider/provider.h"
+#include "reconciler/provider/sandbox.h"
 
 enum {
     RUNNING_MAX = 16,
@@ -19,12 +20,11 @@ enum {
     REASON_SIZE_MAX = 400,
     FILES_MAX = 4,
 };
-/* In memory, so that a provider's input never reaches a disk. */
-#define WORK_DIR "/dev/shm"
 
 struct program_effector {
     struct tt_effector base;
     const char *dir;                  /* the providers directory, or NULL */
+    const struct tt_sandbox *sandbox; /* borrowed */
     struct tt_process_runner *runner; /* valid from open to close */
 };
 struct work {
@@ -141,6 +141,16 @@ static int read_files(struct work *work, struct tt_err *err)
     return TT_OK;
 }
 
+/* Returns the path of the sandbox profile of the request's playbook, or NULL if it names none. */
+static const char *playbook_profile(const char *dir, const struct tt_effect_call *call)
+{
+    struct tt_str playbook = tt_json_get_str(call->request, "input.playbook");
+    return playbook.len > 0 && tt_str_find(playbook, '/') < 0
+               ? tt_arena_printf(call->arena, "%s/playbooks/%.*s.sandbox", dir,
+                                 TT_STR_ARG(playbook))
+               : NULL;
+}
+
 /* ---- the effector ---- */
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)
@@ -167,8 +177,12 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     }
     if (r == TT_OK) {
         const char *const argv[] = {path, argument, NULL};
+        const char *profile = playbook_profile(self->dir, call);
+        /* Ansible needs POSIX semaphores. */
+        const char *writable = profile != NULL ? "/dev/shm" : NULL;
         const struct tt_process_request request = {.argv = argv,
-                                                   .files = work->files,
+                                                   .readable = self->dir, .writable = writable, .profile = profile,
+.files = work->files,
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),
                                                    /* The dispatcher cancels it. */
@@ -195,8 +209,9 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 
 static void open_effector(struct tt_effector *base)
 {
-    const struct tt_process_config config = {.dir = WORK_DIR, .calls_max = RUNNING_MAX};
-    TT_CONTAINER_OF(base, struct program_effector, base)->runner =
+    struct program_effector *self = TT_CONTAINER_OF(base, struct program_effector, base);
+    const struct tt_process_config config = {.dir = sandbox_work_dir(), .sandbox = self->sandbox, .calls_max = RUNNING_MAX};
+    self->runner =
         tt_process_runner_new(base->loop, &config);
 }
 
@@ -209,6 +224,7 @@ struct tt_effector *tt_program_effector_new(const char *class, const struct tt_d
 {
     struct program_effector *self = TT_NEW(struct program_effector);
     self->dir = env->providers_dir;
+    self->sandbox = env->sandbox;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,

@@ -26,6 +26,7 @@ enum {
 struct terraform_effector {
     struct tt_effector base;
     const char *dir;      /* the providers directory, or NULL */
+    const struct tt_sandbox *sandbox; /* borrowed */
     struct tf_host *host; /* valid from open to close */
 };
 struct work {
@@ -496,7 +497,8 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 
 static void open_effector(struct tt_effector *base)
 {
-    TT_CONTAINER_OF(base, struct terraform_effector, base)->host = tf_host_new(base->loop);
+    struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
+    self->host = tf_host_new(base->loop, self->sandbox);
 }
 
 static void close_effector(struct tt_effector *base)
@@ -508,6 +510,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
 {
     struct terraform_effector *self = TT_NEW(struct terraform_effector);
     self->dir = env->providers_dir;
+    self->sandbox = env->sandbox;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,

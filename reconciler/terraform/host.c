@@ -13,6 +13,7 @@
 #include "base/map.h"
 #include "base/sm.h"
 #include "lib/tls/seal.h"
+#include "reconciler/provider/sandbox.h"
 #include "reconciler/terraform/plugin.h"
 #include "reconciler/terraform/settings.h"
 
@@ -29,7 +30,6 @@ enum {
 };
 /* Providers use the version to detect old hosts. */
 #define TERRAFORM_VERSION "1.11.4"
-#define WORK_DIR          "/dev/shm" /* in memory; parent of the providers' directories */
 
 enum state { OPENING, DESCRIBING, CHECKING, CONFIGURING, READY, EXITED };
 
@@ -480,10 +480,10 @@ static void on_tick(struct tt_timer *timer)
     }
 }
 
-struct tf_host *tf_host_new(struct tt_loop *loop)
+struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox)
 {
     struct tf_host *host = TT_NEW(struct tf_host);
-    const struct tt_process_config config = {.dir = WORK_DIR, .calls_max = 2 * SESSIONS_MAX};
+    const struct tt_process_config config = {.dir = sandbox_work_dir(), .sandbox = sandbox, .calls_max = 2 * SESSIONS_MAX};
     host->loop = loop;
     host->runner = tt_process_runner_new(loop, &config);
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);

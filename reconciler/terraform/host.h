@@ -29,7 +29,9 @@ enum tf_rpc {
 };
 
 struct tf_host;
-struct tf_host *tf_host_new(struct tt_loop *loop);
+struct tt_sandbox;
+/* Creates a host whose providers run in `sandbox`, which must outlive it. */
+struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox);
 /* Stops all provider processes and returns without waiting; the host frees itself once they have
  * exited. Every caller of tf_session_join must have called tf_session_leave. */
 void tf_host_close(struct tf_host *host);

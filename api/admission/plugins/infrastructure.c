@@ -1,0 +1,114 @@
+/* The servers run provider executables and playbooks, and use Secrets, on behalf of infrastructure
+ * objects. The writer of such an object needs, in its namespace, the verb `use` on each executable
+ * and playbook that it names, and `get` on each Secret (ADR 0324).
+ *
+ * Every change of the spec is authorized, because the other fields decide where the credentials go
+ * and what the executable does. Scaling a ServerPool is the exception. */
+#include "api/admission/deputy.h"
+#include "api/admission/plugin.h"
+
+#define INFRA_GROUP       "infra.tutti.dev"
+#define DEFAULT_INSTALLER "ansible"
+
+struct checker {
+    struct tt_admission *admission;
+    const struct tt_object *object;
+};
+
+static int authorize(const struct checker *checker, const char *resource, struct tt_str name,
+                     struct tt_err *err)
+{
+    bool is_secret = strcmp(resource, "secrets") == 0;
+    const char *verb = is_secret ? "get" : "use";
+    const struct tt_object_ref ref = {is_secret ? TT_STR("") : TT_STR(INFRA_GROUP),
+                                      tt_str_c(resource), tt_object_namespace(checker->object),
+                                      name};
+    return name.len == 0 || admission_writer_may(checker->admission, verb, &ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: the user needs permission to %s %s%s \"%.*s\" in the "
+                         "namespace %.*s",
+                         admission_title(checker->object, checker->admission->arena), verb,
+                         resource, is_secret ? "" : "." INFRA_GROUP, TT_STR_ARG(name),
+                         TT_STR_ARG(ref.ns));
+}
+
+/* Authorizes the spec of any of the plugin's kinds, or a template in a ServerPool. */
+static int authorize_spec(const struct checker *checker, yyjson_mut_val *spec, struct tt_err *err)
+{
+    static const char *const secrets[] = {"credentialsSecretRef.name",
+                                          "aws.credentialsSecretRef.name", "tsigSecretRef.name",
+                                          "sshKeySecretRef.name"};
+    struct tt_str provider = tt_json_mut_get_str(spec, "provider");
+    struct tt_str playbook = tt_json_mut_get_str(spec, "playbook");
+    int r = authorize(checker, "playbooks", playbook, err);
+    for (size_t i = 0; r == TT_OK && i < sizeof secrets / sizeof secrets[0]; i++) {
+        r = authorize(checker, "secrets", tt_json_mut_get_str(spec, secrets[i]), err);
+    }
+    /* The grant of a playbook includes the default installer, which runs nothing else. */
+    if (r != TT_OK || (playbook.len > 0 && tt_str_eq_c(provider, DEFAULT_INSTALLER))) {
+        return r;
+    }
+    return authorize(checker, playbook.len > 0 ? "installers" : "serverproviders", provider, err);
+}
+
+static int infrastructure_create(struct tt_admission *admission, struct tt_object *object,
+                                 struct tt_err *err)
+{
+    static const char *const templates[] = {"server", "software", "records"};
+    const struct checker checker = {admission, object};
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec"), *location;
+    size_t i, count;
+    if (!tt_str_eq_c(object->kind->plural, "serverpools")) {
+        return authorize_spec(&checker, spec, err);
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "additionalLocations"), i, count, location)
+    {
+        int r = authorize_spec(&checker, location, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    int r = TT_OK;
+    for (i = 0; r == TT_OK && i < sizeof templates / sizeof templates[0]; i++) {
+        r = authorize_spec(&checker, yyjson_mut_obj_get(spec, templates[i]), err);
+    }
+    return r;
+}
+
+/* Reports whether `other` has each field of `spec`, except `replicas`, with the same value. */
+static bool is_subset(yyjson_mut_val *spec, yyjson_mut_val *other)
+{
+    yyjson_mut_val *key, *value;
+    size_t i, count;
+    yyjson_mut_obj_foreach(spec, i, count, key, value)
+    {
+        if (!yyjson_mut_equals_str(key, "replicas") &&
+            !tt_json_equal(value, yyjson_mut_obj_getn(other, yyjson_mut_get_str(key),
+                                                      yyjson_mut_get_len(key)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int infrastructure_update(struct tt_admission *admission, struct tt_object *object,
+                                 const struct tt_object *old, struct tt_err *err)
+{
+    yyjson_mut_val *after = yyjson_mut_obj_get(object->root, "spec");
+    yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
+    return is_subset(after, before) && is_subset(before, after)
+               ? TT_OK
+               : infrastructure_create(admission, object, err);
+}
+
+const struct tt_admission_plugin admission_infrastructure_plugin = {
+    .name = "Infrastructure",
+    .resources = {ADMISSION_RESOURCE(INFRA_GROUP, "servers"),
+                  ADMISSION_RESOURCE(INFRA_GROUP, "serverpools"),
+                  ADMISSION_RESOURCE(INFRA_GROUP, "software"),
+                  ADMISSION_RESOURCE(INFRA_GROUP, "s3buckets"),
+                  ADMISSION_RESOURCE("dns.tutti.dev", "dnsrecordsets")},
+    .on_create = infrastructure_create,
+    .on_update = infrastructure_update,
+};

@@ -1,0 +1,47 @@
+/* Confines a provider executable and its descendants with Landlock (ADR 0323). The process can use
+ * its working directory, read the system's libraries and public configuration, and access what its
+ * rules add. It has no capabilities and cannot inspect or signal processes outside its sandbox.
+ *
+ * A rule is a letter of enum sandbox_rule followed by an absolute path. Rules reach the guard
+ * (guard.h) as arguments.
+ *
+ * Ownership: borrows all strings.
+ * Thread: sandbox_enter needs a single-threaded process.
+ * Errors: messages are written for the operator and name the remedy. */
+#ifndef RECONCILER_PROVIDER_SANDBOX_H
+#define RECONCILER_PROVIDER_SANDBOX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+
+enum { TT_SANDBOX_HIDDEN_MAX = 8, SANDBOX_RULES_MAX = 16 };
+
+/* A server's settings for all sandboxes. */
+struct tt_sandbox {
+    bool is_best_effort; /* run providers unconfined if the kernel lacks Landlock */
+    /* Keys and data, which stay inaccessible even if a rule covers a parent directory. Entries may
+     * be NULL or relative to the server's working directory. */
+    const char *hidden[TT_SANDBOX_HIDDEN_MAX];
+};
+
+enum sandbox_rule {
+    SANDBOX_READ = 'r',        /* allows reading and executing */
+    SANDBOX_WRITE = 'w',       /* allows everything except creating devices */
+    SANDBOX_HIDE = 'h',        /* excludes the path from rules for itself and its parents */
+    SANDBOX_PROFILE = 'p',     /* applies an operator's profile, if the file exists */
+    SANDBOX_BEST_EFFORT = 'b', /* has no path; see tt_sandbox.is_best_effort */
+};
+
+/* Returns the parent of the providers' working directories. It is in memory where possible, and
+ * never /dev/shm, which playbooks share for POSIX semaphores. */
+const char *sandbox_work_dir(void);
+/* Returns the kernel's Landlock ABI version, or 0 if Landlock is unavailable. */
+int sandbox_abi(void);
+/* Confines the calling process irreversibly to `dir` and the `count` rules. Returns TT_OK without
+ * confining it if a profile or SANDBOX_BEST_EFFORT opts out. */
+int sandbox_enter(const char *dir, char *const *rules, size_t count,
+                  struct tt_err *err) TT_MUST_USE;
+
+#endif
