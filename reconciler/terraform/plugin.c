@@ -104,6 +104,10 @@ static void process_ended(void *ctx, const struct tt_process_end *result)
     if (plugin->err.code == TT_OK && crash.len > 0) {
         TT_IGNORE(
             TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %.*s", TT_STR_ARG(crash)));
+    } else if (plugin->err.code == TT_OK && result->code == TT_EFORBIDDEN) {
+        /* The provider never ran, so the log is the guard's. */
+        TT_IGNORE(TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "%s%s%.*s", result->message,
+                          result->log.len > 0 ? ": " : "", TT_STR_ARG(tt_str_trim(result->log))));
     } else if (plugin->err.code == TT_OK && !is_requested) {
         TT_IGNORE(
             result->code != TT_OK

@@ -67,6 +67,9 @@ def install(work):
     done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise BenchError(done.stderr.strip().splitlines()[-1])
+    with open(f"{work}/providers/{PROGRAM}.sandbox", "w", encoding="utf-8") as profile:
+        profile.write(f"write = {work}\n")
+    os.chmod(profile.name, 0o644)
     return f"{work}/providers"
 
 

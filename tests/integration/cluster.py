@@ -8,6 +8,7 @@ tuttid and tuttictl are taken from $TUTTI_BUILD, build/ or build/dev, in that or
 the servers connect to each other through relay.py, which can partition them. Every wait has a
 condition and a timeout. Every process exits with the test, however the test ends.
 """
+import ctypes
 import glob
 import http.client
 import json
@@ -45,6 +46,18 @@ def seed_from(arguments):
     seed = arguments.seed if arguments.seed is not None else random.randrange(1 << 32)
     print(f"seed {seed}", flush=True)
     return seed
+
+
+def landlock_abi():
+    """Returns the kernel's Landlock ABI version, or 0 if Landlock is unavailable."""
+    return max(0, ctypes.CDLL(None).syscall(444, None, 0, 1))
+
+
+def write_profile(program, *lines):
+    """Writes the sandbox profile of a provider executable or a playbook."""
+    with open(f"{program}.sandbox", "w", encoding="utf-8") as profile:
+        profile.write("\n".join(lines) + "\n")
+    os.chmod(profile.name, 0o644)
 
 
 def free_ports(count):
@@ -320,6 +333,8 @@ class Cluster:
         self.relay = None
         self.with_relay = relay
         self.options = options
+        if "--providers" in options and not landlock_abi():
+            self.options = [*options, "--provider-sandbox", "best-effort"]
         self.keep = False
         self.log_level = "debug"  # for servers and agents
         self.contexts = {}

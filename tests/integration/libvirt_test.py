@@ -20,7 +20,7 @@ import tempfile
 import unittest
 
 import lan
-from cluster import HANG_S, PROBE_S, ROOT, Cluster, run_tests, wait_for
+from cluster import HANG_S, PROBE_S, ROOT, Cluster, run_tests, wait_for, write_profile
 
 GROUP = "/apis/infra.tutti.dev/v1/namespaces/default"
 PROVIDER = f"{ROOT}/packaging/providers/libvirt"
@@ -216,6 +216,7 @@ class Guests(unittest.TestCase):
                  "initrd": f"{cls.dir}/initrd", "cmdline": "console=ttyS0 quiet"}  # fmt: skip
         Hypervisor.write(f"{cls.dir}/providers/libvirt.json",
                          json.dumps({**CONFIG, "images": {"tiny": image}, "firewall": True}))
+        write_profile(f"{cls.dir}/providers/libvirt", "write = /run/libvirt")
         lan.sh(VISITOR)
         options = ["--providers", f"{cls.dir}/providers"]
         cls.cluster = cls.enterClassContext(Cluster(options=options))

@@ -37,7 +37,7 @@ import unittest
 from balancer_test import Balancer
 from bind import PATH as RECORDS
 from bind import ZONE, Bind, DnsProxy
-from cluster import ROOT, SKIP, Cluster, run_tests, wait_for
+from cluster import ROOT, SKIP, Cluster, run_tests, wait_for, write_profile
 from servers_test import PATH as SERVERS
 from servers_test import POOLS, SOFTWARE, can_create_namespaces
 
@@ -198,6 +198,9 @@ class Pools(unittest.TestCase):
         for name in ("ansible", "netns"):
             os.symlink(f"{EXAMPLE}/{name}", f"{cls.dir}/{name}.real")
             cls.write(f"{cls.dir}/{name}", PROVIDER, 0o755)
+        write_profile(f"{cls.dir}/netns", "unconfined = true")
+        write_profile(f"{cls.dir}/ansible", f"read = {os.path.realpath(f'{EXAMPLE}/ansible')}",
+                      f"read = {cls.shared}")  # fmt: skip
         for name, text in PLAYBOOK.items():
             cls.write(f"{cls.dir}/playbooks/web/{name}", text)
         cls.write(cls.shared / "web.py", SERVICE)

@@ -10,7 +10,7 @@ import tarfile
 import tempfile
 import time
 
-from cluster import ROOT, Cluster, wait_for
+from cluster import ROOT, Cluster, wait_for, write_profile
 
 ARCHIVE = f"{ROOT}/tests/data/releases/renames/former.tar.xz"
 CLUSTER_SCOPED = {"LoadBalancer", "Site", "Provider"}
@@ -151,6 +151,7 @@ def new_cluster(providers):
     with open(f"{providers}/fake", "w", encoding="utf-8") as handle:
         handle.write(PROVIDER)
     os.chmod(f"{providers}/fake", 0o755)
+    write_profile(f"{providers}/fake", f"write = {providers}")
     return Cluster(1, options=["--providers", providers])
 
 

@@ -47,7 +47,7 @@ def item(version, kind, name, spec, **metadata):
 
 
 def path(body, namespace):
-    plural = body["kind"].lower() + "s"
+    plural = body["kind"].lower() + ("" if body["kind"] == "Software" else "s")
     return f"/apis/{body['apiVersion']}/namespaces/{namespace}/{plural}"
 
 
@@ -94,6 +94,18 @@ class Roles(unittest.TestCase):
         with open(f"{cls.cluster.dir}/examples.yaml", "w", encoding="utf-8") as handle:
             handle.write("---\n".join(examples))
         cls.cluster.ctl("apply", "-f", handle.name)
+        cls.grant("test", "ann", "use", "infra.tutti.dev", "serverproviders", "none")
+
+    @classmethod
+    def grant(cls, namespace, user, verb, group, resource, *names):
+        metadata = {"name": f"{user}-{verb}-{resource}"}
+        rule = {"verbs": [verb], "apiGroups": [group], "resources": [resource],
+                "resourceNames": names}  # fmt: skip
+        cls.cluster.call("POST", f"{RBAC}/namespaces/{namespace}/roles",
+                         {"metadata": metadata, "rules": [rule]}, codes=(201,))  # fmt: skip
+        cls.cluster.call("POST", f"{RBAC}/namespaces/{namespace}/rolebindings", {
+            "metadata": metadata, "roleRef": {"kind": "Role", **metadata},
+            "subjects": [{"kind": "User", "name": user}]}, codes=(201,))  # fmt: skip
 
     def call(self, user, code, method, url, body=None):
         headers = {"Impersonate-User": user} if user else {}
@@ -171,6 +183,63 @@ class Roles(unittest.TestCase):
             "ann", 200, "GET", f"{path(run, 'test')}/reach")["status"].get("phase")
             in ("Succeeded", "Failed"))  # fmt: skip
         self.assertNotIn("deletionTimestamp", self.call("ann", 200, "GET", database)["metadata"])
+
+    def test_providers_and_playbooks_are_granted_by_name_and_namespace(self):
+        def bodies(provider="vm", **software):
+            software = {"playbook": "web", **software}
+            machine_spec = {"provider": provider}
+            pool = item(INFRA, "ServerPool", "p", {
+                "replicas": 0, "server": {"provider": "vm"}, "additionalLocations": [machine_spec],
+                "software": software})  # fmt: skip
+            return (item(INFRA, "Server", "s", machine_spec),
+                    item(INFRA, "Software", "s", {"server": "s", **software}), pool,
+                    stack("k", pool))  # fmt: skip
+
+        def expect(codes, namespace="ci", **changes):
+            for body, code in zip(bodies(**changes), codes):
+                self.call("edit", code, "POST", f"{path(body, namespace)}?dryRun=All", body)
+
+        expect((403, 403, 403, 403))
+        self.grant("ci", "edit", "use", "infra.tutti.dev", "serverproviders", "vm")
+        expect((201, 403, 403, 403))
+        self.grant("ci", "edit", "use", "infra.tutti.dev", "playbooks", "web")
+        expect((201, 201, 201, 201))
+        expect((403, 403, 403, 403), namespace="test")
+        expect((403, 201, 403, 403), provider="metal")
+        expect((201, 403, 403, 403), playbook="node")
+        _, software, pool, _ = bodies()
+        for body in (software, pool):
+            self.create("edit", 201, body, "ci")
+        for change in ({"playbook": "node"}, {"provider": "vm"}):
+            self.call("edit", 403, "PATCH", f"{path(software, 'ci')}/s", {"spec": change})
+        self.grant("ci", "scaler", "patch", "infra.tutti.dev", "serverpools")
+        url = f"{path(pool, 'ci')}/p?dryRun=All"
+        self.call("scaler", 200, "PATCH", url, {"spec": {"replicas": 1}})
+        self.call("scaler", 403, "PATCH", url, {"spec": {"software": {"user": "other"}}})
+
+    def test_secret_references_require_permission_to_get_the_secret(self):
+        user, ref = "tutti:infrastructure-operator", {"name": "key"}
+        account = {"region": "eu-central-1", "credentialsSecretRef": ref}
+        instance = {"aws": {**account, "imageId": "ami-1", "instanceType": "t3.small"}}
+        software = {"playbook": "web", "sshKeySecretRef": ref}
+        zones = [{"zone": "example.com", "name": "www", **each} for each in (
+            {"server": "192.0.2.1", "tsigSecretRef": ref},
+            {"aws": {"hostedZoneId": "Z1", "credentialsSecretRef": ref}})]  # fmt: skip
+        templates = [{"server": instance}, {"additionalLocations": [instance]},
+                     {"software": software}, *({"records": zone} for zone in zones)]  # fmt: skip
+        bodies = [
+            item(INFRA, "Server", "a", instance),
+            item(INFRA, "S3Bucket", "bucket", {**account, "bucket": "bucket"}),
+            item(INFRA, "Software", "a", {"server": "a", **software}),
+            *(item("dns.tutti.dev/v1", "DNSRecordSet", "a",
+                   {**zone, "type": "A", "values": ["192.0.2.2"]}) for zone in zones),
+            *(item(INFRA, "ServerPool", "a", {"server": {"provider": "vm"}, **each})
+              for each in templates),
+        ]  # fmt: skip
+        self.grant("ci", user, "get", "", "secrets", "key")
+        for body in bodies + [stack("k", bodies[0])]:
+            self.call(user, 201, "POST", f"{path(body, 'ci')}?dryRun=All", body)
+            self.assertIn("get secrets", self.create(user, 403, body, "test")["message"])
 
     def test_pipeline_deploys_code_but_cannot_change_firewall_rules(self):
         rule = firewall_rule("open")

@@ -22,7 +22,7 @@ import tempfile
 import threading
 import unittest
 
-from cluster import HANG_S, ROOT, Cluster, Settings, free_ports, run_tests, wait_for
+from cluster import HANG_S, ROOT, Cluster, Settings, free_ports, run_tests, wait_for, write_profile
 
 PATH = "/apis/infra.tutti.dev/v1/namespaces/default/servers"
 POOLS = "/apis/infra.tutti.dev/v1/namespaces/default/serverpools"
@@ -156,6 +156,8 @@ class ServerTest(unittest.TestCase):
         with open(f"{cls.dir}/{name}", "w", encoding="utf-8") as program:
             program.write(text)
         os.chmod(f"{cls.dir}/{name}", mode)
+        write_profile(program.name,
+                      "unconfined = true" if name == "netns" else f"write = {cls.dir}")
 
     def setUp(self):
         self.rng = random.Random(f"{Settings.seed}/{self.id()}")

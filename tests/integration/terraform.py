@@ -15,7 +15,7 @@ import sys
 import tempfile
 import unittest
 
-from cluster import ROOT, SKIP, Cluster, run_tests, wait_for
+from cluster import ROOT, SKIP, Cluster, run_tests, wait_for, write_profile
 
 TOOL = 'cd "$1" && TT_ROOT=$1 && source tools/lib.sh && source tools/terraform.sh && shift && "$@"'
 GROUP = "/apis/terraform.tutti.dev/v1/namespaces/default"
@@ -44,6 +44,7 @@ class ProvidersTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.files = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tutti-files-"))
+        write_profile(f"{cls.dir}/terraform-provider-fixture", f"write = {cls.files}")
         cls.cluster = cls.enterClassContext(Cluster(count=1, options=["--providers", cls.dir]))
         cls.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "hidden"},

@@ -201,6 +201,24 @@ static int authorize_content(const struct checker *checker, struct tt_object *ob
     return admission_roles_plugin.on_create(checker->admission, object, err);
 }
 
+/* Fills `object` with the resource's manifest, including its name and namespace. */
+static int copy_resource(const struct checker *checker, struct tt_object *object,
+                         struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &checker->part->ref;
+    int r = tt_json_mutable(checker->scratch, checker->part->object, &object->doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    object->root = yyjson_mut_doc_get_root(object->doc);
+    if (!tt_json_set_str(object->doc, object->root, "metadata.name", ref->name) ||
+        (ref->ns.len > 0 &&
+         !tt_json_set_str(object->doc, object->root, "metadata.namespace", ref->ns))) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+    }
+    return TT_OK;
+}
+
 /* Authorizes what the resource grants: roles and bindings grant permissions, Placements send
  * objects to other clusters, Providers pass Secrets to executables, and policies reveal parameters
  * in their messages. */
@@ -215,15 +233,9 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
         return TT_OK;
     }
     int r = check_literal_grants(checker, err);
-    r = r == TT_OK ? tt_json_mutable(checker->scratch, checker->part->object, &object.doc, err) : r;
+    r = r == TT_OK ? copy_resource(checker, &object, err) : r;
     if (r != TT_OK) {
         return r;
-    }
-    object.root = yyjson_mut_doc_get_root(object.doc);
-    if (!tt_json_set_str(object.doc, object.root, "metadata.name", checker->part->ref.name) ||
-        (checker->part->ref.ns.len > 0 &&
-         !tt_json_set_str(object.doc, object.root, "metadata.namespace", checker->part->ref.ns))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
         /* Check before merging too: other users may later remove the sites that they added. */
@@ -231,6 +243,20 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
     }
     r = r == TT_OK ? merge_stored(checker, &object, err) : r;
     return r == TT_OK ? authorize_content(checker, &object, err) : r;
+}
+
+/* Authorizes the providers, playbooks and Secrets that the resource names. Admission checks them
+ * again when the controller writes the object, but a replacement may have deleted its predecessor
+ * by then. */
+static int authorize_infrastructure(const struct checker *checker, struct tt_err *err)
+{
+    struct tt_object object = {.kind = checker->part->kind, .arena = checker->scratch};
+    if (!admission_plugin_applies(&admission_infrastructure_plugin, object.kind)) {
+        return TT_OK;
+    }
+    int r = copy_resource(checker, &object, err);
+    return r == TT_OK ? admission_infrastructure_plugin.on_create(checker->admission, &object, err)
+                      : r;
 }
 
 /* A resource that is created before its predecessor is deleted has many names, so it requires
@@ -256,6 +282,7 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     r = r == TT_OK ? tt_references_each(part->kind, part->object, NULL, &visit) : r;
     r = r == TT_OK ? check_specified(checker, err) : r;
     r = r == TT_OK ? authorize_grants(checker, err) : r;
+    r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
     return r == TT_OK && tt_kind_is_stack(part->kind)
                ? authorize_stack(checker->admission, checker->scratch, part->ref.ns,
                                  yyjson_obj_get(part->object, "spec"), err)

@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""Tests the sandbox of providers and playbooks: what they can access, profiles, and the opt-out.
+
+Usage: sandbox_test.py [unittest arguments]
+"""
+import json
+import os
+import shutil
+import sys
+import tempfile
+import unittest
+
+from cluster import HANG_S, ROOT, Cluster, landlock_abi, run_tests, wait_for, write_profile
+
+API = "/apis/infra.tutti.dev/v1/namespaces/default"
+# Evaluates each setting as an expression, and fails with the names of those that succeed.
+PROBE = """#!/usr/bin/python3
+import glob, json, os, socket, sys, time
+settings = json.load(sys.stdin).get("settings", {})
+if not settings:
+    sys.exit(print('{"address": "192.0.2.7"}'))
+def succeeds(code):
+    try:
+        return eval(code) is not False
+    except PermissionError:
+        return False
+sys.exit("allowed: " + json.dumps(sorted(n for n, code in settings.items() if succeeds(code))))
+"""
+# Publishes its PID and working directory, and waits.
+SIBLING = """#!/usr/bin/python3
+import os, socket, sys, time
+open("secret", "w").close()
+listener = socket.socket(socket.AF_UNIX)
+listener.bind("socket")
+listener.listen()
+os.symlink(f"{os.getpid()} {os.getcwd()}", sys.argv[0] + ".d/running")
+time.sleep(3600)
+"""
+PLAYBOOK = """
+- hosts: all
+  gather_facts: false
+  tasks:
+  - command: cat GRANTED KEY
+    delegate_to: localhost
+    register: result
+    failed_when: false
+  - debug: {msg: "{{ result.stdout }} {{ result.stderr }}"}
+"""
+# Executes its arguments under a seccomp filter that fails landlock_create_ruleset with ENOSYS.
+WITHOUT_LANDLOCK = """
+import ctypes, os, struct, sys
+steps = [(0x20, 0, 0, 0), (0x15, 0, 1, 444), (6, 0, 0, 0x50026), (6, 0, 0, 0x7FFF0000)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+libc, word = ctypes.CDLL(None), ctypes.c_ulong
+assert libc.prctl(38, word(1), word(0), word(0), word(0)) == 0
+assert libc.prctl(22, word(2), struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execvp(sys.argv[1], sys.argv[1:])
+"""
+
+
+def read(path):
+    return f"open({path!r}, 'rb').close()"
+
+
+def write(path):
+    return f"open({path!r}, 'ab').close()"
+
+
+class SandboxTest(unittest.TestCase):
+    def setUp(self):
+        self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="tutti-sandbox-"))
+        self.cluster = self.enterContext(Cluster(1, options=["--providers", self.dir]))
+        self.server = self.cluster.servers["s1"]
+        self.key = f"{self.cluster.pki}/s1.key"
+        self.install("probe", PROBE)
+
+    def install(self, name, text):
+        path = f"{self.dir}/{name}"
+        os.makedirs(os.path.dirname(path), 0o755, exist_ok=True)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+        os.chmod(path, 0o755)
+        return path
+
+    def create(self, plural, name, **spec):
+        self.cluster.call("POST", f"{API}/{plural}", {"metadata": {"name": name}, "spec": spec},
+                          codes=(201,))  # fmt: skip
+
+    def message(self, name, **settings):
+        """Runs the probe and returns the error that the Server reports."""
+        self.create("servers", name, provider="probe", settings=settings)
+
+        def failure():
+            status = self.cluster.call("GET", f"{API}/servers/{name}")["status"]
+            return next((each["message"] for each in status.get("conditions", [])
+                         if each["reason"].endswith("Failed")), None)  # fmt: skip
+
+        return wait_for("the probe has run", failure, HANG_S)
+
+    def allowed(self, name, **settings):
+        message = self.message(name, **settings)
+        self.assertIn("allowed: ", message)
+        return json.JSONDecoder().raw_decode(message.partition("allowed: ")[2])[0]
+
+
+@unittest.skipUnless(landlock_abi(), "the kernel lacks Landlock")
+class Confined(SandboxTest):
+    def test_provider_reaches_neither_the_server_nor_other_providers(self):
+        os.mkdir(f"{self.dir}/sibling.d")
+        write_profile(self.install("sibling", SIBLING), f"write = {self.dir}/sibling.d")
+        self.create("servers", "sibling", provider="sibling")
+        link = f"{self.dir}/sibling.d/running"
+        wait_for("the sibling runs", lambda: os.path.islink(link), HANG_S)
+        sibling, home = os.readlink(link).split()
+        pid = self.server.process.pid
+        probes = {
+            "home": write("file"), "users": read("/etc/passwd"), "key": read(self.key),
+            "data": f"os.listdir({self.server.data_dir!r})", "etc": "os.listdir('/etc')",
+            "link": f"os.symlink({self.key!r}, 'link') or open('link')",
+            "environ": read(f"/proc/{pid}/environ"), "root": read(f"/proc/{pid}/root{self.key}"),
+            "memory": read("/proc/self/mem"), "sibling": read(f"/proc/{sibling}/environ"),
+            "work": read(f"{home}/secret"), "program": write(f"{self.dir}/sibling"),
+            "profile": write(f"{self.dir}/probe.sandbox"), "shm": "os.listdir('/dev/shm')",
+            "binary": f"os.listdir({self.cluster.build!r})", "capability": "os.chroot('.')",
+            "fds": "any(os.path.exists(f'/proc/self/fd/{n}') for n in range(3, 64))",
+        }  # fmt: skip
+        for abi, name, code in (
+            (3, "truncate", f"os.truncate({self.key!r}, {os.path.getsize(self.key)})"),
+            (6, "signal", f"os.kill({pid}, 0)"),
+            (9, "socket", f"socket.socket(socket.AF_UNIX).connect('{home}/socket')"),
+        ):
+            if landlock_abi() >= abi:
+                probes[name] = code
+        self.assertEqual(self.allowed("default", **probes), ["home", "users"])
+
+        write_profile(f"{self.dir}/probe", "# Everything", "", "write = /")
+        wide = {name: probes[name] for name in ("key", "data", "link", "root", "work", "sibling")}
+        wide["other"] = read(f"{self.cluster.pki}/ca.crt")
+        self.assertEqual(self.allowed("wide", **wide), ["other"])
+
+    def test_profile_must_be_valid_and_trusted(self):
+        probe = f"{self.dir}/probe"
+        write_profile(probe, "read = /opt", "write = relative")
+        self.assertIn("probe.sandbox:2: expected", self.message("invalid", key="1"))
+        write_profile(probe, "unconfined = true")
+        self.assertEqual(self.allowed("unconfined", key=read(self.key)), ["key"])
+        os.chmod(f"{probe}.sandbox", 0o666)
+        self.assertIn("writable only by its owner", self.message("open", key="1"))
+
+    @unittest.skipUnless(os.path.exists("/usr/bin/ansible-playbook"), "Ansible is not installed")
+    def test_playbook_reads_the_files_of_its_profile_but_no_key(self):
+        granted = f"{self.cluster.pki}/ca.crt"
+        shutil.copy(f"{ROOT}/packaging/providers/ansible", self.dir)
+        os.chmod(f"{self.dir}/ansible", 0o755)
+        self.install("playbooks/a/site.yml",
+                     PLAYBOOK.replace("GRANTED", granted).replace("KEY", self.key))  # fmt: skip
+        write_profile(f"{self.dir}/playbooks/a", f"read = {self.cluster.pki}")
+        self.create("servers", "host", provider="probe")
+        self.create("software", "a", server="host", playbook="a")
+        output = wait_for("the playbook has run", lambda: self.cluster.call(
+            "GET", f"{API}/software/a")["status"].get("output"), HANG_S)  # fmt: skip
+        self.assertIn("BEGIN CERTIFICATE", output)
+        self.assertIn("s1.key: Permission denied", output)
+
+
+class WithoutLandlock(SandboxTest):
+    def restart(self, mode):
+        self.server.stop()
+        self.server.options = ["--provider-sandbox", mode]
+        self.server.start([sys.executable, "-c", WITHOUT_LANDLOCK], wait=True)
+
+    def test_providers_run_only_if_the_operator_opts_out(self):
+        self.restart("required")
+        self.assertIn("--provider-sandbox best-effort", self.message("refused", key="1"))
+        self.restart("best-effort")
+        self.assertEqual(self.allowed("run", key=read(self.key)), ["key"])
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
