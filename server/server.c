@@ -399,7 +399,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .pod_cidr = server->options.pods,
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
-.sandbox = &server->options.sandbox,
+                                      .sandbox = &server->options.sandbox,
                                       .egress_hosts = server->options.egress};
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};

@@ -222,7 +222,7 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
                                .peer_listen = "127.0.0.1:7443",
                                .pod_network_cidr = "10.244.0.0/16",
                                .provider_sandbox = "required",
-.controllers = "*",
+                               .controllers = "*",
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -30,7 +30,7 @@ struct server_options {
     const char *pod_network_cidr;      /* a.b.c.d/n; parsed into `pods` */
     const char *egress;                /* hosts that workflows may call, or NULL */
     const char *providers;             /* directory of provider executables, or NULL */
-    const char *provider_sandbox; /* required or best-effort; parsed into `sandbox` */
+    const char *provider_sandbox;      /* required or best-effort; parsed into `sandbox` */
     const char *controllers;           /* comma-separated: *, none, NAME or -NAME */
     const char *store_limit;           /* a size, or NULL; parsed into `store_limits` */
     const char *namespace_store_limit; /* likewise */
@@ -47,7 +47,7 @@ struct server_options {
     size_t initial_count;                        /* 0 without --bootstrap */
     struct tt_cidr pods;                         /* IP range for pods */
     struct tt_store_limits store_limits;         /* 0: derived from the memory */
-    struct tt_sandbox sandbox; /* confines providers */
+    struct tt_sandbox sandbox;                   /* confines providers */
     enum tt_log_level level;
 };
 

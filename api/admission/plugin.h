@@ -10,11 +10,11 @@
 
 #include "api/admission/context.h"
 
-enum { ADMISSION_PLUGIN_RESOURCES_MAX = 5 };
+enum { ADMISSION_PLUGIN_RESOURCES_MAX = 6 };
 
 struct tt_admission_resource {
-    struct tt_str group; /* "" for the core group */
-    struct tt_str plural;
+    struct tt_str group;  /* "" for the core group */
+    struct tt_str plural; /* "*" for all resources of the group */
 };
 /* Initializes a struct tt_admission_resource from two string literals. */
 /* clang-format off */
@@ -68,7 +68,7 @@ struct tt_admission_plugin {
     X(admission_webhook_configuration_plugin)                                                      \
     X(admission_provider_plugin)                                                                   \
     X(admission_secret_reference_plugin)                                                           \
-    X(admission_infrastructure_plugin) \
+    X(admission_infrastructure_plugin)                                                             \
     X(admission_stack_plugin)                                                                      \
     X(admission_state_machine_plugin)                                                              \
     X(admission_version_plugin)                                                                    \
@@ -89,8 +89,10 @@ static inline bool admission_plugin_matches(const struct tt_admission_plugin *pl
 {
     const struct tt_admission_resource *resources = plugin->resources;
     for (size_t i = 0; i < ADMISSION_PLUGIN_RESOURCES_MAX && resources[i].plural.len > 0; i++) {
-        if (resources[i].plural.len == plural.len && tt_str_eq(resources[i].group, group) &&
-            tt_str_eq(resources[i].plural, plural)) {
+        bool is_any = resources[i].plural.ptr[0] == '*';
+        if ((is_any || resources[i].plural.len == plural.len) &&
+            tt_str_eq(resources[i].group, group) &&
+            (is_any || tt_str_eq(resources[i].plural, plural))) {
             return true;
         }
     }

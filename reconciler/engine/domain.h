@@ -24,9 +24,9 @@ struct tt_domain_env {
     struct tt_cell *ca_bundle; /* holds a struct tt_ca_bundle */
     struct tt_cidr pod_cidr;
     const char *data_dir;
-    const char *providers_dir; /* executables that objects may name; NULL: none */
+    const char *providers_dir;        /* executables that objects may name; NULL: none */
     const struct tt_sandbox *sandbox; /* confines those executables */
-    const char *egress_hosts;  /* in the format of tt_egress_allows; NULL: none */
+    const char *egress_hosts;         /* in the format of tt_egress_allows; NULL: none */
 };
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */

@@ -34,8 +34,8 @@ struct guard {
     uint64_t timeout_ms;      /* until SIGTERM */
     uint64_t cpu_s;           /* 0: no limit */
     uint64_t memory_size;     /* 0: no limit */
-    char **rules; /* of the sandbox */
-    size_t rule_count; /* 0: no sandbox */
+    char **rules;             /* of the sandbox */
+    size_t rule_count;        /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
     pid_t pid;                /* the child and its process group */
     int signals;              /* signalfd for SIGCHLD and SIGTERM */
@@ -159,7 +159,8 @@ static bool read_arguments(int argc, char **argv, struct guard *ret)
     if (argc < ARGUMENTS_MIN) {
         return false;
     }
-    for (ret->program = ret->rules; *ret->program != NULL && **ret->program != '/'; ret->program++) {
+    for (ret->program = ret->rules; *ret->program != NULL && **ret->program != '/';
+         ret->program++) {
         ret->rule_count++;
     }
     return *ret->program != NULL && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&

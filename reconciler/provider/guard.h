@@ -13,11 +13,11 @@
 enum { TT_GUARD_REPORT_FD = 3 }; /* the server's end closes when it dies */
 
 enum guard_outcome {
-    GUARD_EXITED = 1,  /* value: the exit status */
-    GUARD_SIGNALLED,   /* value: a signal that the guard did not send */
-    GUARD_TIMED_OUT,   /* terminated by the guard */
-    GUARD_CANCELLED,   /* terminated by the guard */
-    GUARD_NOT_STARTED, /* value: errno */
+    GUARD_EXITED = 1,   /* value: the exit status */
+    GUARD_SIGNALLED,    /* value: a signal that the guard did not send */
+    GUARD_TIMED_OUT,    /* terminated by the guard */
+    GUARD_CANCELLED,    /* terminated by the guard */
+    GUARD_NOT_STARTED,  /* value: errno */
     GUARD_NOT_CONFINED, /* the sandbox failed; the cause is on stderr */
 };
 struct guard_report {

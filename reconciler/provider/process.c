@@ -32,8 +32,8 @@ enum state { RUNNING, CLOSING };
 enum pipe_index { PIPE_IN, PIPE_OUT, PIPE_LOG, PIPE_REPORT, PIPES };
 
 struct tt_process_runner {
-    struct tt_loop *loop; /* borrowed */
-    char *dir;            /* owned copy */
+    struct tt_loop *loop;             /* borrowed */
+    char *dir;                        /* owned copy */
     const struct tt_sandbox *sandbox; /* borrowed; may be NULL */
     size_t calls_max;
     size_t call_count; /* running calls */

@@ -57,11 +57,11 @@ struct tt_process_request {
     /* Additions to the sandbox (sandbox.h), as absolute paths; each may be NULL. The executable and
      * its profile, argv[0] with the suffix ".sandbox", are implied. */
     const char *readable, *writable, *profile;
-    struct tt_str input;                 /* for stdin; borrowed until done */
-    uint32_t timeout_ms;                 /* until SIGTERM (SIGKILL 5 s later); not 0 */
-    uint32_t cpu_s_max;                  /* per process; 0: no limit */
-    uint64_t memory_size_max;            /* address space per process; 0: no limit */
-    size_t output_size_max;              /* for each of `out` and `log` */
+    struct tt_str input;      /* for stdin; borrowed until done */
+    uint32_t timeout_ms;      /* until SIGTERM (SIGKILL 5 s later); not 0 */
+    uint32_t cpu_s_max;       /* per process; 0: no limit */
+    uint64_t memory_size_max; /* address space per process; 0: no limit */
+    size_t output_size_max;   /* for each of `out` and `log` */
     /* Called with the buffered stdout as more arrives; the start of long output is dropped. Output
      * that is read after the process has exited goes only to `done`. May be NULL. */
     void (*on_output)(void *ctx, struct tt_str out);
@@ -70,9 +70,9 @@ struct tt_process_request {
 };
 
 struct tt_process_config {
-    const char *dir;  /* parent of work directories; in memory, for Secrets */
+    const char *dir;                  /* parent of work directories; in memory, for Secrets */
     const struct tt_sandbox *sandbox; /* must outlive the runner; NULL: no sandbox */
-    size_t calls_max; /* concurrent processes; more fail with TT_EBUSY */
+    size_t calls_max;                 /* concurrent processes; more fail with TT_EBUSY */
 };
 struct tt_process_runner;
 struct tt_process_runner *tt_process_runner_new(struct tt_loop *loop,

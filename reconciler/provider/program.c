@@ -181,8 +181,10 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
         /* Ansible needs POSIX semaphores. */
         const char *writable = profile != NULL ? "/dev/shm" : NULL;
         const struct tt_process_request request = {.argv = argv,
-                                                   .readable = self->dir, .writable = writable, .profile = profile,
-.files = work->files,
+                                                   .readable = self->dir,
+                                                   .writable = writable,
+                                                   .profile = profile,
+                                                   .files = work->files,
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),
                                                    /* The dispatcher cancels it. */
@@ -210,9 +212,9 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 static void open_effector(struct tt_effector *base)
 {
     struct program_effector *self = TT_CONTAINER_OF(base, struct program_effector, base);
-    const struct tt_process_config config = {.dir = sandbox_work_dir(), .sandbox = self->sandbox, .calls_max = RUNNING_MAX};
-    self->runner =
-        tt_process_runner_new(base->loop, &config);
+    const struct tt_process_config config = {
+        .dir = sandbox_work_dir(), .sandbox = self->sandbox, .calls_max = RUNNING_MAX};
+    self->runner = tt_process_runner_new(base->loop, &config);
 }
 
 static void close_effector(struct tt_effector *base)

@@ -25,9 +25,9 @@ enum {
 
 struct terraform_effector {
     struct tt_effector base;
-    const char *dir;      /* the providers directory, or NULL */
+    const char *dir;                  /* the providers directory, or NULL */
     const struct tt_sandbox *sandbox; /* borrowed */
-    struct tf_host *host; /* valid from open to close */
+    struct tf_host *host;             /* valid from open to close */
 };
 struct work {
     struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */

@@ -483,7 +483,8 @@ static void on_tick(struct tt_timer *timer)
 struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox)
 {
     struct tf_host *host = TT_NEW(struct tf_host);
-    const struct tt_process_config config = {.dir = sandbox_work_dir(), .sandbox = sandbox, .calls_max = 2 * SESSIONS_MAX};
+    const struct tt_process_config config = {
+        .dir = sandbox_work_dir(), .sandbox = sandbox, .calls_max = 2 * SESSIONS_MAX};
     host->loop = loop;
     host->runner = tt_process_runner_new(loop, &config);
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);

@@ -141,7 +141,7 @@ class Roles(unittest.TestCase):
                         self.can(role, "patch", kind["group"], kind["plural"], "status"),
                         (role, kind["plural"]))  # fmt: skip
 
-    def test_status_of_provider_kinds_is_read_only(self):
+    def test_provider_kinds_have_a_read_only_status_and_authorize_secrets(self):
         group = "terraform.tutti.dev"
         schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         version = {"name": "v1", "served": True, "storage": True, "subresources": {"status": {}},
@@ -156,6 +156,10 @@ class Roles(unittest.TestCase):
         self.create("ann", 201, thing, "test")
         self.call("view", 200, "GET", f"{url}/a")
         self.call("ann", 405, "PATCH", f"{url}/a/status", {"status": {"id": "forged"}})
+        for spec in ({"importSecret": "key"},
+                     {"argumentSecrets": [{"argument": "a", "secret": "key", "key": "a"}]}):
+            for user, code in (("tutti:infrastructure-operator", 403), ("ann", 200)):
+                self.call(user, code, "PATCH", f"{url}/a", {"spec": spec})
 
     def test_view_reads_nothing_that_can_contain_secrets(self):
         for name in ("stacks", "stacks/status", "stackrevisions", "providers",

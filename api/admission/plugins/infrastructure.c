@@ -8,6 +8,7 @@
 #include "api/admission/plugin.h"
 
 #define INFRA_GROUP       "infra.tutti.dev"
+#define TERRAFORM_GROUP   "terraform.tutti.dev"
 #define DEFAULT_INSTALLER "ansible"
 
 struct checker {
@@ -52,6 +53,22 @@ static int authorize_spec(const struct checker *checker, yyjson_mut_val *spec, s
     return authorize(checker, playbook.len > 0 ? "installers" : "serverproviders", provider, err);
 }
 
+/* Authorizes the Secrets of a Terraform resource. Its Provider lists the allowed namespaces. */
+static int authorize_terraform(const struct checker *checker, yyjson_mut_val *spec,
+                               struct tt_err *err)
+{
+    yyjson_mut_val *item;
+    size_t i, count;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "argumentSecrets"), i, count, item)
+    {
+        int r = authorize(checker, "secrets", tt_json_mut_get_str(item, "secret"), err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return authorize(checker, "secrets", tt_json_mut_get_str(spec, "importSecret"), err);
+}
+
 static int infrastructure_create(struct tt_admission *admission, struct tt_object *object,
                                  struct tt_err *err)
 {
@@ -59,6 +76,9 @@ static int infrastructure_create(struct tt_admission *admission, struct tt_objec
     const struct checker checker = {admission, object};
     yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec"), *location;
     size_t i, count;
+    if (tt_str_eq_c(object->kind->group, TERRAFORM_GROUP)) {
+        return authorize_terraform(&checker, spec, err);
+    }
     if (!tt_str_eq_c(object->kind->plural, "serverpools")) {
         return authorize_spec(&checker, spec, err);
     }
@@ -108,7 +128,8 @@ const struct tt_admission_plugin admission_infrastructure_plugin = {
                   ADMISSION_RESOURCE(INFRA_GROUP, "serverpools"),
                   ADMISSION_RESOURCE(INFRA_GROUP, "software"),
                   ADMISSION_RESOURCE(INFRA_GROUP, "s3buckets"),
-                  ADMISSION_RESOURCE("dns.tutti.dev", "dnsrecordsets")},
+                  ADMISSION_RESOURCE("dns.tutti.dev", "dnsrecordsets"),
+                  ADMISSION_RESOURCE(TERRAFORM_GROUP, "*")},
     .on_create = infrastructure_create,
     .on_update = infrastructure_update,
 };

@@ -33,6 +33,7 @@ static void plugins_of_a_resource_run_in_order(void **state)
     assert_chain("", "pods", "ServiceAccount RuntimeClass Priority LimitRanger PodSecurity");
     assert_chain("", "persistentvolumeclaims", "StorageObjectInUseProtection DefaultStorageClass");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");
+    assert_chain("terraform.tutti.dev", "awsvpcs", "Infrastructure");
     assert_chain("", "configmaps", "");
     assert_chain("example.com", "pods", "");
 }
@@ -48,7 +49,7 @@ static void every_declared_resource_exists(void **state)
         size_t declared = 0, found = 0;
         for (size_t j = 0; j < ADMISSION_PLUGIN_RESOURCES_MAX; j++) {
             const struct tt_admission_resource *resource = &plugins[i]->resources[j];
-            declared += resource->plural.len > 0;
+            declared += resource->plural.len > 0 && !tt_str_eq_c(resource->plural, "*");
             for (size_t k = 0; k < tt_kinds_count(kinds); k++) {
                 const struct tt_kind *kind = tt_kinds_at(kinds, k);
                 if (tt_str_eq(kind->group, resource->group) &&
