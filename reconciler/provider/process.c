@@ -359,7 +359,7 @@ static int spawn_guard(struct tt_process_call *call, char **args, char **env)
     return r;
 }
 
-/* Writes the sandbox rules for a request to `rules`, which the caller frees. Returns their number. */
+/* Writes a request's sandbox rules to `rules`, which the caller frees. Returns their number. */
 static size_t write_rules(const struct tt_process_runner *runner,
                           const struct tt_process_request *request, char **rules)
 {
