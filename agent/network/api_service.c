@@ -36,7 +36,7 @@ void api_service_set(struct services *services, const struct tt_endpoint *server
     put(services, services_set, "kubernetes", service, arena);
     for (uint32_t i = 0; i < count; i++) {
         char name[NAME_SIZE];
-        (void)snprintf(name, sizeof name, "kubernetes-%u", i);
+        (void)snprintf(name, sizeof name, "kubernetes/%u", i); /* no stored slice has this name */
         yyjson_mut_val *labels = yyjson_mut_obj(doc);
         bool fits = tt_json_put_str(doc, labels, TT_STR("kubernetes.io/service-name"),
                                     TT_STR("kubernetes"));

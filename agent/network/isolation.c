@@ -1,7 +1,7 @@
 /* Packets traverse two base chains (pod_rules.c), one for the sender and one for the receiver. For
  * an isolated pod, a verdict map continues from there:
  *   pod address -> entering-ADDRESS: jump to each of the pod's policies, then drop
- *   policy      -> entering-NAMESPACE-INDEX: accept the allowed peers
+ *   policy      -> entering/NAMESPACE/INDEX: accept the allowed peers
  * Only the policies of local pods are written. Each namespace is one section, so no packet sees a
  * partial update. */
 #include "agent/network/isolation.h"
@@ -14,7 +14,7 @@
 enum {
     NAMESPACES_MAX = 1 << 18, /* twice the informer's limit, to include deleted ones */
     TEXT_MAX = 64 << 20,
-    NAME_SIZE = 64,
+    NAME_SIZE = 128,
     SIDES = 2,
     ARENA_MAX = 64 << 20,
     POLICIES_MAX = 1 << 14
@@ -52,8 +52,8 @@ static void policy_chain(const struct section *section, size_t side, size_t inde
                          char out[NAME_SIZE])
 {
     /* Always fits. */
-    (void)snprintf(out, NAME_SIZE, "%s-%016llx-%zu", sides[side].chain,
-                   (unsigned long long)tt_str_hash(section->ns), index);
+    (void)snprintf(out, NAME_SIZE, "%s/%.*s/%zu", sides[side].chain, TT_STR_ARG(section->ns),
+                   index);
 }
 
 static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_last)
@@ -255,8 +255,9 @@ static void write_section(struct section *section)
     tt_buf_str(&section->policies, tt_buf_view(&section->pods));
 }
 
-static int put_section(struct tt_str ns, yyjson_val *root, const struct isolation_target *to,
-                       struct tt_err *err)
+/* Returns the rules for the object `root`. A NULL root isolates all pods of the namespace. */
+static struct section *section_new(struct tt_str ns, yyjson_val *root,
+                                   const struct isolation_target *to)
 {
     struct section *section = TT_NEW(struct section);
     section->to = to;
@@ -267,16 +268,33 @@ static int put_section(struct tt_str ns, yyjson_val *root, const struct isolatio
     tt_buf_init(&section->remove, TEXT_MAX);
     tt_buf_init(&section->remove_policies, TEXT_MAX);
     write_section(section);
-    int r = tt_buf_ok(&section->policies) && tt_buf_ok(&section->remove)
-                ? ruleset_put(to->rules, "isolation", ns, tt_buf_view(&section->policies),
-                              tt_buf_view(&section->remove), err)
-                : TT_FAIL(err, TT_ETOOLARGE, "namespace %.*s has too many network policies",
-                          TT_STR_ARG(ns));
+    return section;
+}
+
+static void section_free(struct section *section)
+{
     tt_buf_fini(&section->policies);
     tt_buf_fini(&section->pods);
     tt_buf_fini(&section->remove);
     tt_buf_fini(&section->remove_policies);
     tt_free(section);
+}
+
+/* Fails closed: if the rules are too large or nftables rejects them, all pods of the namespace are
+ * isolated. */
+static int put_section(struct tt_str ns, yyjson_val *root, const struct isolation_target *to,
+                       struct tt_err *err)
+{
+    struct section *open = section_new(ns, root, to), *closed = section_new(ns, NULL, to);
+    const struct ruleset_scripts desired = {tt_buf_view(&open->policies),
+                                            tt_buf_view(&open->remove)};
+    const struct ruleset_scripts fallback = {tt_buf_view(&closed->policies),
+                                             tt_buf_view(&closed->remove)};
+    bool fits = tt_buf_ok(&open->policies) && tt_buf_ok(&open->remove);
+    int r = ruleset_put_guarded(to->rules, "isolation", ns, fits ? &desired : &fallback, &fallback,
+                                err);
+    section_free(open);
+    section_free(closed);
     return r;
 }
 
@@ -290,8 +308,7 @@ static int apply_namespace(struct tt_str ns, const struct ns_state *state,
         return TT_OK;
     }
     bool is_read = tt_json_read(arena, tt_str_c(state->json), &doc, NULL) == TT_OK;
-    int r = put_section(ns, is_read ? yyjson_doc_get_root(doc) : NULL, to, err);
-    return r == TT_ETOOLARGE ? put_section(ns, NULL, to, err) : r; /* isolates all of its pods */
+    return put_section(ns, is_read ? yyjson_doc_get_root(doc) : NULL, to, err);
 }
 
 int isolation_apply(struct isolation *isolation, const struct isolation_target *target,

@@ -479,8 +479,13 @@ static void update_services(struct network *network, enum tt_informer_change cha
     yyjson_doc *doc = NULL;
     bool exists =
         change != TT_INFORMER_DELETED && tt_json_read(arena, object->json, &doc, NULL) == TT_OK;
-    set(network->services, object->namespace, object->name,
-        exists ? yyjson_doc_get_root(doc) : NULL);
+    yyjson_val *root = exists ? yyjson_doc_get_root(doc) : NULL;
+    /* A user who adds a selector to the API's Service must not receive its connections. */
+    yyjson_val *owner =
+        yyjson_obj_get(tt_json_get(root, "metadata.labels"), "kubernetes.io/service-name");
+    bool is_api_slice = set == services_set_slice && tt_str_eq_c(object->namespace, "default") &&
+                        yyjson_equals_str(owner, "kubernetes");
+    set(network->services, object->namespace, object->name, is_api_slice ? NULL : root);
     tt_timer_start(&network->batch, BATCH_MS, 0);
 }
 

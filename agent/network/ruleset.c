@@ -1,41 +1,73 @@
 /* Each section is either clean (the kernel has the desired state) or in the list of changes. A
  * commit runs the removal scripts of all changed sections, then their add scripts. After a failed
- * commit the kernel's state is unknown, so the next commit replaces the table. */
+ * commit the kernel's state is unknown, so the next commit replaces the table.
+ *
+ * If the replacement fails too, dry runs find the guarded sections that cause it, and the table is
+ * replaced with their fallbacks. */
 #include "agent/network/ruleset.h"
 
 #include <nftables/libnftables.h>
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/intmath.h"
+#include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
 
 enum { SECTIONS_MAX = 1 << 17, TEXT_MAX = 256 << 20, NAME_MAX_SIZE = 200, KEY_SIZE = 640 };
+enum { RETRIES_MAX = 4 }; /* rejected sections that one commit tries again */
 
+struct scripts {
+    char *add;    /* owned; NULL = none */
+    char *remove; /* owned; reverts `add` */
+};
 struct section {
-    struct tt_list link; /* in `changed`, or unlinked */
-    char *key;           /* owned */
-    char *add;           /* owned; desired script; NULL if dropped */
-    char *remove;        /* owned; reverts `add`; NULL if dropped */
-    char *applied;       /* owned; reverts the kernel's state; NULL = none */
+    struct tt_list link;     /* in `changed`, or unlinked */
+    struct tt_list rejected; /* in `rejected`, or unlinked */
+    char *key;               /* owned */
+    struct scripts desired;  /* none if dropped */
+    struct scripts fallback; /* none unless the section is guarded */
+    char *applied;           /* owned; reverts the kernel's state; NULL = none */
+    bool uses_fallback;
 };
 struct ruleset {
     char table[NAME_MAX_SIZE];
     char *base;              /* owned */
     struct tt_map *sections; /* owned; key -> struct section */
     struct tt_list changed;  /* sections awaiting commit */
+    struct tt_list rejected; /* sections whose desired rules nftables rejected */
     bool is_in_sync;         /* the kernel's table matches `applied` */
 };
+
+static void set_scripts(struct scripts *scripts, const struct ruleset_scripts *from)
+{
+    tt_free(scripts->add);
+    tt_free(scripts->remove);
+    scripts->add = from != NULL ? tt_str_xdup(from->add) : NULL;
+    scripts->remove = from != NULL ? tt_str_xdup(from->remove) : NULL;
+}
+
+static const struct scripts *scripts_of(const struct section *section)
+{
+    return section->uses_fallback ? &section->fallback : &section->desired;
+}
 
 static void section_free(void *value)
 {
     struct section *section = value;
     tt_free(section->key);
-    tt_free(section->add);
-    tt_free(section->remove);
+    set_scripts(&section->desired, NULL);
+    set_scripts(&section->fallback, NULL);
     tt_free(section->applied);
     tt_free(section);
+}
+
+static void clear_rejection(struct section *section)
+{
+    tt_list_remove(&section->rejected);
+    section->uses_fallback = false;
 }
 
 static void mark_changed(struct ruleset *ruleset, struct section *section)
@@ -45,14 +77,6 @@ static void mark_changed(struct ruleset *ruleset, struct section *section)
     }
 }
 
-static void set_desired(struct section *section, char *add, char *remove)
-{
-    tt_free(section->add);
-    tt_free(section->remove);
-    section->add = add;
-    section->remove = remove;
-}
-
 static struct tt_str key_of(const char *kind, struct tt_str name, char out[KEY_SIZE])
 {
     int size = snprintf(out, KEY_SIZE, "%s/%.*s", kind, TT_STR_ARG(name));
@@ -60,28 +84,41 @@ static struct tt_str key_of(const char *kind, struct tt_str name, char out[KEY_S
     return tt_str(out, (size_t)size);
 }
 
-int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
-                struct tt_str remove, struct tt_err *err)
+int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
+                        const struct ruleset_scripts *desired,
+                        const struct ruleset_scripts *fallback, struct tt_err *err)
 {
     char text[KEY_SIZE];
     struct tt_str key = key_of(kind, name, text);
     struct section *section = tt_map_get(ruleset->sections, key);
-    if (section != NULL && section->add != NULL && tt_str_eq_c(add, section->add)) {
-        return TT_OK;
-    }
     if (section == NULL) {
         section = TT_NEW(struct section);
         section->key = tt_str_xdup(key);
         tt_list_init(&section->link);
+        tt_list_init(&section->rejected);
         int r = tt_map_set(ruleset->sections, key, section, err);
         if (r != TT_OK) {
             section_free(section);
             return TT_WRAP(err, r, "add a section to the nftables ruleset");
         }
     }
-    set_desired(section, tt_str_xdup(add), tt_str_xdup(remove));
-    mark_changed(ruleset, section);
+    /* A rejected section stays rejected until a retry succeeds, so that a tenant who keeps
+     * changing it does not cause a search each time. */
+    const char *current = scripts_of(section)->add;
+    const struct ruleset_scripts *next = section->uses_fallback ? fallback : desired;
+    if (current == NULL || !tt_str_eq_c(next->add, current)) {
+        mark_changed(ruleset, section);
+    }
+    set_scripts(&section->desired, desired);
+    set_scripts(&section->fallback, fallback);
     return TT_OK;
+}
+
+int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
+                struct tt_str remove, struct tt_err *err)
+{
+    const struct ruleset_scripts desired = {add, remove};
+    return ruleset_put_guarded(ruleset, kind, name, &desired, NULL, err);
 }
 
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
@@ -89,7 +126,9 @@ void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
     char text[KEY_SIZE];
     struct section *section = tt_map_get(ruleset->sections, key_of(kind, name, text));
     if (section != NULL) {
-        set_desired(section, NULL, NULL);
+        set_scripts(&section->desired, NULL);
+        set_scripts(&section->fallback, NULL);
+        clear_rejection(section);
         mark_changed(ruleset, section);
     }
 }
@@ -112,7 +151,7 @@ static int run_with(struct nft_ctx *nft, const char *commands, struct tt_err *er
 
 /* Runs `commands` in a temporary nft context. A long-lived context would cache the kernel's rules
  * (at least 0.7 MiB) and still reread them for each change. */
-static int run(const struct tt_buf *commands, struct tt_err *err)
+static int run(const struct tt_buf *commands, bool is_dry, struct tt_err *err)
 {
     if (!tt_buf_ok(commands)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the nftables ruleset exceeds the size limit");
@@ -124,6 +163,7 @@ static int run(const struct tt_buf *commands, struct tt_err *err)
     if (nft == NULL) {
         return TT_FAIL(err, TT_ENOMEM, "failed to initialize nftables");
     }
+    nft_ctx_set_dry_run(nft, is_dry);
     int r = run_with(nft, commands->ptr, err);
     nft_ctx_free(nft);
     return r;
@@ -137,8 +177,8 @@ static void write_all(struct ruleset *ruleset, struct tt_buf *commands)
     tt_buf_printf(commands, "add table ip %s\ndelete table ip %s\nadd table ip %s\n%s",
                   ruleset->table, ruleset->table, ruleset->table, ruleset->base);
     while (tt_map_next(ruleset->sections, &cursor, &key, &value)) {
-        const struct section *section = value;
-        tt_buf_c(commands, section->add != NULL ? section->add : "");
+        const char *add = scripts_of(value)->add;
+        tt_buf_c(commands, add != NULL ? add : "");
     }
 }
 
@@ -151,8 +191,16 @@ static void write_changes(struct ruleset *ruleset, struct tt_buf *commands)
     }
     for (const struct tt_list *node = head->next; node != head; node = node->next) {
         const struct section *section = TT_CONTAINER_OF(node, const struct section, link);
-        tt_buf_c(commands, section->add != NULL ? section->add : "");
+        const char *add = scripts_of(section)->add;
+        tt_buf_c(commands, add != NULL ? add : "");
     }
+}
+
+static void record_applied(struct section *section)
+{
+    const char *remove = scripts_of(section)->remove;
+    tt_free(section->applied);
+    section->applied = remove != NULL ? tt_xstrdup(remove) : NULL;
 }
 
 static void mark_applied(struct ruleset *ruleset)
@@ -160,32 +208,133 @@ static void mark_applied(struct ruleset *ruleset)
     struct tt_list *node;
     while ((node = tt_list_pop_front(&ruleset->changed)) != NULL) {
         struct section *section = TT_CONTAINER_OF(node, struct section, link);
-        tt_free(section->applied);
-        section->applied = section->remove != NULL ? tt_xstrdup(section->remove) : NULL;
-        if (section->add == NULL) {
+        record_applied(section);
+        if (section->desired.add == NULL) {
             TT_AUTO_FREE char *key = TT_TAKE(section->key); /* the map reads it while freeing */
             (void)tt_map_remove(ruleset->sections, tt_str_c(key)); /* always present */
         }
     }
 }
 
-int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
+static int replace_table(struct ruleset *ruleset, bool is_dry, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf commands;
     tt_buf_init(&commands, TEXT_MAX);
+    write_all(ruleset, &commands);
+    return run(&commands, is_dry, err);
+}
+
+/* ---- rejected sections ---- */
+
+static void use_fallbacks(struct section **sections, size_t count, bool value)
+{
+    for (size_t i = 0; i < count; i++) {
+        sections[i]->uses_fallback = value;
+    }
+}
+
+/* Lists the guarded sections that are not yet rejected, and returns their number. Unchanged ones
+ * come first, so that of two conflicting sections the one in the kernel stays. */
+static size_t list_suspects(const struct ruleset *ruleset, struct section **out)
+{
+    size_t count = 0;
+    for (int wants_changed = 0; wants_changed < 2; wants_changed++) {
+        size_t cursor = 0;
+        struct tt_str key;
+        void *value;
+        while (tt_map_next(ruleset->sections, &cursor, &key, &value)) {
+            struct section *section = value;
+            if (section->fallback.add != NULL && !section->uses_fallback &&
+                tt_list_empty(&section->link) != (wants_changed == 1)) {
+                out[count++] = section;
+            }
+        }
+    }
+    return count;
+}
+
+/* Switches the sections that nftables rejects to their fallbacks. Starts with fallbacks only, and
+ * adds desired rules in batches that halve after a failed dry run and double after a successful
+ * one. Changes nothing if the guarded sections are not the cause. */
+static void reject_sections(struct ruleset *ruleset)
+{
+    TT_AUTO_FREE struct section **suspects =
+        tt_xcalloc(tt_map_count(ruleset->sections) + 1, sizeof *suspects);
+    size_t count = list_suspects(ruleset, suspects);
+    use_fallbacks(suspects, count, true);
+    if (count == 0 || replace_table(ruleset, true, NULL) != TT_OK) {
+        use_fallbacks(suspects, count, false);
+        return;
+    }
+    size_t batch = (count + 1) / 2;
+    for (size_t at = 0; at < count;) {
+        struct tt_err err;
+        tt_err_init(&err);
+        batch = tt_size_min(batch, count - at);
+        use_fallbacks(suspects + at, batch, false);
+        if (replace_table(ruleset, true, &err) == TT_OK) {
+            at += batch;
+            batch *= 2;
+            continue;
+        }
+        use_fallbacks(suspects + at, batch, true);
+        if (batch > 1) {
+            batch /= 2;
+            continue;
+        }
+        struct section *section = suspects[at++];
+        tt_list_push_back(&ruleset->rejected, &section->rejected);
+        mark_changed(ruleset, section);
+        TT_LOG(TT_LOG_ERROR, "network",
+               "nftables rejected an object's rules; its traffic is blocked",
+               TT_F_C("name", section->key), TT_F_ERR(&err));
+    }
+}
+
+/* Tries the desired rules of a few rejected sections again, each in its own transaction. */
+static void retry_rejected(struct ruleset *ruleset)
+{
+    const struct section *first_failed = NULL;
+    for (size_t i = 0; i < RETRIES_MAX && !tt_list_empty(&ruleset->rejected); i++) {
+        TT_AUTO_BUF struct tt_buf commands;
+        tt_buf_init(&commands, TEXT_MAX);
+        struct section *section = TT_CONTAINER_OF(ruleset->rejected.next, struct section, rejected);
+        if (section == first_failed) {
+            return;
+        }
+        tt_buf_c(&commands, section->applied);
+        tt_buf_c(&commands, section->desired.add);
+        clear_rejection(section);
+        if (run(&commands, false, NULL) == TT_OK) {
+            record_applied(section);
+        } else {
+            section->uses_fallback = true;
+            tt_list_push_back(&ruleset->rejected, &section->rejected);
+            first_failed = first_failed != NULL ? first_failed : section;
+        }
+    }
+}
+
+int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
+{
     int r = TT_EIO;
     if (ruleset->is_in_sync) {
+        TT_AUTO_BUF struct tt_buf commands;
+        tt_buf_init(&commands, TEXT_MAX);
         write_changes(ruleset, &commands);
-        r = run(&commands, NULL); /* on any error, try a full replacement */
-        tt_buf_reset(&commands);
+        r = run(&commands, false, NULL); /* on any error, try a full replacement */
     }
     if (r != TT_OK) {
-        write_all(ruleset, &commands);
-        r = run(&commands, err);
+        r = replace_table(ruleset, false, NULL);
+    }
+    if (r != TT_OK) {
+        reject_sections(ruleset);
+        r = replace_table(ruleset, false, err);
     }
     ruleset->is_in_sync = r == TT_OK;
     if (r == TT_OK) {
         mark_applied(ruleset);
+        retry_rejected(ruleset);
     }
     return r;
 }
@@ -200,6 +349,7 @@ struct ruleset *ruleset_new(const char *table, struct tt_str base)
     ruleset->base = tt_str_xdup(base);
     ruleset->sections = tt_map_new(SECTIONS_MAX, section_free);
     tt_list_init(&ruleset->changed);
+    tt_list_init(&ruleset->rejected);
     return ruleset;
 }
 

@@ -3,7 +3,8 @@
  * A section is a pair of scripts: one adds objects to the table and the other removes exactly
  * those. ruleset_put and ruleset_drop only record the desired state; ruleset_commit applies the
  * difference atomically. The first commit, and any commit after a failure, atomically replaces the
- * whole table.
+ * whole table. If nftables rejects a section that has a fallback, the fallback takes its place and
+ * the other sections are applied.
  *
  * Ownership: scripts are copied.
  * Thread: a single thread that may block (about 250 ms for 1,000 Services).
@@ -25,6 +26,15 @@ void ruleset_free(struct ruleset *ruleset);
  * Does nothing if `add` is unchanged. */
 int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
                 struct tt_str remove, struct tt_err *err) TT_MUST_USE;
+struct ruleset_scripts {
+    struct tt_str add, remove; /* as in ruleset_put */
+};
+/* Records rules like ruleset_put, for rules that derive from a tenant's objects. If nftables rejects
+ * `desired`, ruleset_commit logs that and installs `fallback`, which may be empty; later commits
+ * try `desired` again. */
+int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
+                        const struct ruleset_scripts *desired,
+                        const struct ruleset_scripts *fallback, struct tt_err *err) TT_MUST_USE;
 /* Marks the group of nftables rules identified by `kind` and `name` for removal by the next
  * ruleset_commit. Does nothing if there is no such group. */
 void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name);

@@ -12,6 +12,8 @@
 #include "base/cidr.h"
 #include "base/map.h"
 #include "base/queue.h"
+#include "model/kinds/core/service_range.h"
+#include "model/kinds/core/system_namespace.h"
 
 enum {
     SERVICES_MAX = 1 << 16,
@@ -182,6 +184,19 @@ static void mark_changed(struct services *services, struct service *service)
     services->is_dirty = true;
 }
 
+/* Returns the Service's cluster IP, or 0 if it has none or one that admission no longer allows. */
+static uint32_t read_cluster_ip(yyjson_val *spec, struct tt_str ns, struct tt_str key)
+{
+    uint32_t address = 0;
+    if (tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName") ||
+        !tt_ipv4_parse(tt_json_get_str(spec, "clusterIP"), &address)) {
+        return 0;
+    }
+    bool is_reserved = (address == TT_SERVICE_API && !tt_str_eq_c(key, API_KEY)) ||
+                       (address == TT_SERVICE_DNS && !tt_namespace_is_system(ns));
+    return is_reserved ? 0 : address;
+}
+
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object)
 {
@@ -191,8 +206,7 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
         return;
     }
     yyjson_val *spec = yyjson_obj_get(object, "spec");
-    service->address = 0;
-    TT_IGNORE(tt_ipv4_parse(tt_json_get_str(spec, "clusterIP"), &service->address)); /* "None" */
+    service->address = read_cluster_ip(spec, ns, tt_str_c(service->key));
     /* externalName can be left over after the type changes. */
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
                               ? tt_json_get_str(spec, "externalName")
@@ -469,15 +483,15 @@ static void write_port(const struct service *service, const struct port *port, u
                        const struct rules *to)
 {
     TT_AUTO_BUF struct tt_buf endpoints;
-    char chain[48];
+    char chain[KEY_SIZE + 32];
     char address[TT_IPV4_TEXT_SIZE];
     tt_buf_init(&endpoints, TEXT_MAX / 4);
     size_t count = write_endpoints(service, port, &endpoints);
     if (count == 0) {
         return; /* no endpoints: the base rules reject the traffic */
     }
-    (void)snprintf(chain, sizeof chain, "service-%016llx-%u",
-                   (unsigned long long)tt_str_hash(tt_str_c(service->key)), number);
+    /* The full name, because a tenant could choose a name with the hash of another Service. */
+    (void)snprintf(chain, sizeof chain, "service/%s/%u", service->key, number);
     tt_ipv4_format(service->address, address);
     tt_buf_printf(
         to->add,
@@ -518,8 +532,9 @@ static int put_rules(const struct service *service, struct ruleset *rules, const
     if (!tt_buf_ok(&add) || !tt_buf_ok(&remove)) {
         return TT_FAIL(err, TT_ETOOLARGE, "service %s has too many endpoints", service->key);
     }
-    return ruleset_put(rules, "service", tt_str_c(service->key), tt_buf_view(&add),
-                       tt_buf_view(&remove), err);
+    const struct ruleset_scripts desired = {tt_buf_view(&add), tt_buf_view(&remove)};
+    const struct ruleset_scripts none = {TT_STR(""), TT_STR("")};
+    return ruleset_put_guarded(rules, "service", tt_str_c(service->key), &desired, &none, err);
 }
 
 bool services_are_dirty(const struct services *services)

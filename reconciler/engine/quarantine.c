@@ -5,9 +5,9 @@
 #include "reconciler/engine/quarantine.h"
 
 #include <inttypes.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 
-#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "lib/json/build.h"
@@ -18,6 +18,7 @@ enum {
     REPORT_MS = TT_EVENT_TTL_MS / 2,
     FINGERPRINT_SIZE = 96,
     NAME_SIZE = 96,
+    NAME_DIGEST_SIZE = 12,
     ENTRIES_MAX = 1 << 20,
     LOAD_ARENA_MAX = 32 << 20,
 };
@@ -95,8 +96,14 @@ int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash, str
     const struct tt_crash_site *site = &crash->site;
     struct tt_str subject = site->key.len > 0 ? site->key : site->object;
     char name[NAME_SIZE];
-    (void)snprintf(name, sizeof name, "%.63s-%08" PRIx32, site->controller,
-                   tt_crc32c(0, subject.ptr, subject.len));
+    /* A cryptographic digest, so that no object can take the name of another's Quarantine. */
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    char hex[2 * NAME_DIGEST_SIZE + 1];
+    if (SHA256((const unsigned char *)subject.ptr, subject.len, digest) == NULL) {
+        return TT_FAIL(err, TT_ENOMEM, "compute the name of a Quarantine");
+    }
+    (void)tt_hex_encode(digest, NAME_DIGEST_SIZE, hex);
+    (void)snprintf(name, sizeof name, "%.63s-%s", site->controller, hex);
     const struct tt_object_ref ref = {.group = TT_STR(TT_QUARANTINE_GROUP),
                                       .resource = TT_STR(TT_QUARANTINE_PLURAL),
                                       .name = tt_str_c(name)};

@@ -303,6 +303,15 @@ class Reserved(unittest.TestCase):
         self.assertIn("reserved", rejected("patch", "service", "dns", "-n", "test", "-p", patch))
         self.expect(self.service("kube-system", "dns", clusterIP="10.96.0.10"), 201)
 
+    def test_endpoints_cannot_be_node_local(self):
+        def create(address):
+            body = {"metadata": {"name": "e"}, "subsets": [{"addresses": [{"ip": address}]}]}
+            return call("POST", "/api/v1/namespaces/test/endpoints", body, user="admin")
+
+        for address in ("127.0.0.2", "169.254.169.254", "::", "0::1", "FE80::1", "::ffff:7f00:1"):
+            self.expect(create(address), 422)
+        self.expect(create("2001:db8::1"), 201)
+
     def test_labels_do_not_hide_or_claim_allocations(self):
         labels = {"clusterIP": "10.96.7.7"}
         spec = self.service("test", "first", labels, type="NodePort").json["spec"]

@@ -5,6 +5,7 @@
 #include "api/admission/context.h"
 #include "api/routes/terraform/terraform.h"
 #include "api/routes/terraform/terraform_text.h"
+#include "lib/json/find.h"
 
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
@@ -14,13 +15,12 @@ static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
     return TT_OK;
 }
 
-/* A text search suffices: no other object in a TerraformState has this name, and quotes in strings
- * are escaped. */
 static int add_reservation(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct terraform_usage *usage = ctx;
     (void)err;
-    if (tt_str_find_str(item->value.bytes, TT_STR("\"lock\":{")) >= 0) {
+    struct tt_str status = tt_json_find_value(item->value.bytes, TT_STR("status"));
+    if (tt_str_starts(tt_json_find_value(status, TT_STR("lock")), TT_STR("{"))) {
         usage->reserved += TERRAFORM_PACKED_SIZE_MAX;
     }
     return TT_OK;

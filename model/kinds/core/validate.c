@@ -1,4 +1,6 @@
 /* Defaulting and validation of ConfigMap, Secret, Namespace, Service, Event and Node. */
+#include <arpa/inet.h>
+
 #include "base/cidr.h"
 #include "base/intmath.h"
 #include "model/kinds/core/hooks.h"
@@ -221,6 +223,21 @@ static bool default_service_port(struct rule_default *ctx, yyjson_mut_val *val)
            tt_json_put(ctx->doc, val, TT_STR("targetPort"), tt_json_copy(ctx->doc, port));
 }
 
+/* Reports whether `text` is an IPv6 address that is routable and does not embed an IPv4 address. */
+static bool is_routable_ipv6(struct tt_str text)
+{
+    char copy[INET6_ADDRSTRLEN] = "";
+    struct in6_addr address;
+    if (text.len >= sizeof copy) {
+        return false;
+    }
+    memcpy(copy, text.ptr, text.len);
+    return strlen(copy) == text.len && inet_pton(AF_INET6, copy, &address) == 1 &&
+           !IN6_IS_ADDR_UNSPECIFIED(&address) && !IN6_IS_ADDR_LOOPBACK(&address) &&
+           !IN6_IS_ADDR_LINKLOCAL(&address) && !IN6_IS_ADDR_MULTICAST(&address) &&
+           !IN6_IS_ADDR_V4MAPPED(&address);
+}
+
 /* Rejects node-local addresses, so that a user who can write endpoints cannot route traffic to
  * them. */
 static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, const char *name,
@@ -228,8 +245,7 @@ static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, c
 {
     uint32_t address;
     bool is_v6 = tt_str_find(text, ':') >= 0;
-    if (is_v6 ? tt_str_eq_c(text, "::1") || tt_str_starts(text, TT_STR("fe80:"))
-              : !tt_ipv4_parse(text, &address)) {
+    if (is_v6 ? !is_routable_ipv6(text) : !tt_ipv4_parse(text, &address)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
                    "Invalid value: \"%.*s\": must be a valid, routable IP address",
                    TT_STR_ARG(text));

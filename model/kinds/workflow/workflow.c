@@ -178,13 +178,15 @@ struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str n
         .name = version > 0 ? tt_workflow_version_name(arena, machine, version) : machine};
 }
 
-/* Quotes inside other values are escaped, so the uid can match only in an owner reference. */
+/* Searches only the owner references, because a label or the definition can have the key "uid". */
 bool tt_workflow_is_owned_by(struct tt_str stored, struct tt_str machine)
 {
     char needle[100];
     struct tt_str uid = tt_json_find_str(machine, TT_STR("metadata"), TT_STR("uid"));
     (void)snprintf(needle, sizeof needle, "\"uid\":\"%.*s\"", TT_STR_ARG(tt_str_head(uid, 80)));
-    return uid.len > 0 && tt_str_find_str(stored, tt_str_c(needle)) >= 0;
+    struct tt_str metadata = tt_json_find_value(stored, TT_STR("metadata"));
+    struct tt_str owners = tt_json_find_value(metadata, TT_STR("ownerReferences"));
+    return uid.len > 0 && tt_str_find_str(owners, tt_str_c(needle)) >= 0;
 }
 
 uint64_t tt_workflow_spec_revision(yyjson_val *machine, uint64_t revision)

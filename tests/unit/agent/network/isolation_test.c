@@ -18,16 +18,19 @@ struct ruleset {
     size_t drop_count;    /* number of sections dropped */
 };
 
-int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, struct tt_str add,
-                struct tt_str remove, struct tt_err *err)
+int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
+                        const struct ruleset_scripts *desired,
+                        const struct ruleset_scripts *fallback, struct tt_err *err)
 {
+    assert_true(tt_str_find_str(fallback->add, TT_STR("accept")) < 0);
+    assert_true(desired->add.len == 0 || tt_str_find_str(fallback->add, TT_STR(" drop\n")) >= 0);
     (void)err; /* the fake never fails */
     assert_string_equal(kind, "isolation");
     assert_true(name.len > 0);
     tt_buf_reset(&ruleset->add);
-    tt_buf_str(&ruleset->add, add);
+    tt_buf_str(&ruleset->add, desired->add);
     tt_buf_reset(&ruleset->remove);
-    tt_buf_str(&ruleset->remove, remove);
+    tt_buf_str(&ruleset->remove, desired->remove);
     return TT_OK;
 }
 
@@ -95,28 +98,15 @@ static void apply(struct fixture *fixture, const struct attachment *departing)
     assert_false(isolation_is_dirty(fixture->isolation));
 }
 
-/* Asserts that `rules` matches `expected`, in which "NS" is a placeholder for the namespace hash in
- * chain names. */
 static void assert_rules(const struct tt_buf *rules, yyjson_val *expected)
 {
     TT_AUTO_BUF struct tt_buf text;
-    char hash[32];
     size_t i, n;
     yyjson_val *line;
     tt_buf_init(&text, 1 << 20);
-    (void)snprintf(hash, sizeof hash, "%016llx",
-                   (unsigned long long)tt_str_hash(TT_STR("default")));
     yyjson_arr_foreach(expected, i, n, line)
     {
-        struct tt_str rest = tt_json_str_of(line);
-        ptrdiff_t at;
-        while ((at = tt_str_find_str(rest, TT_STR("NS"))) >= 0) {
-            tt_buf_str(&text, tt_str_head(rest, (size_t)at));
-            tt_buf_c(&text, hash);
-            rest = tt_str_skip(rest, (size_t)at + 2);
-        }
-        tt_buf_str(&text, rest);
-        tt_buf_char(&text, '\n');
+        tt_buf_printf(&text, "%s\n", yyjson_get_str(line));
     }
     assert_string_equal(rules->len > 0 ? rules->ptr : "", text.len > 0 ? text.ptr : "");
 }

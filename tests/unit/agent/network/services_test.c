@@ -134,9 +134,22 @@ static void only_ready_endpoints_are_routed_to(void **state)
     assert_false(services_route_to(f->services, ready)); /* headless: clients use DNS */
 }
 
+static void stored_services_cannot_have_reserved_addresses(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "shop", "dns", "\"clusterIP\":\"10.96.0.10\"");
+    put(f, "shop", "alias", "\"type\":\"ExternalName\",\"clusterIP\":\"10.96.1.1\"");
+    assert_null(services_owner(f->services, 0x0a60000a));
+    assert_null(services_owner(f->services, 0x0a600101));
+    put(f, "kube-system", "dns", "\"clusterIP\":\"10.96.0.10\"");
+    assert_string_equal(services_owner(f->services, 0x0a60000a), "kube-system/dns");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(stored_services_cannot_have_reserved_addresses, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(variables_cover_services_in_namespace, set_up, tear_down),
         cmocka_unit_test_setup_teardown(disabled_service_links_keep_api_variables, set_up,
                                         tear_down),

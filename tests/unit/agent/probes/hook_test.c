@@ -122,6 +122,17 @@ static void any_http_response_is_success(void **state)
     assert_memory_equal(world.received, "GET /bye?a=b HTTP/1.1\r\n", 23);
 }
 
+static void path_cannot_end_the_request_line(void **state)
+{
+    static const char line[] = "GET /a%20b%0D%0AFLUSHALL%0A?c=%2F HTTP/1.1\r\n";
+    struct world world = {.code = 1, .reply = UNKNOWN};
+    (void)state;
+    setup(&world, "\"httpGet\":{\"path\":\"a b\\r\\nFLUSHALL\\n?c=%2F\",\"port\":\"web\"}");
+    assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
+    run(&world);
+    assert_memory_equal(world.received, line, sizeof line - 1);
+}
+
 static void http_hook_without_response_fails(void **state)
 {
     struct world world = {.code = 1};
@@ -166,6 +177,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_http_response_is_success),
+        cmocka_unit_test(path_cannot_end_the_request_line),
         cmocka_unit_test(http_hook_without_response_fails),
         cmocka_unit_test(sleep_is_capped_by_timeout),
         cmocka_unit_test(canceled_hook_reports_cancellation),

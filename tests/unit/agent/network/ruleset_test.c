@@ -1,0 +1,100 @@
+/* Tests how the ruleset handles sections that nftables rejects, against the kernel in a network
+ * namespace of the test's own. */
+#include <sched.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+#include <nftables/libnftables.h>
+
+#include "agent/network/ruleset.h"
+#include "base/mem.h"
+
+static struct ruleset *new_ruleset(void)
+{
+    struct ruleset *rules =
+        ruleset_new("t", TT_STR("add map ip t m { type inet_service : inet_service; }\n"));
+    if (unshare(CLONE_NEWNET) != 0 || ruleset_commit(rules, NULL) != TT_OK) {
+        ruleset_free(rules);
+        print_message("skipped: no network namespace with nftables\n");
+        skip();
+    }
+    return rules;
+}
+
+/* Puts a section that maps `key` to `value`, and whose fallback maps `value` to itself. */
+static void put(struct ruleset *rules, const char *name, int key, int value)
+{
+    char text[4][64];
+    for (size_t i = 0; i < 4; i += 2) {
+        int from = i == 0 ? key : value;
+        (void)snprintf(text[i], 64, "add element ip t m { %d : %d }\n", from, value);
+        (void)snprintf(text[i + 1], 64, "delete element ip t m { %d }\n", from);
+    }
+    const struct ruleset_scripts desired = {tt_str_c(text[0]), tt_str_c(text[1])};
+    const struct ruleset_scripts fallback = {tt_str_c(text[2]), tt_str_c(text[3])};
+    assert_int_equal(ruleset_put_guarded(rules, "s", tt_str_c(name), &desired, &fallback, NULL),
+                     TT_OK);
+}
+
+static bool kernel_has(const char *element)
+{
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    assert_int_equal(nft_ctx_buffer_output(nft), 0);
+    assert_int_equal(nft_run_cmd_from_buffer(nft, "list map ip t m"), 0);
+    bool found = strstr(nft_ctx_get_output_buffer(nft), element) != NULL;
+    nft_ctx_free(nft);
+    return found;
+}
+
+static void rejected_section_falls_back_alone_and_recovers(void **state)
+{
+    struct ruleset *rules = new_ruleset();
+    (void)state;
+    put(rules, "first", 1, 101);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    put(rules, "before", 2, 102);
+    put(rules, "duplicate", 1, 103);
+    put(rules, "invalid", 70000, 104);
+    put(rules, "after", 5, 105);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has(" 1 : 101") && kernel_has(" 2 : 102") && kernel_has(" 5 : 105"));
+    assert_true(kernel_has("103 : 103") && kernel_has("104 : 104"));
+
+    ruleset_drop(rules, "s", TT_STR("first"));
+    put(rules, "invalid", 70000, 106);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has(" 1 : 103") && kernel_has("106 : 106"));
+    assert_false(kernel_has("103 : 103") || kernel_has("104"));
+
+    ruleset_drop(rules, "s", TT_STR("invalid"));
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_false(kernel_has("106"));
+    ruleset_free(rules);
+}
+
+static void unguarded_section_fails_the_commit_and_rejects_no_other(void **state)
+{
+    struct ruleset *rules = new_ruleset();
+    (void)state;
+    put(rules, "good", 1, 101);
+    assert_int_equal(ruleset_put(rules, "s", TT_STR("bad"), TT_STR("bad\n"), TT_STR(""), NULL),
+                     TT_OK);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_EIO);
+    ruleset_drop(rules, "s", TT_STR("bad"));
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    assert_true(kernel_has(" 1 : 101"));
+    ruleset_free(rules);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rejected_section_falls_back_alone_and_recovers),
+        cmocka_unit_test(unguarded_section_fails_the_commit_and_rejects_no_other),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
