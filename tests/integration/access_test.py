@@ -279,6 +279,11 @@ class Reserved(unittest.TestCase):
         call("POST", "/api/v1/namespaces", {"metadata": {"name": "open", "labels": label}}, "admin")
         self.expect(self.pod("open", hostPID=True), 201)
 
+    def test_update_cannot_turn_apparmor_off(self):
+        name = self.pod("test").json["metadata"]["name"]
+        annotation = "container.apparmor.security.beta.kubernetes.io/c=unconfined"
+        self.assertIn("AppArmor", rejected("annotate", "pod", name, "-n", "test", annotation))
+
     def test_system_priority_needs_a_quota_for_the_class(self):
         def quota(name, operator, value):
             scope = {"scopeName": "PriorityClass", "operator": operator, "values": [value]}

@@ -89,11 +89,28 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
     return TT_FAIL(err, TT_EFORBIDDEN, "%s", text != NULL ? text : "the pod is too large");
 }
 
+/* Reports whether the update adds or changes an annotation that selects an AppArmor profile. */
+static bool changes_apparmor(const struct tt_object *pod, const struct tt_object *old)
+{
+    yyjson_mut_val *before = tt_json_mut_get(old->root, "metadata.annotations"), *key, *value;
+    size_t i, count;
+    yyjson_mut_obj_foreach(tt_json_mut_get(pod->root, "metadata.annotations"), i, count, key, value)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (tt_str_starts(name, TT_STR("container.apparmor.security.beta.kubernetes.io/")) &&
+            !tt_json_equal(value, tt_json_member(before, name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int pod_update(struct tt_admission *admission, struct tt_object *pod,
                       const struct tt_object *old, struct tt_err *err)
 {
-    static const char added[] = "spec.ephemeralContainers"; /* the only relevant mutable field */
-    return tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added))
+    static const char added[] = "spec.ephemeralContainers";
+    return tt_json_equal(tt_json_mut_get(pod->root, added), tt_json_mut_get(old->root, added)) &&
+                   !changes_apparmor(pod, old)
                ? TT_OK
                : pod_security_create(admission, pod, err);
 }
