@@ -29,9 +29,9 @@ int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, s
 struct ruleset_scripts {
     struct tt_str add, remove; /* as in ruleset_put */
 };
-/* Records rules like ruleset_put, for rules that derive from a tenant's objects. If nftables rejects
- * `desired`, ruleset_commit logs that and installs `fallback`, which may be empty; later commits
- * try `desired` again. */
+/* Records rules like ruleset_put, for rules that derive from a tenant's objects. If nftables
+ * rejects `desired`, ruleset_commit logs that and installs `fallback`, which may be empty; later
+ * commits try `desired` again. */
 int ruleset_put_guarded(struct ruleset *ruleset, const char *kind, struct tt_str name,
                         const struct ruleset_scripts *desired,
                         const struct ruleset_scripts *fallback, struct tt_err *err) TT_MUST_USE;
