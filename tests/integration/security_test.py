@@ -632,8 +632,9 @@ class Undecryptable(unittest.TestCase):
         next_event = watch("labelSelector=a%3Db")
         self.assertEqual(next_event()["object"]["type"], "tutti.dev/undecryptable")
         for method, path, body in (("GET", "/lost", None), ("GET", f"?{by_name}", None),
-                                   ("PUT", "/lost", secret("lost")), ("DELETE", "/lost", None)):
+                                   ("PUT", "/lost", secret("lost"))):
             self.assertEqual(client.call(method, SECRETS + path, body).code, 503, method + path)
+        self.assertEqual(client.call("DELETE", f"{SECRETS}/lost").code, 403)
         self.assertEqual(client.call("DELETE", f"{SECRETS}/lost?gracePeriodSeconds=0").code, 200)
         self.assertEqual(next_event()["type"], "DELETED")
         self.assertEqual(types(), {"new": "Opaque"})

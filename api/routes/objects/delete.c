@@ -115,7 +115,7 @@ static int load_undecryptable(struct api_request *rq, struct api_write *op, int 
     }
     tt_err_init(err);
     if (!op->delete_options.has_grace || op->delete_options.grace_s > 0) {
-        return TT_FAIL(err, code,
+        return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s cannot be decrypted: check this server's encryption key, or delete it "
                        "with \"kubectl delete --force\" (gracePeriodSeconds=0)",
                        api_object_title(rq, rq->path.name));
