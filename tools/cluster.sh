@@ -220,6 +220,12 @@ kind: RoleBinding
 metadata: {name: aws, namespace: default}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
 subjects: [{kind: ServiceAccount, name: aws, namespace: default}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: aws-worker, namespace: default}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "tutti:worker"}
+subjects: [{kind: ServiceAccount, name: aws, namespace: default}]
 TEXT
     (
         umask 077

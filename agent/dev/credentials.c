@@ -27,6 +27,12 @@ static const char AWS_ACCOUNT[] =
     "kind: RoleBinding\n"
     "metadata: {name: aws, namespace: default}\n"
     "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}\n"
+    "subjects: [{kind: ServiceAccount, name: aws, namespace: default}]\n"
+    "---\n"
+    "apiVersion: rbac.authorization.k8s.io/v1\n"
+    "kind: RoleBinding\n"
+    "metadata: {name: aws-worker, namespace: default}\n"
+    "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: 'tutti:worker'}\n"
     "subjects: [{kind: ServiceAccount, name: aws, namespace: default}]\n";
 
 /* Reports whether the certificate at `path` is valid from now for at least VALIDITY_S. */

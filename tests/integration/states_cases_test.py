@@ -26,6 +26,12 @@ metadata: {name: player, namespace: default}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
 subjects: [{kind: ServiceAccount, name: player, namespace: default}]
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: player-worker, namespace: default}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "tutti:worker"}
+subjects: [{kind: ServiceAccount, name: player, namespace: default}]
+---
 apiVersion: workflow.tutti.dev/v1
 kind: Function
 metadata: {name: default, namespace: default}
