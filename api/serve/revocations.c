@@ -10,6 +10,7 @@
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "lib/json/json.h"
+#include "lib/tls/context_revision.h"
 #include "model/object/keys.h"
 
 #define REVOCATIONS TT_STR("revocations")
@@ -64,15 +65,16 @@ void api_store_id(const struct tt_api *api, struct tt_version *version, char out
     tt_free(status);
 }
 
-/* Updates every TLS context, so that revoked peers can neither connect nor be dialled. */
-static void revoke_everywhere(const struct tt_api_config *config, const char *store_id,
+/* Updates every TLS context, so that revoked peers can neither connect nor be dialled. The
+ * workers share the contexts, so `revision` keeps a stalled worker from restoring an older set. */
+static void revoke_everywhere(const struct tt_api_config *config, uint64_t revision, const char *store_id,
                               const struct revocations *revocations)
 {
     struct tt_tls_context *contexts[] = {config->server_tls, config->peer_tls,
                                          config->peer_client_tls, config->client_tls};
     for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++) {
         if (contexts[i]) {
-            tt_tls_context_revoke(contexts[i], store_id, revocations->items, revocations->count);
+            tt_tls_context_revoke_at(contexts[i], revision, store_id, revocations->items, revocations->count);
         }
     }
 }
@@ -95,7 +97,7 @@ static void load_revocations(struct tt_api_worker *worker, struct tt_version *ve
     struct tt_api_config *config = &worker->api->config;
     char store_id[TT_STORE_ID_SIZE];
     api_store_id(worker->api, version, store_id);
-    revoke_everywhere(config, store_id, revocations);
+    revoke_everywhere(config, tt_version_revision(version), store_id, revocations);
     if (config->server_tls) {
         tt_http_server_cut(worker->server, is_peer_revoked, config->server_tls);
     }

@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "lib/tls/client_context.h"
+#include "lib/tls/context_revision.h"
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/socket_bio.h"
@@ -74,6 +75,7 @@ struct tt_tls_context {
     bool has_revocations;                /* revocations are loaded or not required */
     struct revoked *revoked;             /* owned, sorted by id */
     size_t revoked_count;
+    uint64_t revoked_revision;       /* store revision of `revoked`; 0 if not given */
     char store_id[TT_STORE_ID_SIZE]; /* ID of the current store */
 };
 
@@ -631,6 +633,13 @@ int tt_tls_context_reload(struct tt_tls_context *context, bool *ret_changed, str
 void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
                            const struct tt_revocation *revocations, size_t count)
 {
+    tt_tls_context_revoke_at(context, 0, store_id, revocations, count);
+}
+
+void tt_tls_context_revoke_at(struct tt_tls_context *context, uint64_t revision,
+                              const char *store_id, const struct tt_revocation *revocations,
+                              size_t count)
+{
     struct revoked *fresh = tt_xcalloc(count > 0 ? count : 1, sizeof *fresh);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
@@ -645,6 +654,12 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
     }
     qsort(fresh, kept, sizeof *fresh, revoked_cmp);
     lock_write(context);
+    if (revision < context->revoked_revision) {
+        unlock(context);
+        tt_free(fresh);
+        return;
+    }
+    context->revoked_revision = revision;
     struct revoked *old = context->revoked;
     context->revoked = fresh;
     context->has_revocations = true;

@@ -1,5 +1,6 @@
 /* Tests TLS contexts: reloading, CA rotation under load, revocation, and joining with a pinned
  * CA. */
+#include "lib/tls/context_revision.h"
 #include "tests/unit/lib/tls/world.h"
 
 static void reload(struct tt_tls_context *context, bool expected)
@@ -201,6 +202,11 @@ static void revoked_certificate_is_rejected_until_reinstated(void **state)
     assert_false(pair.server.opened);
     tt_tls_context_revoke(world->server_tls, "", NULL, 0);
     round_trip(world, serial);
+    tt_tls_context_revoke_at(world->server_tls, 8, "", revoked, 3);
+    tt_tls_context_revoke_at(world->server_tls, 7, "", NULL, 0); /* from a stalled thread */
+    assert_true(tt_tls_context_is_revoked(world->server_tls, &peer));
+    tt_tls_context_revoke_at(world->server_tls, 9, "", NULL, 0);
+    assert_false(tt_tls_context_is_revoked(world->server_tls, &peer));
 }
 
 static void issue_at(struct world *world, uint64_t revision)
