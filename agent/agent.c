@@ -386,6 +386,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
     }
     agent->files = identity_files_of(o);
     identity_init(&agent->identity, &agent->files, agent->client);
+    identity_start_reissue(&agent->identity, agent->loop, o);
     revoked_init(&agent->revoked, agent->client, agent->server_tls, agent->client_tls, o->root);
     revoked_tick(&agent->revoked, tt_clock_ms(tt_clock_real())); /* the port needs the list */
     node_read_limits(o->root, &limits);
@@ -475,6 +476,7 @@ static void refs_closed(void *ctx)
     struct agent *agent = ctx;
     agent->refs = NULL;
     claims_stop(agent->claims);
+    identity_stop_reissue(&agent->identity);
     if (agent->client != NULL) {
         tt_api_client_close(agent->client, client_closed, agent);
     }

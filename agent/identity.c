@@ -2,8 +2,9 @@
  * response contains the certificate and the CA, which is trusted from its file afterwards.
  *
  * Renewal happens long before expiry, uses a new key and authenticates with the current
- * certificate. Servers reject expired and revoked certificates, so retrying those is pointless: an
- * administrator must act, and the log message explains how. */
+ * certificate. An expired certificate cannot authenticate, so a node proves that it has the
+ * certificate's key and receives a new certificate for that key (docs/adr/0333). If the servers
+ * refuse, an administrator must act, and the log message explains how. */
 #include "agent/identity.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@
 #include "lib/tls/context.h"
 #include "lib/tls/join_token.h"
 #include "lib/tls/pki.h"
+#include "lib/tls/reissue/possession.h"
 
 enum {
     BODY_MAX = 64 << 10,
@@ -27,6 +29,7 @@ enum {
     KEY_MODE = 0600,
     JOIN_TIMEOUT_MS = 60000,
     TOKEN_FILE_MAX = 4096,
+    REISSUE_RETRY_MS = 10000,
     REMIND_MS = 600000, /* log interval for errors needing an administrator */
 };
 
@@ -52,6 +55,39 @@ static int add_ca(const struct identity_files *files, struct tt_str ca, struct t
                : r;
 }
 
+static int prove_possession(const struct identity_files *files, struct tt_buf *ret_csr,
+                            struct tt_err *err)
+{
+    struct tt_buf key = {0};
+    int r = tt_file_read(files->key_path, TT_PKI_PEM_SIZE_MAX, &key, err);
+    if (r == TT_OK) {
+        r = tt_possession_prove(tt_buf_view(&key), ret_csr, err);
+    }
+    tt_pki_buf_wipe(&key);
+    return r;
+}
+
+/* Verifies that a trusted CA issued `cert` for the current key, so that a bad response cannot
+ * replace the certificate that the node needs for its next attempt. */
+static int check_reissued(const struct identity_files *files, struct tt_str cert,
+                          struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf bundle = {0};
+    TT_AUTO_BUF struct tt_buf csr = {0};
+    struct tt_peer_identity identity;
+    int r = prove_possession(files, &csr, err);
+    if (r == TT_OK) {
+        r = tt_file_read(files->ca_path, TT_PKI_PEM_SIZE_MAX, &bundle, err);
+    }
+    if (r == TT_OK &&
+        tt_possession_verify(tt_buf_view(&bundle), cert, tt_buf_view(&csr), &identity, NULL)) {
+        r = TT_FAIL(err, TT_EPROTO, "the new certificate does not match %s and %s", files->key_path,
+                    files->ca_path);
+    }
+    return r;
+}
+
+/* Stores the certificate in `response`. An empty `key_pem` keeps the current key. */
 static int save(const struct identity_files *files, struct tt_str response, struct tt_str key_pem,
                 bool with_ca, struct tt_err *err)
 {
@@ -76,7 +112,8 @@ static int save(const struct identity_files *files, struct tt_str response, stru
         r = add_ca(files, ca, err);
     }
     if (r == TT_OK) {
-        r = tt_file_write_atomic(files->key_path, key_pem, KEY_MODE, err);
+        r = key_pem.len > 0 ? tt_file_write_atomic(files->key_path, key_pem, KEY_MODE, err)
+                            : check_reissued(files, cert, err);
     }
     return r == TT_OK ? tt_file_write_atomic(files->cert_path, cert, CERT_MODE, err) : r;
 }
@@ -196,9 +233,9 @@ int identity_join(const struct agent_options *options, struct tt_err *err)
         return TT_OK;
     }
     if (has_expired) {
-        TT_LOG(TT_LOG_ERROR, "agent",
-               "the certificate has expired and --token-file failed to obtain a new one: the pods "
-               "of this node are left unchanged; write a new token to that file and restart",
+        TT_LOG(TT_LOG_WARN, "agent",
+               "the certificate has expired and --token-file failed to obtain a new one: the agent "
+               "will ask the servers to reissue it",
                TT_F_ERR(&cause));
         return TT_OK;
     }
@@ -217,6 +254,7 @@ void identity_replaced(struct identity *identity)
     identity->next_try_ms = 0;
     identity->expires_ms = read_cert(identity->files->cert_path, &info);
     if (identity->expires_ms > 0) {
+        identity->valid_from_ms = info.not_before_ms;
         identity->renew_at_ms = tt_pki_renew_at_ms(&info.identity);
         identity->retry_ms = tt_pki_check_interval_ms(&info.identity);
     }
@@ -320,8 +358,149 @@ static void renew(struct identity *identity)
     }
 }
 
+/* ---- reissuing ---- */
+
+static bool is_valid_at(const struct identity *identity, uint64_t wall_ms)
+{
+    return wall_ms >= identity->valid_from_ms && wall_ms < identity->expires_ms;
+}
+
+static void log_reissue_failed(struct identity *identity, const struct tt_err *err)
+{
+    uint64_t now_ms = tt_loop_now_ms(identity->reissue.loop);
+    char time[TT_TIME_TEXT_SIZE];
+    bool is_future = tt_clock_wall_ms(tt_clock_real()) < identity->valid_from_ms;
+    (void)tt_time_format(is_future ? identity->valid_from_ms : identity->expires_ms, time);
+    const char *state = is_future ? "is not valid before" : "expired at";
+    if (err->code == TT_EFORBIDDEN || err->code == TT_EUNAUTHORIZED) {
+        TT_AUTO_FREE char *why =
+            tt_xasprintf("this node's certificate %s %s and cannot be reissued (%s)", state, time,
+                         tt_err_cause(err));
+        identity->reissue.next_try_ms = now_ms + REMIND_MS;
+        log_rejoin_required(identity, why);
+    } else if (now_ms >= identity->reissue.next_log_ms) {
+        TT_AUTO_FREE char *text = tt_xasprintf(
+            "this node's certificate %s %s; retrying until a server reissues it", state, time);
+        identity->reissue.next_log_ms = now_ms + REMIND_MS;
+        TT_LOG(TT_LOG_WARN, "agent", text, TT_F_ERR(err));
+    }
+}
+
+static void reissued(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct identity *identity = ctx;
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    (void)status; /* err has more detail */
+    identity->reissue.is_running = false;
+    if (identity->reissue.loop == NULL) {
+        return;
+    }
+    if (err != NULL || save(identity->files, response, TT_STR_NONE, false, &local_err) != TT_OK) {
+        log_reissue_failed(identity, err != NULL ? err : &local_err);
+        return;
+    }
+    TT_LOG(TT_LOG_INFO, "agent", "the certificate was reissued");
+    identity_replaced(identity);
+    if (!is_valid_at(identity, tt_clock_wall_ms(tt_clock_real()))) {
+        identity->reissue.next_try_ms += REMIND_MS;
+        TT_LOG(TT_LOG_WARN, "agent",
+               "clock skew: the new certificate is not valid by this node's clock; check the time "
+               "synchronization of this host");
+    }
+}
+
+static int write_reissue_body(const struct identity_files *files, struct tt_buf *body,
+                              struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf cert = {0};
+    TT_AUTO_BUF struct tt_buf csr = {0};
+    int r = prove_possession(files, &csr, err);
+    if (r == TT_OK) {
+        r = tt_file_read(files->cert_path, TT_PKI_PEM_SIZE_MAX, &cert, err);
+    }
+    struct tt_json_writer json;
+    tt_json_begin(&json, body);
+    tt_json_object(&json, NULL);
+    tt_json_str(&json, "certificate", tt_buf_view(&cert));
+    tt_json_str(&json, "csr", tt_buf_view(&csr));
+    tt_json_object_end(&json);
+    return r;
+}
+
+static int open_anonymous_client(struct identity *identity, struct tt_err *err)
+{
+    const struct agent_options *o = identity->reissue.options;
+    const struct tt_tls_config tls = {.ca_path = o->ca_path, .alpn = "h2"};
+    struct tt_kubeconfig servers = {.endpoint_count = o->endpoint_count};
+    struct tt_api_client_config config = {
+        .loop = identity->reissue.loop, .kubeconfig = &servers, .user_agent = "tuttid-agent"};
+    memcpy(servers.endpoint, o->endpoint, sizeof servers.endpoint);
+    int r = tt_tls_context_new(&tls, &config.tls, err);
+    if (r == TT_OK) {
+        r = tt_api_client_new(&config, &identity->reissue.client, err);
+    }
+    tt_tls_context_unref(config.tls);
+    return r;
+}
+
+static void close_anonymous_client(struct identity *identity)
+{
+    if (identity->reissue.client != NULL) {
+        tt_api_client_close(TT_TAKE(identity->reissue.client), NULL, NULL);
+    }
+}
+
+/* Keeps the client between attempts, so that it moves on from a server that does not respond. */
+static void reissue_when_due(struct identity *identity, uint64_t mono_ms)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    struct tt_err err;
+    tt_err_init(&err);
+    tt_buf_init(&body, BODY_MAX);
+    if (identity->reissue.is_running || mono_ms < identity->reissue.next_try_ms) {
+        return;
+    }
+    identity->reissue.next_try_ms = mono_ms + REISSUE_RETRY_MS;
+    int r = write_reissue_body(identity->files, &body, &err);
+    if (r == TT_OK && identity->reissue.client == NULL) {
+        r = open_anonymous_client(identity, &err);
+    }
+    const struct request request = {.method = "POST",
+                                    .path = TT_STR("/tutti/v1/certificates/reissue"),
+                                    .body = tt_buf_view(&body),
+                                    .done = reissued,
+                                    .ctx = identity};
+    if (r == TT_OK) {
+        r = request_send(identity->reissue.client, &request, &err);
+    }
+    identity->reissue.is_running = r == TT_OK;
+    if (r != TT_OK) {
+        log_reissue_failed(identity, &err);
+    }
+}
+
+void identity_start_reissue(struct identity *identity, struct tt_loop *loop,
+                            const struct agent_options *options)
+{
+    identity->reissue.loop = loop;
+    identity->reissue.options = options;
+}
+
+void identity_stop_reissue(struct identity *identity)
+{
+    identity->reissue.loop = NULL;
+    close_anonymous_client(identity);
+}
+
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms)
 {
+    if (identity->reissue.loop != NULL && identity->expires_ms > 0 && !identity->is_renewing &&
+        !is_valid_at(identity, wall_ms)) {
+        reissue_when_due(identity, mono_ms);
+        return;
+    }
+    close_anonymous_client(identity);
     if (identity->renew_at_ms == 0 || wall_ms < identity->renew_at_ms || identity->is_renewing ||
         mono_ms < identity->next_try_ms) {
         return;

@@ -3,8 +3,8 @@
  *
  * The private key is generated locally and never leaves the machine; the servers receive a CSR and
  * return a certificate. Each file is replaced atomically, the key first; a reload between the two
- * writes keeps the previous pair. An expired certificate cannot be renewed, so the log explains how
- * to rejoin.
+ * writes keeps the previous pair. A node asks the servers to reissue an expired certificate. If
+ * they refuse, and for a site, the log explains how to rejoin.
  *
  * Ownership: borrows the options and identity_files.
  * Thread: identity_join blocks and runs at startup; renewal runs on the loop.
@@ -41,16 +41,29 @@ struct identity {
     uint64_t next_try_ms;               /* monotonic */
     uint64_t retry_ms;                  /* retry interval */
     bool is_renewing;                   /* a request is in flight (at most one) */
+    uint64_t valid_from_ms;             /* Unix time; 0 = unknown */
+    struct {
+        struct tt_loop *loop;                /* borrowed; NULL if reissuing is disabled */
+        const struct agent_options *options; /* borrowed */
+        struct tt_api_client *client;        /* owned; presents no certificate; or NULL */
+        uint64_t next_try_ms, next_log_ms;   /* monotonic */
+        bool is_running;
+    } reissue;
 };
 void identity_init(struct identity *identity, const struct identity_files *files,
                    struct tt_api_client *client);
+/* Makes identity_tick ask the servers in `options` to reissue a node's certificate that has expired
+ * or is not valid yet. Call identity_stop_reissue before the loop ends. */
+void identity_start_reissue(struct identity *identity, struct tt_loop *loop,
+                            const struct agent_options *options);
+void identity_stop_reissue(struct identity *identity);
 /* Rereads the certificate and reschedules its renewal. Call after the files have been replaced. If
  * the certificate is unreadable, no renewal is scheduled. */
 void identity_replaced(struct identity *identity);
 /* Starts an asynchronous renewal of the certificate if one is due, or retries a failed one after a
- * delay. For an expired certificate, only logs that a new one is required. Call about once a second
- * with the Unix time `wall_ms` and the monotonic time `mono_ms`. The caller must reload its TLS
- * contexts to pick up the renewed certificate. */
+ * delay. Without identity_start_reissue, an expired certificate is only logged. Call about once a
+ * second with the Unix time `wall_ms` and the monotonic time `mono_ms`. The caller must reload its
+ * TLS contexts to pick up the renewed certificate. */
 void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms);
 /* Wipes the key of the pending CSR. No renewal may be in flight: close the client first. */
 void identity_fini(struct identity *identity);

@@ -2,6 +2,8 @@
  * key. The file is replaced and reloaded at the next tick, and connections stay open. Keeping the
  * key means that only one file is replaced, atomically, so a crash cannot leave a mismatched pair.
  *
+ * A certificate that is not valid yet was issued while a clock was ahead, and is reissued at once.
+ *
  * A missing or mismatched CA key, or a revoked certificate, causes a warning at every check. The
  * operator has the last third of the validity to act.
  *
@@ -54,7 +56,8 @@ int server_renew_if_due(const struct server_options *options,
         r = tt_pki_cert_info(tt_buf_view(&current), &info, err);
     }
     *ret_interval_ms = tt_pki_check_interval_ms(&info.identity);
-    if (r != TT_OK || input->wall_ms < tt_pki_renew_at_ms(&info.identity)) {
+    bool is_future = input->wall_ms < info.not_before_ms;
+    if (r != TT_OK || (!is_future && input->wall_ms < tt_pki_renew_at_ms(&info.identity))) {
         *ret_renewed = false;
         return r;
     }
@@ -63,6 +66,14 @@ int server_renew_if_due(const struct server_options *options,
                        "%s is revoked; to keep this server, run \"tuttictl pki token server --name "
                        "%s\", then \"tuttictl pki join\" on this host to replace %s",
                        info.identity.uri, info.identity.name, options->cert);
+    }
+    if (is_future) {
+        char start[TT_TIME_TEXT_SIZE];
+        (void)tt_time_format(info.not_before_ms, start);
+        TT_LOG(TT_LOG_WARN, "server",
+               "the server certificate is dated in the future: this host's clock is behind, or the "
+               "issuer's clock was ahead",
+               TT_F_C("not_before", start));
     }
     if (options->ca_key == NULL) {
         char end[TT_TIME_TEXT_SIZE];

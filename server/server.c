@@ -27,6 +27,7 @@
 #include "raft/replica.h"
 #include "server/ca.h"
 #include "server/census.h"
+#include "server/clock_skew.h"
 #include "server/crash.h"
 #include "server/introduce.h"
 #include "server/join.h"
@@ -78,6 +79,7 @@ struct server {
     struct server_reconcilers reconcilers;
     struct server_crashes *crashes; /* owned */
     struct server_census *census;   /* owned */
+    struct server_skew *skew;       /* owned */
     char actor[256];                /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];               /* SPIFFE trust domain, from the certificate */
     char cluster_id[40];            /* derived from the CA; used at the first start */
@@ -283,6 +285,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
                   server->reconcilers.disabled_count);
     server_limits_write_metrics(tt_replica_store(server->replica), buf);
+    server_skew_write_metrics(server->skew, buf);
     uint64_t end_s = 0;
     uint64_t ca_end_s = 0;
     tt_tls_context_expiry(server->api_tls, &end_s, &ca_end_s);
@@ -533,6 +536,7 @@ static void tick_fired(struct tt_timer *timer)
     check_keys(server);
     renew_when_due(server);
     rediscover_members(server);
+    server_skew_tick(server->skew);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
     server_census_tick(server->census);
@@ -607,6 +611,7 @@ static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
     tt_timer_stop(&server->tick);
+    server_skew_stop(server->skew);
     for (size_t i = 0; i < server->thread_count; i++) {
         server->threads[i].stop_msg.run = stop_worker;
         int r = tt_mailbox_post_response(tt_loop_mailbox(server->threads[i].loop),
@@ -654,6 +659,8 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_reconcilers(server, err);
     }
     if (r == TT_OK) {
+        server->skew =
+            server_skew_new(tt_replica_cluster(server->replica), server->agent_tls, server->loop);
         r = open_api(server, err); /* needs the effect dispatcher */
     }
     if (r != TT_OK) {
@@ -709,6 +716,7 @@ void server_free(struct server *server)
     tt_cell_free(server->ca_bundle);
     tt_loop_free(server->loop);
     server_crashes_free(server->crashes);
+    server_skew_free(server->skew);
     server_reclaimer_unthrottle(&server->reclaimer);
     tt_pool_free(server->pool);
     tt_pool_free(server->slow_pool);

@@ -30,7 +30,7 @@ packages_of() {
         echo redis-tools
         ;;
     test)
-        echo python3 mold procps openssl strace zsh fish man-db
+        echo python3 mold procps openssl strace zsh fish man-db faketime
         command -v kubectl >/dev/null || echo kubectl
         ;;
     servers)

@@ -71,8 +71,10 @@ static void write_member(struct tt_json_writer *w, const struct tt_cluster_statu
     tt_json_object_end(w);
 }
 
-static void write_status(struct tt_buf *buf, const struct tt_cluster_status *status)
+static void write_status(struct tt_buf *buf, const struct tt_cluster_status *status,
+                         uint64_t wall_ms)
 {
+    char time[TT_TIME_TEXT_SIZE];
     char hash[24];
     uint8_t bytes[8];
     for (unsigned i = 0; i < sizeof bytes; i++) {
@@ -100,6 +102,7 @@ static void write_status(struct tt_buf *buf, const struct tt_cluster_status *sta
     tt_json_c(&w, "stateHash", hash);
     tt_json_u64(&w, "featureLevel", status->feature_level);
     tt_json_u64(&w, "diskFreeBytes", status->disk_free);
+    tt_json_str(&w, "time", tt_str(time, tt_time_format_ms(wall_ms, time)));
     tt_json_array(&w, "members");
     for (uint32_t i = 0; i < status->member_count && i < TT_MEMBERS_MAX; i++) {
         write_member(&w, status, &status->members[i]);
@@ -118,7 +121,7 @@ static int handle_status(struct api_request *rq, struct tt_err *err)
     cluster->status(cluster, status);
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
-    write_status(buf, status);
+    write_status(buf, status, tt_clock_wall_ms(rq->worker->api->config.clock));
     api_respond_json(rq, 200, tt_buf_view(buf));
     return TT_OK;
 }

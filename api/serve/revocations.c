@@ -67,14 +67,15 @@ void api_store_id(const struct tt_api *api, struct tt_version *version, char out
 
 /* Updates every TLS context, so that revoked peers can neither connect nor be dialled. The
  * workers share the contexts, so `revision` keeps a stalled worker from restoring an older set. */
-static void revoke_everywhere(const struct tt_api_config *config, uint64_t revision, const char *store_id,
-                              const struct revocations *revocations)
+static void revoke_everywhere(const struct tt_api_config *config, uint64_t revision,
+                              const char *store_id, const struct revocations *revocations)
 {
     struct tt_tls_context *contexts[] = {config->server_tls, config->peer_tls,
                                          config->peer_client_tls, config->client_tls};
     for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++) {
         if (contexts[i]) {
-            tt_tls_context_revoke_at(contexts[i], revision, store_id, revocations->items, revocations->count);
+            tt_tls_context_revoke_at(contexts[i], revision, store_id, revocations->items,
+                                     revocations->count);
         }
     }
 }

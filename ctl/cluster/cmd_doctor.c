@@ -86,7 +86,9 @@ static int diagnose(const struct ctl_common *common, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
     CTL_AUTO_RESPONSE struct ctl_response status = {0};
+    CTL_AUTO_RESPONSE struct ctl_response leases = {0};
     struct scrape scrape = {0};
+    uint64_t started_ms = tt_clock_ms(tt_clock_real());
     int r = ctl_leader_open(common, &session, &status, err);
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
         return TT_WRAP(err, r,
@@ -98,6 +100,12 @@ static int diagnose(const struct ctl_common *common, struct tt_err *err)
     }
     struct ctl_doctor_input input = {.status = yyjson_doc_get_root(status.doc),
                                      .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000};
+    if (tt_json_get_str(input.status, "leader").len > 0 &&
+        ctl_get(session, TT_STR("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"),
+                &leases, NULL) == TT_OK) {
+        input.leases = yyjson_obj_get(yyjson_doc_get_root(leases.doc), "items");
+        input.leases_age_s = (tt_clock_ms(tt_clock_real()) - started_ms) / 1000;
+    }
     scrape_members(common, yyjson_obj_get(input.status, "members"), &scrape);
     input.metrics = scrape.metrics;
     r = print_findings(session, &input, err);

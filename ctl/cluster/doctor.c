@@ -9,12 +9,15 @@
 #include <stdio.h>
 
 #include "ctl/cluster/doctor_metrics.h"
+#include "base/clock.h"
 #include "lib/json/json.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
     CERTIFICATE_WARN_S = 6 * 3600,
     STORE_WARN_PERCENT = 80, /* same as the TuttiStoreFilling alert */
+    SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
+    NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
     CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
@@ -189,6 +192,26 @@ static void check_encryption_key(struct findings *findings, struct tt_str name,
     }
 }
 
+/* Checks the clock of server `name` against the leader's, so that one wrong clock is not reported
+ * once for each pair of servers. */
+static void check_clock(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    struct tt_str reference = tt_json_get_str(findings->input->status, "self");
+    TT_AUTO_FREE char *head =
+        tt_xasprintf("\ntutti_clock_skew_seconds{peer=\"%.*s\"} ", TT_STR_ARG(reference));
+    ptrdiff_t at = tt_str_find_str(metrics, tt_str_c(head));
+    struct tt_str rest = tt_str_skip(metrics, at < 0 ? metrics.len : (size_t)at + strlen(head));
+    struct tt_str whole;
+    int64_t skew_s = 0;
+    if (tt_str_cut(&rest, '.', &whole) && tt_str_to_i64(whole, &skew_s) &&
+        (skew_s >= SKEW_MAX_S || skew_s <= -SKEW_MAX_S)) {
+        add_finding(findings, "clock skew: the clock of %.*s is %.*s seconds %s that of %.*s",
+                    TT_STR_ARG(name), TT_STR_ARG(tt_str_skip(whole, skew_s < 0)),
+                    skew_s < 0 ? "ahead of" : "behind", TT_STR_ARG(reference));
+        add_hint(findings, "on both hosts: timedatectl status");
+    }
+}
+
 static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
 {
     struct tt_str name = tt_json_get_str(member, "name");
@@ -222,6 +245,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     check_store(findings, metrics);
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);
+    check_clock(findings, name, metrics);
     check_encryption_key(findings, name, metrics);
 }
 
@@ -290,6 +314,32 @@ static void check_versions(struct findings *findings, const struct summary *summ
 
 /* ---- nodes ---- */
 
+/* Compares the last heartbeat of a ready node, which carries the node's time, with the leader's
+ * time. */
+static void check_node_clock(struct findings *findings, struct tt_str name)
+{
+    const struct ctl_doctor_input *input = findings->input;
+    uint64_t server_ms, node_ms;
+    yyjson_val *lease;
+    size_t i, n;
+    yyjson_arr_foreach(input->leases, i, n, lease)
+    {
+        if (!tt_str_eq(tt_json_get_str(lease, "metadata.name"), name) ||
+            !tt_time_parse(tt_json_get_str(lease, "spec.renewTime"), &node_ms) ||
+            !tt_time_parse(tt_json_get_str(input->status, "time"), &server_ms)) {
+            continue;
+        }
+        int64_t skew_s = ((int64_t)node_ms - (int64_t)server_ms) / 1000;
+        if (skew_s < -NODE_SKEW_MAX_S || skew_s > NODE_SKEW_MAX_S + (int64_t)input->leases_age_s) {
+            add_finding(findings,
+                        "clock skew: the last heartbeat of node %.*s is dated %jd seconds %s the "
+                        "leader's time",
+                        TT_STR_ARG(name), imaxabs(skew_s), skew_s < 0 ? "before" : "after");
+            add_hint(findings, "on the node: timedatectl status");
+        }
+    }
+}
+
 static void check_node(struct findings *findings, yyjson_val *node)
 {
     struct tt_str name = tt_json_get_str(node, "metadata.name");
@@ -297,8 +347,12 @@ static void check_node(struct findings *findings, yyjson_val *node)
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(node, "status.conditions"), i, n, condition)
     {
-        if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready") &&
-            !tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+        if (!tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready")) {
+            continue;
+        }
+        if (tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+            check_node_clock(findings, name);
+        } else {
             add_finding(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
                         TT_STR_ARG(tt_json_get_str(condition, "message")));
             add_hint(findings,

@@ -16,6 +16,8 @@ struct ctl_doctor_input {
     const struct tt_str *metrics; /* /metrics in status.members order; empty: no response */
     yyjson_val *nodes;            /* items of /api/v1/nodes; NULL if unavailable */
     yyjson_val *quarantines;      /* all Quarantines; NULL if unavailable */
+    yyjson_val *leases;           /* the nodes' Leases; NULL if unavailable */
+    uint64_t leases_age_s;        /* time from requesting `status` to receiving `leases` */
     uint64_t now_s;               /* Unix time */
 };
 /* Diagnoses the cluster from the collected status, metrics and nodes. Appends the problems found to

@@ -654,7 +654,7 @@ void tt_tls_context_revoke_at(struct tt_tls_context *context, uint64_t revision,
     }
     qsort(fresh, kept, sizeof *fresh, revoked_cmp);
     lock_write(context);
-    if (revision < context->revoked_revision) {
+    if (revision != 0 && revision < context->revoked_revision) {
         unlock(context);
         tt_free(fresh);
         return;

@@ -20,6 +20,7 @@
  *
  * Failure: every invalid token gets the same message. A name conflict is reported only to the
  * holder of a valid token. */
+#include "api/routes/auth/reissue.h"
 #include "api/routes/features.h"
 #include "api/serve/names.h"
 #include "api/serve/rbac_cache.h"
@@ -29,6 +30,7 @@
 #include "base/log.h"
 #include "lib/tls/join_token.h"
 #include "lib/tls/pki.h"
+#include "lib/tls/reissue/possession.h"
 #include "model/kinds/core/server_hosts.h"
 
 enum {
@@ -673,6 +675,56 @@ static int handle_renew(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+/* A request to reissue a node's expired certificate, which cannot authenticate a connection. */
+struct reissue_op {
+    struct tt_str csr;            /* PEM; for the certificate's own key */
+    struct tt_peer_identity node; /* from the verified certificate */
+};
+
+static int reissue_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct reissue_op *op = rq->op;
+    const struct tt_pki_subject subject = {.role = TT_IDENTITY_AGENT,
+                                           .name = op->node.name,
+                                           .validity_s = tt_pki_renewal_validity_s(&op->node)};
+    struct tt_str certificate;
+    int r = api_reissue_check(rq, version, &op->node, err);
+    if (r == TT_OK) {
+        r = sign(rq, version, op->csr, &subject, &certificate, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    TT_LOG(TT_LOG_INFO, "api", "reissued the expired certificate of a node",
+           TT_F_C("name", op->node.name), TT_F_C("serial", op->node.serial));
+    return respond_certificate(rq, certificate, false, err);
+}
+
+static int handle_reissue(struct api_request *rq, struct tt_err *err)
+{
+    if (!ca_of(rq)) {
+        return no_signer(err);
+    }
+    TT_AUTO_BUF struct tt_buf bundle = {0};
+    yyjson_mut_val *root = NULL;
+    struct reissue_op *op = tt_arena_alloc(rq->arena, sizeof *op);
+    int r = op ? parse_body(rq, &root, err) : api_no_memory(err);
+    if (r == TT_OK) {
+        r = read_ca_bundle(rq, &bundle, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    op->csr = tt_json_mut_get_str(root, "csr");
+    r = tt_possession_verify(tt_buf_view(&bundle), tt_json_mut_get_str(root, "certificate"),
+                             op->csr, &op->node, err);
+    if (r == TT_OK) {
+        rq->op = op;
+        api_barrier(rq, reissue_with);
+    }
+    return r;
+}
+
 /* ---- feature ---- */
 
 static int load_ca(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
@@ -697,6 +749,7 @@ static const struct api_route routes[] = {
     {"/tutti/v1/tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_tokens},
     {"/tutti/v1/invitations", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_invitations},
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_renew},
+    {"/tutti/v1/certificates/reissue", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_reissue},
 };
 const struct api_feature api_join_feature = {
     .name = "joining", API_ROUTES(routes), .open = load_ca, .free = free_ca};

@@ -157,6 +157,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The CA of {{ $labels.job }} expires in {{ $value | humanizeDuration }}, and every certificate with it.
+      - alert: TuttiClockSkew
+        expr: abs(tutti_clock_skew_seconds) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}.
       - alert: TuttiVersionsDiffer
         expr: count by (job) (count by (job, version) (tutti_build_info)) > 1
         for: 1h

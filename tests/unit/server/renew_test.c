@@ -154,12 +154,26 @@ static void renewal_without_the_ca_key_fails(void **state)
     assert_false(renewed);
 }
 
+static void a_certificate_dated_in_the_future_is_replaced(void **state)
+{
+    struct world *world = *state;
+    bool renewed = false;
+    assert_int_equal(renew_at(world, world->issued_ms + 300ull * 24 * HOUR_MS, &renewed), TT_OK);
+    assert_true(info_of(world).not_before_ms > world->issued_ms);
+    assert_int_equal(renew_at(world, world->issued_ms, &renewed), TT_OK);
+    assert_true(renewed);
+    assert_true(info_of(world).not_before_ms <= world->issued_ms);
+    assert_true(info_of(world).not_after_ms > world->issued_ms + 23ull * HOUR_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_certificate_in_its_last_third_is_renewed_for_the_same_key,
                                         world_up, world_down),
         cmocka_unit_test_setup_teardown(renewed_certificate_keeps_its_revision, world_up,
+                                        world_down),
+        cmocka_unit_test_setup_teardown(a_certificate_dated_in_the_future_is_replaced, world_up,
                                         world_down),
         cmocka_unit_test_setup_teardown(recent_certificate_is_not_renewed, world_up, world_down),
         cmocka_unit_test_setup_teardown(a_revoked_certificate_is_not_renewed, world_up, world_down),
