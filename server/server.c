@@ -25,6 +25,7 @@
 #include "base/work.h"
 #include "lib/tls/stream.h"
 #include "raft/replica.h"
+#include "server/backup/schedule.h"
 #include "server/ca.h"
 #include "server/census.h"
 #include "server/clock_skew.h"
@@ -79,6 +80,7 @@ struct server {
     struct server_reconcilers reconcilers;
     struct server_crashes *crashes; /* owned */
     struct server_census *census;   /* owned */
+    struct server_backups *backups; /* owned */
     struct server_skew *skew;       /* owned */
     char actor[256];                /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];               /* SPIFFE trust domain, from the certificate */
@@ -285,6 +287,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
                   server->reconcilers.disabled_count);
     server_limits_write_metrics(tt_replica_store(server->replica), buf);
+    server_backups_write_metrics(server->backups, buf);
     server_skew_write_metrics(server->skew, buf);
     uint64_t end_s = 0;
     uint64_t ca_end_s = 0;
@@ -447,6 +450,7 @@ static void seed_when_missing(struct server *server)
     }
     if (command == NULL) {
         server_reclaimer_settle(&server->reclaimer);
+        server_backups_tick(server->backups, server->api);
         tt_timer_start(&server->tick, TICK_MS, TICK_MS);
         return;
     }
@@ -661,6 +665,8 @@ int server_new(const struct server_options *options, struct server **ret_server,
     if (r == TT_OK) {
         server->skew =
             server_skew_new(tt_replica_cluster(server->replica), server->agent_tls, server->loop);
+        server->backups =
+            server_backups_new(&server->options, server->replica, tt_loop_mailbox(server->loop));
         r = open_api(server, err); /* needs the effect dispatcher */
     }
     if (r != TT_OK) {
@@ -702,6 +708,7 @@ void server_free(struct server *server)
     if (server == NULL) {
         return;
     }
+    server_backups_stop(server->backups);
     tt_webhook_caller_stop(server->webhooks); /* before the recipients of its responses are freed */
     server_reconcilers_fini(&server->reconcilers);
     for (size_t i = 0; i < server->thread_count; i++) {
@@ -716,6 +723,7 @@ void server_free(struct server *server)
     tt_cell_free(server->ca_bundle);
     tt_loop_free(server->loop);
     server_crashes_free(server->crashes);
+    server_backups_free(server->backups);
     server_skew_free(server->skew);
     server_reclaimer_unthrottle(&server->reclaimer);
     tt_pool_free(server->pool);

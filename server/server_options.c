@@ -6,11 +6,38 @@
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 31, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { OPTION_COUNT = 39, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { BACKUP_OPTION_COUNT = 8 }; /* included in OPTION_COUNT */
+
+/* Inserts the backup options before the command-only ones, which must remain last. */
+static void insert_backup_rows(struct backup_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[BACKUP_OPTION_COUNT] = {
+        {"backup-dir", 0, TT_OPTION_STRING, &o->dir, "DIR",
+         "Directory for scheduled backups; see docs/ops/backup.md (default: no backups)"},
+        {"backup-s3", 0, TT_OPTION_STRING, &o->s3, "URL",
+         "Bucket for scheduled backups, as s3://BUCKET/FOLDER, instead of --backup-dir"},
+        {"backup-schedule", 0, TT_OPTION_STRING, &o->schedule, "CRON",
+         "Times of the backups, in UTC (default: \"0 */6 * * *\", every six hours)"},
+        {"backup-retention", 0, TT_OPTION_U64, &o->retention, "COUNT",
+         "Number of this server's backups to keep (default: 28)"},
+        {"backup-s3-credentials", 0, TT_OPTION_STRING, &o->s3_credentials, "FILE",
+         "AWS credentials file, whose default profile is used (required with --backup-s3)"},
+        {"backup-s3-region", 0, TT_OPTION_STRING, &o->s3_region, "REGION",
+         "Region of the bucket (default: us-east-1)"},
+        {"backup-s3-endpoint", 0, TT_OPTION_STRING, &o->s3_endpoint, "URL",
+         "URL of an S3-compatible service (default: AWS)"},
+        {"backup-s3-ca", 0, TT_OPTION_STRING, &o->s3_ca, "FILE",
+         "CA certificates of that service (default: those of the system)"},
+    };
+    struct tt_option *rows = table + OPTION_COUNT - BACKUP_OPTION_COUNT - COMMAND_ONLY;
+    memmove(rows + BACKUP_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
+    memcpy(rows, options, sizeof options);
+}
 
 static void fill_table(struct server_options *o, struct tt_option table[OPTION_COUNT])
 {
-    const struct tt_option options[OPTION_COUNT] = {
+    const struct tt_option options[] = {
         {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this server (required)"},
         {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR", "Data directory (required)"},
         {"api-listen", 0, TT_OPTION_STRING, &o->api_listen, "HOST:PORT",
@@ -73,7 +100,9 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Configuration file with \"name = value\" lines; command-line options take precedence"},
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
+    _Static_assert(sizeof options == (OPTION_COUNT - BACKUP_OPTION_COUNT) * sizeof *table, "count");
     memcpy(table, options, sizeof options);
+    insert_backup_rows(&o->backup, table);
 }
 
 void server_options_help(struct tt_buf *buf)
@@ -104,7 +133,7 @@ static int parse_sandbox(struct server_options *o, struct tt_err *err)
     o->sandbox = (struct tt_sandbox){
         .is_best_effort = strcmp(o->provider_sandbox, "best-effort") == 0,
         .hidden = {o->data_dir, o->key, o->ca_key, o->encryption_key, o->encryption_passphrase,
-                   o->encryption_salt, o->config.path}};
+                   o->encryption_salt, o->config.path, o->backup.dir, o->backup.s3_credentials}};
     return o->sandbox.is_best_effort || strcmp(o->provider_sandbox, "required") == 0
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST, "--provider-sandbox must be required or best-effort");
@@ -127,7 +156,8 @@ static int parse_values(struct server_options *o, struct tt_err *err)
                        "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
-    return parse_sandbox(o, err);
+    int r = parse_sandbox(o, err);
+    return r != TT_OK ? r : backup_options_check(&o->backup, err);
 }
 
 static int check_required(const struct server_options *o, struct tt_err *err)
@@ -223,6 +253,7 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
                                .pod_network_cidr = "10.244.0.0/16",
                                .provider_sandbox = "required",
                                .controllers = "*",
+                               .backup.retention = 28,
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/options.h"
 #include "reconciler/provider/sandbox.h"
+#include "server/backup/options.h"
 #include "store/proposer.h"
 #include "store/usage.h"
 
@@ -38,6 +39,7 @@ struct server_options {
     uint64_t api_threads;              /* 0: one per core */
     uint64_t member_id;                /* from --bootstrap; assigned by the cluster on join */
     const char *join;                  /* https URLs of a running cluster to join */
+    struct backup_options backup;      /* --backup-* */
     struct tt_option_file config;      /* its text is freed by server_options_fini */
     bool help;                         /* --help; no other field is valid */
     /* Derived from the options above. */

@@ -8,14 +8,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "ctl/cluster/doctor_metrics.h"
 #include "base/clock.h"
+#include "ctl/cluster/doctor_metrics.h"
 #include "lib/json/json.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
     CERTIFICATE_WARN_S = 6 * 3600,
     STORE_WARN_PERCENT = 80, /* same as the TuttiStoreFilling alert */
+    BACKUP_OVERDUE_S = 1800, /* same as the TuttiBackupFailing alert */
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
     CA_WARN_S = 30 * 24 * 3600,
@@ -192,6 +193,26 @@ static void check_encryption_key(struct findings *findings, struct tt_str name,
     }
 }
 
+static void check_backups(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t failures = sample(metrics, "tutti_backup_consecutive_failures");
+    uint64_t overdue_s = sample(metrics, "tutti_backup_overdue_seconds");
+    uint64_t age_s = sample(metrics, "tutti_backup_age_seconds");
+    char newest[64] = "no earlier backup is known";
+    if (failures == 0 && overdue_s <= BACKUP_OVERDUE_S) {
+        return;
+    }
+    if (age_s > 0) {
+        (void)snprintf(newest, sizeof newest, "the newest is %" PRIu64 " minutes old", age_s / 60);
+    }
+    add_finding(findings, "the scheduled backup of %.*s %s; %s", TT_STR_ARG(name),
+                failures == 0   ? "has not finished"
+                : overdue_s > 0 ? "fails"
+                                : "reports an error",
+                newest);
+    add_hint(findings, "on its host: journalctl -u tuttid-server | grep backup");
+}
+
 /* Checks the clock of server `name` against the leader's, so that one wrong clock is not reported
  * once for each pair of servers. */
 static void check_clock(struct findings *findings, struct tt_str name, struct tt_str metrics)
@@ -246,6 +267,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);
     check_clock(findings, name, metrics);
+    check_backups(findings, name, metrics);
     check_encryption_key(findings, name, metrics);
 }
 

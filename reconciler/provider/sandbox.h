@@ -16,7 +16,7 @@
 
 #include "base/err.h"
 
-enum { TT_SANDBOX_HIDDEN_MAX = 8, SANDBOX_RULES_MAX = 16 };
+enum { TT_SANDBOX_HIDDEN_MAX = 10, SANDBOX_RULES_MAX = 18 };
 
 /* A server's settings for all sandboxes. */
 struct tt_sandbox {

@@ -41,6 +41,7 @@ tt_integration_test(webhooks 30)
 
 # Replication, security and upgrades
 tt_integration_test(abuse 40)
+tt_integration_test(backups 30 NEEDS moto)
 tt_integration_test(clocks 30)
 tt_integration_test(failover 5)
 tt_integration_test(capacity 12)

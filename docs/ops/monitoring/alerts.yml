@@ -157,6 +157,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The CA of {{ $labels.job }} expires in {{ $value | humanizeDuration }}, and every certificate with it.
+      - alert: TuttiBackupFailing
+        expr: tutti_backup_overdue_seconds > 1800 or min_over_time(tutti_backup_consecutive_failures[30m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The scheduled backup of {{ $labels.instance }} is failing or overdue.
       - alert: TuttiClockSkew
         expr: abs(tutti_clock_skew_seconds) > 2
         for: 5m
