@@ -78,6 +78,7 @@ tt_integration_test(infrastructure_examples 60 ISOLATED NEEDS bind haproxy redis
 tt_integration_test(libvirt 60 NEEDS libvirt)
 tt_integration_test(openstack 30 FULL NEEDS terraform openstack) # its provider builds for minutes
 tt_integration_test(pool 70 ISOLATED NEEDS bind haproxy sshd)
+tt_integration_test(sandbox 10)
 tt_integration_test(servers 60 ISOLATED NEEDS sshd)
 tt_integration_test(servers_example 20 ISOLATED NEEDS sshd)
 tt_integration_test(deputy 30)
