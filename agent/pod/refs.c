@@ -5,6 +5,7 @@
 #include "api/client/informer.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/share.h"
 
 enum { ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, KEY_MAX = 600 };
 
@@ -21,16 +22,19 @@ struct refs {
     struct tt_loop *loop;         /* borrowed */
     struct tt_api_client *client; /* borrowed */
     struct tt_map *entries;       /* key -> struct entry; entries free themselves */
+    struct tt_share_pool *shares; /* owned; one unit per entry in the map */
     void (*changed)(void *ctx);   /* called when an object is fetched or changes */
     void *ctx;
     uint64_t round;            /* current mark; older entries are swept */
     size_t open;               /* live entries, including swept ones */
+    bool has_unwatched;        /* this round reached a limit */
     bool closing;              /* freed when open reaches 0 */
     void (*closed)(void *ctx); /* called after the last entry is freed */
     void *closed_ctx;
 };
 struct entry {
     struct refs *refs;            /* borrowed; outlives its entries */
+    struct tt_share *share;       /* of its namespace; held while in the map */
     struct tt_informer *informer; /* owned; watches this one object */
     struct tt_arena *arena;       /* holds the object; NULL if absent */
     yyjson_val *object;           /* in the arena; NULL if absent */
@@ -47,6 +51,7 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
     refs->changed = changed;
     refs->ctx = ctx;
     refs->entries = tt_map_new(REFS_MAX, NULL);
+    refs->shares = tt_share_pool_new(REFS_MAX);
     return refs;
 }
 
@@ -89,6 +94,7 @@ static void refs_free_when_done(struct refs *refs)
         void (*closed)(void *) = refs->closed;
         void *closed_ctx = refs->closed_ctx;
         tt_map_free(refs->entries);
+        tt_share_pool_free(refs->shares);
         tt_free(refs);
         closed(closed_ctx);
     }
@@ -153,14 +159,21 @@ static struct entry *entry_of(struct refs *refs, enum pod_object_kind kind, stru
     struct entry *entry = tt_buf_ok(&buf) ? tt_map_get(refs->entries, key) : NULL;
     struct tt_err err;
     tt_err_init(&err);
-    if (entry != NULL || !tt_buf_ok(&buf) || tt_map_count(refs->entries) >= REFS_MAX) {
+    if (entry != NULL || !tt_buf_ok(&buf)) {
         return entry;
+    }
+    struct tt_share *share = tt_share_take(refs->shares, namespace_of(kind, ns));
+    if (share == NULL) {
+        refs->has_unwatched = true;
+        return NULL;
     }
     if (entry_new(refs, kind, ns, name, &entry, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "refs", "failed to watch an object that a pod references",
                TT_F_STR("namespace", ns), TT_F_STR("name", name), TT_F_ERR(&err));
+        tt_share_release(share);
         return NULL;
     }
+    entry->share = share;
     int r = tt_map_set(refs->entries, key, entry, &err);
     TT_ASSERT(r == TT_OK);
     return entry;
@@ -169,6 +182,7 @@ static struct entry *entry_of(struct refs *refs, enum pod_object_kind kind, stru
 void refs_begin(struct refs *refs)
 {
     refs->round++;
+    refs->has_unwatched = false;
 }
 
 void refs_mark(struct refs *refs, const struct pod *pod)
@@ -192,14 +206,17 @@ static void sweep(struct refs *refs)
         struct entry *entry = value;
         if (entry->round != refs->round) {
             (void)tt_map_remove(refs->entries, key);
+            tt_share_release(entry->share);
             tt_informer_close(entry->informer, entry_closed, entry);
         }
     }
 }
 
-void refs_end(struct refs *refs)
+bool refs_end(struct refs *refs)
 {
+    size_t count = tt_map_count(refs->entries);
     sweep(refs);
+    return refs->has_unwatched && tt_map_count(refs->entries) < count;
 }
 
 void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx)
@@ -222,7 +239,7 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     tt_buf_init(&buf, KEY_MAX);
     struct tt_str key = key_of(&buf, kind, ns, name);
     const struct entry *entry = tt_buf_ok(&buf) ? tt_map_get(refs->entries, key) : NULL;
-    if (entry == NULL && tt_map_count(refs->entries) >= REFS_MAX) {
+    if (entry == NULL && !tt_share_has_room(refs->shares, namespace_of(kind, ns))) {
         return REF_OVER_LIMIT;
     }
     if (entry == NULL || !entry->is_synced) {
@@ -256,8 +273,9 @@ int ref_find(const struct ref_source *source, const struct pod *pod, const struc
     case REF_OVER_LIMIT:
         return TT_FAIL(
             err, TT_ETOOLARGE,
-            "%s \"%.*s\": this node's pods reference more than %d ConfigMaps and Secrets", kind,
-            TT_STR_ARG(query->name), REFS_MAX);
+            "%s \"%.*s\": the pods of namespace %s have used its share of the %d ConfigMaps "
+            "and Secrets that this node can watch",
+            kind, TT_STR_ARG(query->name), pod->namespace, REFS_MAX);
     case REF_UNKNOWN:
         break;
     }

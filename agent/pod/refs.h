@@ -6,17 +6,17 @@
  *
  * Ownership: owns the objects; a result of `get` is valid until the next loop iteration.
  * Thread: the loop thread.
- * Errors: none; objects beyond REFS_MAX are not watched. */
+ * Errors: none; objects beyond a namespace's share of REFS_MAX (base/share.h) are not watched. */
 #ifndef AGENT_POD_REFS_H
 #define AGENT_POD_REFS_H
 
 #include "agent/pod/pod.h"
 #include "api/client/api_client.h"
 
-enum { REFS_MAX = 512 };
+enum { REFS_MAX = 768 }; /* the servers allow a client 1,000 watches */
 enum ref_state {
     REF_UNKNOWN,    /* not fetched yet */
-    REF_OVER_LIMIT, /* not watched: REFS_MAX was reached */
+    REF_OVER_LIMIT, /* not watched: the namespace has used its share */
     REF_ABSENT,
     REF_PRESENT
 };
@@ -35,7 +35,7 @@ struct ref_query {
 };
 /* Looks up an object that `pod` references; *ret_object is borrowed until the next loop iteration.
  * Returns TT_OK with *ret_object NULL if it is optional and missing, TT_EBUSY if it is not fetched
- * yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if the pod or the node references too many
+ * yet (retry later), TT_ENOTFOUND, or TT_ETOOLARGE if the pod or its namespace references too many
  * objects. */
 int ref_find(const struct ref_source *source, const struct pod *pod, const struct ref_query *query,
              yyjson_val **ret_object, struct tt_err *err) TT_MUST_USE;
@@ -51,9 +51,11 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
  * each pod next, and then refs_end, which stops the watches of unmarked objects. */
 void refs_begin(struct refs *refs);
 /* Marks the objects that `pod` references as in use, and starts watching those not yet watched, up
- * to REFS_MAX in total. Their content arrives asynchronously. */
+ * to the namespace's share. Their content arrives asynchronously. */
 void refs_mark(struct refs *refs, const struct pod *pod);
-void refs_end(struct refs *refs);
+/* Ends the round. Returns true if it made room after objects were left unwatched, so that the
+ * caller should run another. */
+bool refs_end(struct refs *refs) TT_MUST_USE;
 struct ref_source refs_source(struct refs *refs);
 /* Starts closing all watches of referenced objects. Once they have closed, frees `refs` and calls
  * `closed`; if there are none, that happens before this function returns. */

@@ -416,10 +416,6 @@ static void resync_fired(struct tt_timer *timer)
 
 static void mark_refs(struct sync *sync)
 {
-    if (sync->config.refs == NULL || !sync->refs_stale) {
-        return;
-    }
-    sync->refs_stale = false;
     refs_begin(sync->config.refs);
     size_t cursor = 0;
     struct tt_str uid;
@@ -430,7 +426,7 @@ static void mark_refs(struct sync *sync)
             refs_mark(sync->config.refs, sp->pod);
         }
     }
-    refs_end(sync->config.refs);
+    sync->refs_stale = refs_end(sync->config.refs);
 }
 
 /* Marks the pod as permanently failed. sp->rejected_message must already be set. */
@@ -649,7 +645,9 @@ static void pass_fired(struct tt_timer *timer)
     if (sync->list_pending) {
         sync_request_list(sync);
     }
-    mark_refs(sync);
+    while (sync->config.refs != NULL && sync->refs_stale) { /* at most twice */
+        mark_refs(sync);
+    }
     if (sync->snapshot == NULL) {
         return; /* never act without a snapshot */
     }

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/share.h"
 #include "lib/json/json.h"
 #include "lib/tls/seal.h"
 
@@ -22,11 +23,13 @@ static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
 
 struct tokens {
     struct tokens_config config;
-    struct tt_map *entries; /* owned; key -> struct entry */
+    struct tt_map *entries;       /* owned; key -> struct entry */
+    struct tt_share_pool *shares; /* owned; one unit per entry in the map */
 };
 struct entry {
-    struct tokens *tokens; /* borrowed */
-    char *namespace;       /* owned, as are the next four */
+    struct tokens *tokens;  /* borrowed */
+    struct tt_share *share; /* of its namespace; held while in the map */
+    char *namespace;        /* owned, as are the next four */
     char *name;
     char *uid;
     char *account;           /* ServiceAccount name */
@@ -45,6 +48,7 @@ struct tokens *tokens_new(const struct tokens_config *config)
     struct tokens *tokens = TT_NEW(struct tokens);
     tokens->config = *config;
     tokens->entries = tt_map_new(TOKENS_MAX, NULL);
+    tokens->shares = tt_share_pool_new(TOKENS_MAX);
     return tokens;
 }
 
@@ -168,12 +172,16 @@ static void request_token(struct entry *entry)
 static int add(struct tokens *tokens, struct tt_str key, const struct token_spec *spec,
                struct entry **ret_entry, struct tt_err *err)
 {
+    struct tt_share *share = tt_share_take(tokens->shares, tt_str_c(spec->pod->namespace));
+    if (share == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE,
+                       "the pods of namespace %s have used its share of this node's %d tokens",
+                       spec->pod->namespace, TOKENS_MAX);
+    }
     struct entry *entry = TT_NEW(struct entry);
     int r = tt_map_set(tokens->entries, key, entry, err);
-    if (r != TT_OK) {
-        tt_free(entry);
-        return TT_WRAP(err, r, "too many tokens on this node");
-    }
+    TT_ASSERT(r == TT_OK); /* the pool has the same limit */
+    entry->share = share;
     entry->tokens = tokens;
     entry->namespace = tt_xstrdup(spec->pod->namespace);
     entry->name = tt_xstrdup(spec->pod->name);
@@ -238,6 +246,7 @@ void tokens_tick(struct tokens *tokens)
 
 static void drop(struct entry *entry)
 {
+    tt_share_release(entry->share);
     if (entry->is_requesting) {
         entry->is_dropped = true;
     } else {
@@ -268,6 +277,7 @@ void tokens_free(struct tokens *tokens)
     }
     if (tokens != NULL) {
         tt_map_free(tokens->entries);
+        tt_share_pool_free(tokens->shares);
         tt_free(tokens);
     }
 }

@@ -19,6 +19,7 @@
 #include "agent/server/log_line.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/share.h"
 #include "lib/http/uri.h"
 
 enum {
@@ -30,7 +31,7 @@ enum {
 struct log_server {
     struct log_server_config config; /* copy; its pointers are borrowed */
     struct tt_list streams;          /* active streams */
-    size_t stream_count;             /* at most STREAMS_MAX */
+    struct tt_share_pool *shares;    /* owned; divides STREAMS_MAX among namespaces */
     struct tt_timer timer;           /* polls followed logs */
     int logs_fd;                     /* ROOT/logs; -1 until it exists */
     void (*closed)(void *ctx);       /* called once closing is complete */
@@ -39,6 +40,7 @@ struct log_server {
 struct stream {
     struct tt_list link;         /* in server->streams */
     struct log_server *server;   /* borrowed; outlives its streams */
+    struct tt_share *share;      /* NULL until admitted */
     struct tt_http_exchange *ex; /* its user pointer is this stream */
     struct sync_log_query query; /* in the exchange's arena */
     struct sync_log log;         /* location at the time of the request */
@@ -95,7 +97,7 @@ static bool is_rotated(const struct stream *stream)
 static void stream_free(struct stream *stream)
 {
     tt_list_remove(&stream->link);
-    stream->server->stream_count--;
+    tt_share_release(stream->share);
     if (stream->fd >= 0) {
         (void)close(stream->fd);
     }
@@ -266,6 +268,12 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
     if (path->count != 4) {
         return TT_FAIL(err, TT_ENOTFOUND, "not found");
     }
+    stream->share = tt_share_take(stream->server->shares, path->segment[1]);
+    if (stream->share == NULL) {
+        return TT_FAIL(err, TT_EBUSY,
+                       "namespace %.*s has used its share of this node's concurrent log streams",
+                       TT_STR_ARG(path->segment[1]));
+    }
     stream->query = (struct sync_log_query){.namespace = path->segment[1],
                                             .pod = path->segment[2],
                                             .container = path->segment[3],
@@ -296,24 +304,14 @@ static void begin(struct stream *stream)
     pump(stream);
 }
 
-static int check(const struct log_server *server, const struct tt_http_request *request,
-                 struct tt_err *err)
-{
-    if (request->method != TT_HTTP_GET) {
-        return TT_FAIL(err, TT_EMETHOD, "logs support only GET");
-    }
-    return server->stream_count < STREAMS_MAX
-               ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "too many concurrent log streams on this node");
-}
-
 static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)
 {
     struct log_server *server = ctx;
     const struct tt_http_request *request = tt_http_request(ex);
     struct tt_err err;
     tt_err_init(&err);
-    if (check(server, request, &err) != TT_OK) {
+    if (request->method != TT_HTTP_GET) {
+        TT_IGNORE(TT_FAIL(&err, TT_EMETHOD, "logs support only GET"));
         port_respond_error(ex, &err);
         return;
     }
@@ -324,7 +322,6 @@ static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_u
     tt_buf_init(&stream->in, (size_t)2 * LOG_RECORD_MAX);
     tt_buf_init(&stream->out, (size_t)4 * LOG_RECORD_MAX);
     tt_list_push_back(&server->streams, &stream->link);
-    server->stream_count++;
     int r = read_query(stream, request, &err);
     if (r == TT_OK) {
         r = find(stream, path, &err);
@@ -360,6 +357,7 @@ struct log_server *log_server_new(const struct log_server_config *config)
 {
     struct log_server *server = TT_NEW(struct log_server);
     server->config = *config;
+    server->shares = tt_share_pool_new(STREAMS_MAX);
     server->logs_fd = -1;
     tt_list_init(&server->streams);
     tt_timer_init(&server->timer, config->loop, timer_fired);
@@ -381,6 +379,7 @@ static void timer_closed(struct tt_timer *timer)
     if (server->logs_fd >= 0) {
         (void)close(server->logs_fd);
     }
+    tt_share_pool_free(server->shares);
     tt_free(server);
     closed(closed_ctx);
 }

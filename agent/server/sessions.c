@@ -9,6 +9,7 @@
 #include "agent/server/channels.h"
 #include "agent/server/session_query.h"
 #include "base/host_port.h"
+#include "base/share.h"
 #include "lib/http/splice.h"
 
 enum {
@@ -20,13 +21,17 @@ enum {
 struct sessions {
     struct sessions_config config; /* copy; its pointers are borrowed */
     struct tt_list all;
-    size_t count;    /* at most SESSIONS_MAX */
+    struct tt_share_pool *shares;         /* owned; divides SESSIONS_MAX among namespaces */
+    struct tt_share_pool *request_shares; /* owned; divides REQUESTS_MAX */
+    size_t count;
     bool is_closing; /* freed with the last session */
 };
 struct session {
-    struct tt_list link;         /* in sessions->all */
-    struct sessions *sessions;   /* borrowed; outlives its sessions */
-    struct tt_http_exchange *ex; /* user pointer is this; NULL = client disconnected */
+    struct tt_list link;            /* in sessions->all */
+    struct sessions *sessions;      /* borrowed; outlives its sessions */
+    struct tt_http_exchange *ex;    /* user pointer is this; NULL = client disconnected */
+    struct tt_share *share;         /* NULL until admitted */
+    struct tt_share *request_share; /* NULL unless for /connect */
     struct sync_running target;
     struct rt_call call;           /* RT_SESSION; ctx is this */
     struct tt_http_splice *splice; /* NULL until connected */
@@ -38,6 +43,8 @@ struct session {
 static void free_when_done(struct sessions *sessions)
 {
     if (sessions->is_closing && sessions->count == 0) {
+        tt_share_pool_free(sessions->shares);
+        tt_share_pool_free(sessions->request_shares);
         tt_free(sessions);
     }
 }
@@ -47,6 +54,8 @@ static void session_free(struct session *session)
     struct sessions *sessions = session->sessions;
     tt_list_remove(&session->link);
     sessions->count--;
+    tt_share_release(session->share);
+    tt_share_release(session->request_share);
     channels_fini(&session->channels);
     tt_free(session);
     free_when_done(sessions);
@@ -181,12 +190,14 @@ static void url_received(struct rt_call *call, const struct tt_err *cause)
     }
 }
 
-/* Checks the session limit. The count already includes the new session. */
-static int check_limit(const struct sessions *sessions, size_t limit, struct tt_err *err)
+static int take_share(struct tt_share_pool *pool, struct tt_str ns, struct tt_share **ret_share,
+                      struct tt_err *err)
 {
-    return sessions->count <= limit
+    *ret_share = tt_share_take(pool, ns);
+    return *ret_share != NULL
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "this node's limit of %zu sessions is reached", limit);
+               : TT_FAIL(err, TT_EBUSY, "namespace %.*s has used its share of this node's sessions",
+                         TT_STR_ARG(ns));
 }
 
 /* ---- /connect ---- */
@@ -203,7 +214,11 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
                        "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
     }
     const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
-    int r = check_limit(sessions, REQUESTS_MAX, err);
+    int r = take_share(sessions->request_shares, target.namespace, &session->request_share, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = take_share(sessions->shares, target.namespace, &session->share, err);
     r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
     if (r == TT_OK && session->target.address[0] == '\0') {
         r = TT_FAIL(err, TT_EUNAVAILABLE, "pod %.*s has no address yet", TT_STR_ARG(target.pod));
@@ -235,7 +250,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     const struct sync_target target = {.namespace = path->segment[1],
                                        .pod = path->segment[2],
                                        .container = has_container ? path->segment[3] : TT_STR("")};
-    int r = check_limit(sessions, SESSIONS_MAX, err);
+    int r = take_share(sessions->shares, target.namespace, &session->share, err);
     r = r != TT_OK ? r
                    : session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
     r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
@@ -333,6 +348,8 @@ struct sessions *sessions_new(const struct sessions_config *config)
 {
     struct sessions *sessions = TT_NEW(struct sessions);
     sessions->config = *config;
+    sessions->shares = tt_share_pool_new(SESSIONS_MAX);
+    sessions->request_shares = tt_share_pool_new(REQUESTS_MAX);
     tt_list_init(&sessions->all);
     return sessions;
 }

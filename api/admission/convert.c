@@ -106,6 +106,7 @@ static int convert_to(struct tt_admission *admission, const struct tt_object *ob
     }
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
+                                    .ns_hash = tt_str_hash(tt_object_namespace(object)),
                                     .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);
     write_request(&body, object, target, &probe.uid_end);

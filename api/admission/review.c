@@ -148,6 +148,7 @@ int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call 
     call->uid_end = probe->uid_end;
     call->version = probe->version;
     call->webhook_id = probe->webhook_id;
+    call->ns_hash = probe->ns_hash;
     call->timeout_ms = 1000 * options->timeout_s;
     if (call->body.ptr == NULL || !tt_webhook_call_set_endpoint(call, options->client)) {
         tt_webhook_call_free(call);
@@ -239,7 +240,8 @@ static int consult(struct tt_admission *admission, const struct review_request *
                    struct tt_str *ret_patch, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
-    struct tt_webhook_call probe = {.webhook_id = request->webhook->id};
+    struct tt_webhook_call probe = {.webhook_id = request->webhook->id,
+                                    .ns_hash = tt_str_hash(request->review->ns)};
     tt_buf_init(&body, BODY_MAX);
     probe.version = review_write(&body, request, admission, &probe.uid_end);
     if (!tt_buf_ok(&body)) {

@@ -4,6 +4,7 @@
 
 #include "api/webhook/exchange.h"
 #include "base/log.h"
+#include "base/share.h"
 
 enum {
     CALLS_MAX = 256,            /* concurrent calls */
@@ -29,6 +30,7 @@ struct running {
     struct caller *caller;             /* borrowed */
     struct webhook_exchange *exchange; /* frees itself */
     uint64_t webhook_id;               /* identifies the webhook */
+    uint64_t ns_hash;                  /* identifies the namespace */
     size_t size;                       /* bytes of the request body */
 };
 
@@ -67,22 +69,29 @@ static void ended(void *ctx, struct tt_webhook_call *call)
     post_result(call);
 }
 
-static size_t count_calls(const struct caller *caller, uint64_t webhook_id)
+/* Reports whether the call's namespace stays within its share of every limit. */
+static bool has_room(const struct caller *caller, const struct tt_webhook_call *call)
 {
-    size_t count = 0;
+    size_t own = 1, own_size = call->body.len, to_webhook = 1, own_to_webhook = 1;
     for (const struct tt_list *at = caller->running.next; at != &caller->running; at = at->next) {
-        count += TT_CONTAINER_OF(at, struct running, link)->webhook_id == webhook_id;
+        const struct running *running = TT_CONTAINER_OF(at, struct running, link);
+        bool is_own = running->ns_hash == call->ns_hash;
+        bool is_same_webhook = running->webhook_id == call->webhook_id;
+        own += is_own;
+        own_size += is_own ? running->size : 0;
+        to_webhook += is_same_webhook;
+        own_to_webhook += is_own && is_same_webhook;
     }
-    return count;
+    return tt_share_fits(own, caller->count + 1, CALLS_MAX) &&
+           tt_share_fits(own_to_webhook, to_webhook, SHARE_MAX) &&
+           tt_share_fits(own_size, caller->bodies_size + call->body.len, BODIES_SIZE_MAX);
 }
 
 static void begin(struct tt_msg *msg)
 {
     struct tt_webhook_call *call = TT_CONTAINER_OF(msg, struct tt_webhook_call, msg);
     struct caller *caller = TT_CONTAINER_OF(call->caller, struct caller, base);
-    if (caller->is_stopping || caller->count == CALLS_MAX ||
-        caller->bodies_size + call->body.len > BODIES_SIZE_MAX ||
-        count_calls(caller, call->webhook_id) == SHARE_MAX) {
+    if (caller->is_stopping || !has_room(caller, call)) {
         call->code = TT_EBUSY;
         post_result(call);
         return;
@@ -90,6 +99,7 @@ static void begin(struct tt_msg *msg)
     struct running *running = TT_NEW(struct running);
     running->caller = caller;
     running->webhook_id = call->webhook_id;
+    running->ns_hash = call->ns_hash;
     running->size = call->body.len;
     tt_list_push_back(&caller->running, &running->link);
     caller->count++;

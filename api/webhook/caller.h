@@ -3,7 +3,8 @@
  *   call (any thread) → Service → ready pod → its node's agent → TLS → POST → response → done
  *                     → URL → host allowed by the operator → TLS → ...
  * Concurrent calls are limited in total and per webhook, so a hanging webhook uses only its own
- * share. Calls beyond a limit fail immediately with TT_EBUSY.
+ * share, and namespaces divide each limit (base/share.h). Calls beyond a limit fail immediately
+ * with TT_EBUSY.
  *
  * Ownership: everything that the config points to must outlive the caller.
  * Thread: create and free from outside its thread; call from any.

@@ -12,6 +12,10 @@
  * The observed state is stored in the watch row: in its result or, while it runs, in its request. A
  * write that causes no observed change is assumed rejected and is retried after REPEAT_MS.
  *
+ * Any namespace can create a backend that names the balancer. Rejected backends, which may not join
+ * it and have no server, are therefore updated only by passes that write nothing else: they can
+ * neither fill the transaction of the others nor make it conflict.
+ *
  * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
  * condition of its backends is Unknown. */
 #include <arpa/inet.h>
@@ -35,6 +39,7 @@ enum {
     COMMAND_SIZE = 400,        /* per command, excluding names */
     COMMAND_NAMES = 4,         /* occurrences of the names in a command */
     ADDRESS_TEXT_SIZE = 64,
+    CONTINUE_MS = 1,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
 #define GROUP       "infra.tutti.dev"
@@ -55,6 +60,8 @@ struct balancer_pass {
     size_t commands_size;     /* approximate bytes */
     size_t repairing;         /* servers that hold a repair slot */
     size_t attached;          /* backends whose servers may be registered */
+    bool has_rejected;        /* a rejected backend needs an update */
+    bool updates_rejected;    /* the scan updates only rejected backends, not the others */
 };
 /* One LoadBalancerBackend. */
 struct server {
@@ -326,7 +333,12 @@ static int write_server_status(struct balancer_pass *rec, struct server *server,
                      yyjson_mut_sint(object->doc, generation))) {
         return TT_TOO_LARGE(err, "the load balancer status");
     }
-    return tt_pass_update(rec->pass, server->view, object, TT_PART_STATUS, err);
+    yyjson_val *stored = yyjson_obj_get(server->view->root, "status");
+    if (tt_json_equal(yyjson_mut_obj_get(object->root, "status"),
+                      yyjson_val_mut_copy(object->doc, stored))) {
+        return TT_OK; /* the commit must not depend on every backend */
+    }
+    return tt_pass_put_status(rec->pass, server->view, object, err);
 }
 
 /* Reports whether the LoadBalancer is being deleted and its HAProxy has been unreachable long
@@ -340,6 +352,15 @@ static bool is_abandoned(const struct balancer_pass *rec)
            left_ms(rec, rec->observed_ms + ABANDONED_MS) == 0;
 }
 
+static int sync_server(struct balancer_pass *rec, struct server *server, struct tt_object *object,
+                       struct tt_err *err)
+{
+    int r = write_server_status(rec, server, object, err);
+    return r == TT_OK && rec->observed != NULL && server->is_attached
+               ? add_command(rec, server, err)
+               : r;
+}
+
 /* Reconciles one backend. Adds the finalizer before the server, and only while the HAProxy is
  * reachable. Removes it once the server is removed or the load balancer no longer exists. */
 static int reconcile_server(struct balancer_pass *rec, struct server *server, struct tt_err *err)
@@ -347,43 +368,87 @@ static int reconcile_server(struct balancer_pass *rec, struct server *server, st
     struct tt_object object;
     bool is_gone = rec->view.item == NULL || is_abandoned(rec) ||
                    (rec->observed != NULL && !server->state.exists);
-    int r = tt_pass_edit(rec->pass, server->view, &object, err);
+    bool is_detaching = server->state.is_removing && server->is_attached && is_gone;
+    bool is_attaching = !server->state.is_removing && !server->is_attached && rec->observed != NULL;
+    rec->attached += is_attaching || (server->is_attached && !is_detaching);
+    /* A backend may be large, so only a change of its finalizers copies all of it. */
+    int r = is_detaching || is_attaching
+                ? tt_pass_edit(rec->pass, server->view, &object, err)
+                : tt_pass_edit_status(rec->pass, server->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    server->is_attached = tt_object_has_finalizer(&object, TT_STR(FINALIZER));
-    if (server->state.is_removing && server->is_attached && is_gone) {
+    if (is_detaching) {
         return tt_pass_remove_finalizer(rec->pass, server->view, &object, FINALIZER, err);
     }
-    if (!server->state.is_removing && !server->is_attached && rec->observed != NULL) {
-        rec->attached++;
+    if (is_attaching) {
         return tt_pass_add_finalizer(rec->pass, server->view, &object, FINALIZER, err);
     }
-    rec->attached += server->is_attached;
-    r = write_server_status(rec, server, &object, err);
-    return r == TT_OK && rec->observed != NULL && server->is_attached
-               ? add_command(rec, server, err)
-               : r;
+    return sync_server(rec, server, &object, err);
+}
+
+/* Reconciles one backend. An error becomes an Event and does not block the other backends. Fails
+ * only if the pass is full. */
+static int reconcile_or_report(struct balancer_pass *rec, struct server *server, struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    const char *name = tt_arena_strndup(rec->pass->arena, server->name.ptr, server->name.len);
+    if (name == NULL) {
+        return TT_TOO_LARGE(err, "the load balancer status");
+    }
+    server->name = tt_str_c(name);
+    server->address = address_of(rec, server->view);
+    read_state(rec, server);
+    int r = reconcile_server(rec, server, &cause);
+    if (r == TT_EBUSY) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
+    }
+    if (r != TT_OK) {
+        tt_pass_event(rec->pass, server->view, TT_EVENT_WARNING, "UpdateFailed", "%s",
+                      tt_err_cause(&cause));
+    }
+    return TT_OK;
+}
+
+/* Reports whether a rejected backend already shows its rejection and needs no other update. */
+static bool shows_rejection(const struct balancer_pass *rec, const struct server *server)
+{
+    const struct tt_view *view = server->view;
+    return !server->is_attached &&
+           tt_str_eq_c(tt_json_get_str(tt_view_condition(view, "Ready"), "reason"),
+                       condition_of(rec, server).reason) &&
+           tt_view_i64(view, "status.observedGeneration", 0) ==
+               tt_view_i64(view, "metadata.generation", 0);
 }
 
 static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
-    struct server server = {.view = view};
+    char name[TT_OBJECT_KEY_SIZE_MAX];
     if (!tt_str_eq(tt_view_str(view, "spec.loadBalancer"), rec->view.ref.name)) {
         return TT_OK;
     }
-    const char *name = tt_arena_printf(rec->pass->arena, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
-                                       TT_STR_ARG(view->ref.name));
-    if (name == NULL) {
-        return TT_TOO_LARGE(err, "the load balancer status");
+    (void)snprintf(name, sizeof name, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
+                   TT_STR_ARG(view->ref.name)); /* shorter than its key */
+    struct server server = {.view = view,
+                            .name = tt_str_c(name),
+                            .actual = find_server(rec, tt_str_c(name)),
+                            .is_allowed = is_allowed(rec, view->ref.ns),
+                            .is_attached = tt_view_has_finalizer(view, FINALIZER)};
+    if (server.is_allowed || server.actual != NULL) {
+        return rec->updates_rejected ? TT_OK : reconcile_or_report(rec, &server, err);
     }
-    server.name = tt_str_c(name);
-    server.actual = find_server(rec, server.name);
-    server.address = address_of(rec, view);
-    server.is_allowed = is_allowed(rec, view->ref.ns);
-    read_state(rec, &server);
-    return reconcile_server(rec, &server, err);
+    if (shows_rejection(rec, &server)) {
+        return TT_OK;
+    }
+    if (!rec->updates_rejected) {
+        rec->has_rejected = true;
+        rec->attached += server.is_attached;
+        return TT_OK;
+    }
+    bool has_room = tt_arena_used(rec->pass->arena) < TT_PASS_ARENA_MAX / 2;
+    return has_room ? reconcile_or_report(rec, &server, err) : TT_OK;
 }
 
 static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -408,6 +473,20 @@ static int reconcile_servers(struct balancer_pass *rec, struct tt_err *err)
     int r = pair != NULL ? tt_pass_search(rec->pass, &holders, err)
                          : TT_TOO_LARGE(err, "the load balancer status");
     return r == TT_OK ? tt_pass_search(rec->pass, &search, err) : r;
+}
+
+/* Updates the rejected backends, or leaves them to the next pass if this one has other writes. */
+static int reconcile_rejected(struct balancer_pass *rec, struct tt_err *err)
+{
+    if (!rec->has_rejected) {
+        return TT_OK;
+    }
+    if (rec->pass->write_count > 0) {
+        tt_pass_requeue_after(rec->pass, CONTINUE_MS);
+        return TT_OK;
+    }
+    rec->updates_rejected = true;
+    return reconcile_servers(rec, err);
 }
 
 /* ---- effects ---- */
@@ -603,6 +682,7 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     (void)self;                /* the controller has no state */
     pass->is_essential = true; /* a ServerPool drains a member before it deletes it */
     if (view->item == NULL) {
+        rec.updates_rejected = true;
         return reconcile_servers(&rec, err); /* backends may refer to it */
     }
     int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
@@ -612,7 +692,10 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK) {
         r = tt_effect_get(pass, &rec.view, WRITE, &rec.write, err);
     }
-    return r == TT_OK ? sync_balancer(&rec, err) : r;
+    if (r == TT_OK) {
+        r = sync_balancer(&rec, err);
+    }
+    return r == TT_OK ? reconcile_rejected(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {

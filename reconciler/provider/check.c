@@ -7,6 +7,7 @@
  * immediately; a change in it is delayed briefly, or a flapping server would cause continuous
  * writes. */
 #include "base/json.h"
+#include "base/share.h"
 #include "reconciler/provider/probe.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
@@ -16,7 +17,7 @@ enum {
     SHARE_MAX = 512,
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
-    REQUESTS_MAX = 4096,  /* across all checks; excess probes skip the round */
+    REQUESTS_MAX = 4096,  /* divided among namespaces; excess probes skip the round */
     FLAP_DELAY_MS = 1000, /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
@@ -25,7 +26,7 @@ enum {
 
 struct check_effector {
     struct tt_web_effector web;
-    size_t pending_count; /* pending probes of all calls */
+    struct tt_share_pool *shares; /* owned; one unit per pending probe */
 };
 struct work;
 struct target {
@@ -34,6 +35,7 @@ struct target {
     const char *health;           /* static; NULL if unknown */
     uint32_t successes, failures; /* consecutive successes and failures */
     struct tt_probe *probe;       /* pending probe, or NULL */
+    struct tt_share *share;       /* held by the pending probe */
     bool is_late;                 /* its round has ended: counts as failed */
     char why[WHY_SIZE];           /* the last failure */
 };
@@ -151,12 +153,12 @@ static void probe(struct target *target)
                                              .done = probed,
                                              .ctx = target};
     tt_err_init(&err);
-    int r = work->effector->pending_count < REQUESTS_MAX
+    int r = tt_share_has_room(work->effector->shares, work->call->ns)
                 ? tt_probe_start(&request, &target->probe, &err)
                 : TT_EBUSY;
     if (r == TT_OK) {
         work->pending_count++;
-        work->effector->pending_count++;
+        target->share = tt_share_take(work->effector->shares, work->call->ns);
     } else if (r != TT_EBUSY) { /* a local resource limit is not the server's failure */
         record_result(target, tt_err_cause(&err));
     }
@@ -170,7 +172,7 @@ static void probed(void *ctx, const char *why)
     target->probe = NULL;
     target->is_late = false;
     work->pending_count--;
-    work->effector->pending_count--;
+    tt_share_release(target->share);
     if (!work->is_ending) {
         record_result(target, was_late ? "the health check timed out" : why);
     }
@@ -247,10 +249,18 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     }
 }
 
+static void free_effector(struct tt_effector *base)
+{
+    struct check_effector *self = TT_CONTAINER_OF(base, struct check_effector, web.base);
+    tt_share_pool_free(self->shares);
+    tt_free(self);
+}
+
 struct tt_effector *tt_check_effector_new(const char *class, const struct tt_domain_env *env)
 {
     struct check_effector *self = TT_NEW(struct check_effector);
     (void)env; /* the effector has no settings */
+    self->shares = tt_share_pool_new(REQUESTS_MAX);
     self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
     self->web.base = (struct tt_effector){.class = class,
                                           .running_max = RUNNING_MAX,
@@ -259,6 +269,7 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
                                           .open = tt_web_effector_open,
                                           .start = start,
                                           .cancel = cancel,
-                                          .close = tt_web_effector_close};
+                                          .close = tt_web_effector_close,
+                                          .free = free_effector};
     return &self->web.base;
 }

@@ -11,7 +11,7 @@
 #include "reconciler/sites/sites.h"
 
 enum {
-    PLACEMENTS_MAX = 1 << 16,
+    PLACEMENTS_MAX = 1 << 20,
     SIGNATURE_SIZE_MAX = 64 << 10,
     BATCH_MS = 500, /* batches site reports: each pass checks everything */
     DELAY_MS_MAX = 50,

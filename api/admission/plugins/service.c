@@ -10,6 +10,7 @@
  * be admitted again. Nothing needs to be released, and a restored cluster loses no allocation.
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include "api/admission/plugin.h"
+#include "base/share.h"
 #include "lib/json/find.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/core/system_namespace.h"
@@ -287,6 +288,70 @@ static bool keep_allocations(struct tt_object *object, const struct tt_object *o
     return true;
 }
 
+/* ---- the namespace's share ---- */
+
+struct usage {
+    uint64_t addresses, ports;
+};
+
+static uint64_t count_set(const uint8_t *bits, size_t size)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < size; i++) {
+        count += bits[i] != 0 ? (uint64_t)__builtin_popcount(bits[i]) : 0;
+    }
+    return count;
+}
+
+static struct usage usage_of(const struct allocated *allocated)
+{
+    return (struct usage){count_set(allocated->addresses, ADDRESSES / 8),
+                          count_set(allocated->ports, PORTS / 8 + 1)};
+}
+
+static int exceeded(struct tt_str ns, const char *what, struct tt_err *err)
+{
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "exceeded quota: namespace %.*s has used its share of the cluster's %s; "
+                   "delete Services that are no longer needed",
+                   TT_STR_ARG(ns), what);
+}
+
+/* Fails if the write takes the namespace further beyond its share (base/share.h). The bitmaps
+ * include the Service's new allocations, and are overwritten. `others` excludes the Service. */
+static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx, struct tt_str ns,
+                       struct usage others, struct tt_err *err)
+{
+    const struct allocated *allocated = scan_ctx->allocated;
+    const struct tt_object_ref in_ns = {.resource = TT_STR("services"), .ns = ns};
+    const struct usage total = usage_of(allocated);
+    if (tt_share_fits(total.addresses, total.addresses, ADDRESSES) &&
+        tt_share_fits(total.ports, total.ports, PORTS)) {
+        return TT_OK; /* even if the namespace held everything */
+    }
+    memset(allocated->addresses, 0, ADDRESSES / 8);
+    memset(allocated->ports, 0, PORTS / 8 + 1);
+    int r = admission_each(admission, &in_ns, visit_service, scan_ctx, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct usage own = usage_of(allocated);
+    own.addresses += total.addresses - others.addresses;
+    own.ports += total.ports - others.ports;
+    const struct tt_item *old = tt_version_get(admission->version, scan_ctx->own_key);
+    if (old != NULL) {
+        mark_allocated(allocated, old->value.bytes);
+    }
+    const struct usage before = usage_of(allocated);
+    if (own.addresses > before.addresses &&
+        !tt_share_fits(own.addresses, total.addresses, ADDRESSES)) {
+        return exceeded(ns, "Service addresses", err);
+    }
+    return own.ports > before.ports && !tt_share_fits(own.ports, total.ports, PORTS)
+               ? exceeded(ns, "node ports", err)
+               : TT_OK;
+}
+
 /* ---- plugin callbacks ---- */
 
 /* Adds a write of the row that serializes all allocations. */
@@ -338,8 +403,12 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     const struct tt_object_ref all = {.resource = TT_STR("services")};
     struct scan_ctx scan_ctx = {&allocated, tt_buf_view(&key)};
     r = r != TT_OK ? r : admission_each(admission, &all, visit_service, &scan_ctx, err);
+    const struct usage others = usage_of(&allocated);
     r = r != TT_OK ? r : allocate_address(&allocated, service, start, err);
     r = r != TT_OK ? r : allocate_ports(&allocated, service, start, err);
+    if (r == TT_OK) {
+        r = check_share(admission, &scan_ctx, own.ns, others, err);
+    }
     r = r != TT_OK ? r : set_families(service, err);
     return r != TT_OK ? r : serialize_allocations(admission, err);
 }

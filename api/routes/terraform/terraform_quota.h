@@ -4,6 +4,8 @@
  * a full state, and the limit is enforced when the lock is requested. A write that does not grow a
  * state always succeeds, so that infrastructure can always be destroyed.
  *
+ * Each namespace has a limit of its own, so that it cannot reach the cluster's limits alone.
+ *
  * Ownership: none.
  * Thread: any.
  * Errors: documented per function. */
@@ -13,26 +15,32 @@
 #include "api/admission/object.h"
 
 enum {
-    TERRAFORM_REVISIONS_MAX = 10,         /* per state: the current one and its history */
-    TERRAFORM_SOFT_SIZE_MAX = 256 << 20,  /* bytes; above it, no history and no new states */
-    TERRAFORM_TOTAL_SIZE_MAX = 512 << 20, /* bytes; above it, no new locks */
+    TERRAFORM_REVISIONS_MAX = 10,             /* per state: the current one and its history */
+    TERRAFORM_SOFT_SIZE_MAX = 256 << 20,      /* bytes; above it, no history and no new states */
+    TERRAFORM_TOTAL_SIZE_MAX = 512 << 20,     /* bytes; above it, no new locks */
+    TERRAFORM_NAMESPACE_SIZE_MAX = 128 << 20, /* bytes, unless its share of the store is larger */
 };
 
 struct terraform_usage {
-    uint64_t stored;   /* bytes of all states, with their history */
-    uint64_t reserved; /* bytes reserved for lock holders */
+    uint64_t stored;                 /* bytes of all states, with their history */
+    uint64_t reserved;               /* bytes reserved for lock holders */
+    uint64_t ns_stored, ns_reserved; /* the parts of these that belong to the request's namespace */
+    uint64_t ns_limit;               /* of their sum; half of it for ns_reserved */
 };
 /* Computes the bytes that all Terraform states use and that their locks reserve, in the store
- * snapshot admission->version. */
-int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
-                         struct tt_err *err) TT_MUST_USE;
+ * snapshot admission->version, in total and for the namespace `ns`. */
+int terraform_usage_read(const struct tt_admission *admission, struct tt_str ns,
+                         struct terraform_usage *ret_usage, struct tt_err *err) TT_MUST_USE;
 /* Returns TT_ENOSPACE if the stored and reserved bytes plus `growth` bytes exceed
  * TERRAFORM_TOTAL_SIZE_MAX, or TERRAFORM_SOFT_SIZE_MAX for a state that was never written
- * (`is_new`). A `growth` of 0 always passes. */
+ * (`is_new`), or if they exceed the namespace's limit. A `growth` of 0 always passes. */
 int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
                           struct tt_err *err) TT_MUST_USE;
+/* Returns TT_ENOSPACE if the namespace may not hold another lock. */
+int terraform_usage_check_lock(const struct terraform_usage *usage, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of revisions that each Terraform state may keep: TERRAFORM_REVISIONS_MAX, or 1
- * once all states together have reached TERRAFORM_SOFT_SIZE_MAX. */
+ * once all states together have reached TERRAFORM_SOFT_SIZE_MAX, or those of the namespace
+ * three quarters of its limit. */
 size_t terraform_usage_revisions(const struct terraform_usage *usage);
 
 #endif

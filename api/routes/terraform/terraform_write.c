@@ -113,7 +113,7 @@ static int check_quota(struct api_request *rq, const struct api_write *op,
                        struct terraform_usage *ret_usage, struct tt_err *err)
 {
     uint64_t own = 0;
-    int r = terraform_usage_read(&op->admission, ret_usage, err);
+    int r = terraform_usage_read(&op->admission, rq->path.ns, ret_usage, err);
     if (r || tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
         return r;
     }
@@ -215,6 +215,10 @@ static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_er
                    : respond_locked(rq, op, &state, err);
     }
     r = check_quota(rq, op, &state, TERRAFORM_PACKED_SIZE_MAX, &usage, err);
+    if (r) {
+        return r;
+    }
+    r = terraform_usage_check_lock(&usage, err);
     if (r) {
         return r;
     }

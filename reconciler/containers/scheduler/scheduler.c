@@ -71,8 +71,11 @@ struct schedule_pass {
     const struct ranking *ranking; /* filter results for the current pod */
     struct budget *budgets;        /* in the pass's arena */
     size_t budget_count;
-    bool has_budgets; /* `budgets` was read in this pass */
-    size_t work;      /* node evaluations in this pass */
+    size_t budget_capacity;
+    struct tt_str budget_ns; /* the namespace whose budgets are being read */
+    size_t budget_ns_start;  /* arena bytes in use before its first budget */
+    bool has_budgets;        /* `budgets` was read in this pass */
+    size_t work;             /* node evaluations in this pass */
 };
 
 /* A PodDisruptionBudget. */
@@ -223,13 +226,23 @@ static int bind(const struct schedule_pass *rec, const struct tt_view *pod,
 
 /* ---- preemption ---- */
 
+/* Reads a budget unless those of its namespace, or of all, take too much of the arena. Preemption
+ * respects budgets only where it can, so ignoring one is better than failing for every pod. */
 static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    enum { BUDGETS_STEP = 32 };
+    enum { BUDGETS_MIN = 32, NAMESPACE_SIZE_MAX = 4 << 20 };
     struct schedule_pass *rec = ctx;
     struct tt_arena *arena = rec->pass->arena;
-    if (rec->budget_count % BUDGETS_STEP == 0) {
-        size_t count = rec->budget_count + BUDGETS_STEP;
+    size_t used = tt_arena_used(arena);
+    if (!tt_str_eq(view->ref.ns, rec->budget_ns)) {
+        rec->budget_ns = view->ref.ns;
+        rec->budget_ns_start = used;
+    }
+    if (used - rec->budget_ns_start > NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2) {
+        return TT_OK;
+    }
+    if (rec->budget_count == rec->budget_capacity) {
+        size_t count = 2 * rec->budget_count + BUDGETS_MIN;
         struct budget *budgets = tt_arena_alloc(arena, count * sizeof *budgets);
         if (budgets == NULL) {
             return TT_FAIL(err, TT_ETOOLARGE, "there are too many PodDisruptionBudgets");
@@ -238,6 +251,7 @@ static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *
             memcpy(budgets, rec->budgets, rec->budget_count * sizeof *budgets);
         }
         rec->budgets = budgets;
+        rec->budget_capacity = count;
     }
     struct budget *budget = &rec->budgets[rec->budget_count];
     struct tt_view kept; /* the selector borrows from its document */

@@ -8,9 +8,10 @@
  *
  * Each pass reads all volumes and claims and keeps a few fields of each. A claim counts as deleted
  * only if a complete scan did not find its uid; an unreadable object ends the pass before any
- * decision. */
+ * decision. A claim's strings are borrowed from the store, because users choose their size. */
 #include "base/map.h"
 #include "lib/json/build.h"
+#include "lib/json/find.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
 #include "model/schema/quantity.h"
@@ -18,7 +19,11 @@
 #include "reconciler/containers/pods.h"
 
 #define KEY "all"
-enum { OBJECTS_MAX = 200000, RETRY_MS = 30000 };
+enum {
+    OBJECTS_MAX = 1 << 20,
+    RETRY_MS = 30000,
+    NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
+};
 
 struct storage {         /* a claim's request or a volume's capacity */
     struct tt_str class; /* "": none */
@@ -99,11 +104,13 @@ static unsigned modes_of(yyjson_val *list)
     return modes;
 }
 
-static struct storage read_storage(struct volume_pass *rec, yyjson_val *spec, const char *size)
+static struct storage read_storage(const struct tt_view *view, const char *size)
 {
+    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_quantity quantity = {.nano = 0};
     (void)tt_quantity_parse(tt_json_get_str(spec, size), &quantity); /* validated by the API */
-    return (struct storage){.class = copy(rec, tt_json_get_str(spec, "storageClassName")),
+    return (struct storage){.class = tt_json_find_str(view->item->value.bytes, TT_STR("spec"),
+                                                      TT_STR("storageClassName")),
                             .size = quantity.nano,
                             .modes = modes_of(yyjson_obj_get(spec, "accessModes")),
                             .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
@@ -113,30 +120,30 @@ static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *e
 {
     struct volume_pass *rec = ctx;
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
-    yyjson_val *annotations = tt_json_get(view->root, "metadata.annotations");
+    struct tt_str text = view->item->value.bytes;
     struct claim *claim = tt_arena_alloc(rec->pass->arena, sizeof *claim);
     if (claim == NULL || tt_view_uid(view).len == 0) {
         return claim == NULL
                    ? TT_TOO_LARGE(err, "the volume list")
                    : TT_FAIL(err, TT_EINVALID, "cannot read %.*s", TT_STR_ARG(view->item->key));
     }
-    *claim = (struct claim){.item = view->item,
-                            .key = join(rec, view->ref.ns, view->ref.name),
-                            .uid = copy(rec, tt_view_uid(view)),
-                            .volume = copy(rec, tt_json_get_str(spec, "volumeName")),
-                            .request = read_storage(rec, spec, "resources.requests.storage"),
-                            .is_bound = tt_str_eq_c(tt_view_str(view, "status.phase"), "Bound"),
-                            .has_finalizer = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
-                            .is_deleting = tt_view_is_deleting(view),
-                            .has_selector = yyjson_obj_get(spec, "selector") != NULL};
-    claim->request.node =
-        copy(rec, tt_json_str_of(yyjson_obj_get(annotations, TT_VOLUME_SELECTED_NODE)));
-    claim->ns = tt_str_head(claim->key, view->ref.ns.len);
-    claim->name = tt_str_skip(claim->key, view->ref.ns.len + 1);
+    *claim =
+        (struct claim){.item = view->item,
+                       .key = tt_str(view->ref.ns.ptr, view->ref.ns.len + 1 + view->ref.name.len),
+                       .ns = view->ref.ns,
+                       .name = view->ref.name,
+                       .uid = tt_json_find_str(text, TT_STR("metadata"), TT_STR("uid")),
+                       .volume = tt_json_find_str(text, TT_STR("spec"), TT_STR("volumeName")),
+                       .request = read_storage(view, "resources.requests.storage"),
+                       .is_bound = tt_str_eq_c(tt_view_str(view, "status.phase"), "Bound"),
+                       .has_finalizer = tt_view_has_finalizer(view, TT_CLAIM_FINALIZER),
+                       .is_deleting = tt_view_is_deleting(view),
+                       .has_selector = yyjson_obj_get(spec, "selector") != NULL};
+    claim->request.node = tt_json_find_str(tt_json_find_value(text, TT_STR("metadata")),
+                                           TT_STR("annotations"), TT_STR(TT_VOLUME_SELECTED_NODE));
     *rec->last_claim = claim;
     rec->last_claim = &claim->next;
-    return rec->is_full ? TT_TOO_LARGE(err, "the volume list")
-                        : tt_map_set(rec->claims_by_key, claim->key, claim, err);
+    return tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
 static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -155,7 +162,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .claim = claim.len > 0 ? join(rec, tt_json_get_str(spec, "claimRef.namespace"), claim)
                                : TT_STR(""),
         .claim_uid = copy(rec, tt_json_get_str(spec, "claimRef.uid")),
-        .capacity = read_storage(rec, spec, "capacity.storage"),
+        .capacity = read_storage(view, "capacity.storage"),
         .is_provisioned = tt_volume_is_provisioned(spec, view->ref.name),
         .deletes_data =
             tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
@@ -230,23 +237,29 @@ static int bind(struct volume_pass *rec, const struct claim *claim, struct volum
                       : r;
 }
 
+/* Parses the claim's selector into *selector on first use, and matches it against the volume. */
 static int matches_selector(struct volume_pass *rec, const struct claim *claim,
-                            const struct volume *volume, bool *ret_has, struct tt_err *err)
+                            const struct volume *volume, const struct tt_label_selector **selector,
+                            bool *ret_has, struct tt_err *err)
 {
-    const struct tt_label_selector *selector;
     struct tt_view view;
-    struct tt_view other;
-    *ret_has = true;
+    int r = TT_OK;
+    *ret_has = !claim->has_selector;
     if (!claim->has_selector) {
         return TT_OK;
     }
-    int r = tt_pass_view(rec->pass, claim->item, &view, err);
-    r = r == TT_OK ? tt_pass_view(rec->pass, volume->item, &other, err) : r;
-    r = r == TT_OK ? tt_label_selector_ifrom(
-                         rec->pass->arena, tt_json_get(view.root, "spec.selector"), &selector, err)
-                   : r;
+    if (*selector == NULL) {
+        r = tt_pass_view(rec->pass, claim->item, &view, err);
+        if (r == TT_OK) {
+            r = tt_label_selector_ifrom(rec->pass->arena, tt_json_get(view.root, "spec.selector"),
+                                        selector, err);
+        }
+    }
+    if (r == TT_OK) {
+        r = tt_pass_peek(rec->pass, volume->item, &view, err);
+    }
     *ret_has = r == TT_OK &&
-               tt_label_selector_imatch(selector, tt_json_get(other.root, "metadata.labels"));
+               tt_label_selector_imatch(*selector, tt_json_get(view.root, "metadata.labels"));
     return r;
 }
 
@@ -272,6 +285,7 @@ static bool is_free_for(const struct volume *volume, const struct claim *claim)
 static int find(struct volume_pass *rec, const struct claim *claim, struct volume **ret_volume,
                 struct tt_err *err)
 {
+    const struct tt_label_selector *selector = NULL;
     struct volume *best = NULL;
     int r = TT_OK;
     for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
@@ -280,7 +294,7 @@ static int find(struct volume_pass *rec, const struct claim *claim, struct volum
                          (best->claim.len == 0 && volume->capacity.size < best->capacity.size);
         bool has_labels = false;
         if (is_better && is_free_for(volume, claim) && fits(&claim->request, &volume->capacity)) {
-            r = matches_selector(rec, claim, volume, &has_labels, err);
+            r = matches_selector(rec, claim, volume, &selector, &has_labels, err);
             best = has_labels ? volume : best;
         }
     }
@@ -482,19 +496,44 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     struct tt_err cause;
     tt_err_init(&cause);
     int r = reconcile_claim(rec, claim, &cause);
-    bool is_claim_error = r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
-    if (r != TT_OK && (!is_claim_error || rec->pass->write_count > writes)) {
+    bool is_claim_error =
+        r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN || r == TT_ETOOLARGE;
+    if (r != TT_OK && !is_claim_error) {
         *err = cause;
         return r;
     }
     if (r == TT_OK) {
         return TT_OK;
     }
-    r = tt_pass_view(rec->pass, claim->item, &view, err);
+    tt_pass_truncate(rec->pass, writes);
+    r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
         tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
                       tt_err_cause(&cause));
         rec->pass->requeue_after_ms = RETRY_MS;
+    }
+    return r;
+}
+
+/* Reconciles the claims, which are grouped by namespace. Claims that are large, and fail in every
+ * pass, must not use up the arena before the next namespace has its turn. */
+static int reconcile_claims(struct volume_pass *rec, struct tt_err *err)
+{
+    struct tt_str ns = TT_STR("");
+    size_t start = 0;
+    int r = TT_OK;
+    for (const struct claim *claim = rec->claims; r == TT_OK && claim != NULL;
+         claim = claim->next) {
+        size_t used = tt_arena_used(rec->pass->arena);
+        if (!tt_str_eq(claim->ns, ns)) {
+            ns = claim->ns;
+            start = used;
+        }
+        if (used - start < NAMESPACE_SIZE_MAX) {
+            r = reconcile_claim_or_report(rec, claim, err);
+        } else {
+            tt_pass_requeue_after(rec->pass, RETRY_MS);
+        }
     }
     return r;
 }
@@ -600,9 +639,8 @@ static int reconcile_all(struct volume_pass *rec, struct tt_err *err)
     const struct tt_object_ref volumes = {.resource = TT_STR("persistentvolumes")};
     int r = tt_pass_each(rec->pass, &claims, collect_claim, rec, err);
     r = r == TT_OK ? tt_pass_each(rec->pass, &volumes, collect_volume, rec, err) : r;
-    for (const struct claim *claim = rec->claims; r == TT_OK && claim != NULL;
-         claim = claim->next) {
-        r = reconcile_claim_or_report(rec, claim, err);
+    if (r == TT_OK) {
+        r = reconcile_claims(rec, err);
     }
     for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
          volume = volume->next) {

@@ -19,6 +19,7 @@ struct tt_effects_config;
 struct tt_effect_end;
 
 struct tt_effect_call {
+    struct tt_str ns;    /* the namespace that is charged for the call; empty in a preview */
     struct tt_str token; /* idempotency token, the same for every attempt */
     yyjson_val *request; /* as the controller passed it */
     /* The effect may already have been executed, by an earlier leader or by an attempt whose

@@ -314,6 +314,7 @@ static void start(struct run *run)
     run->call.arena = run->arena;
     run->call.config = &effects->config;
     run->call.key = run->key;
+    run->call.ns = namespace_of(run);
     run->call.done = on_call_done;
     atomic_fetch_add(&effects->running, 1);
     tt_loop_mark(effects->loop, run->lane->effector->class);

@@ -169,6 +169,29 @@ static void token_is_dropped_with_its_pod(void **state)
     respond(f, "two");
 }
 
+static void namespace_cannot_take_all_tokens(void **state)
+{
+    static const char json[] =
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"test\",\"uid\":\"u-2\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}";
+    struct fixture *f = *state;
+    const struct token_source source = tokens_source(f->tokens);
+    struct pod *other;
+    struct tt_str token;
+    assert_int_equal(pod_new(tt_str_c(json), &other, NULL), TT_OK);
+    struct token_spec spec = {.pod = other, .audience = TT_STR(""), .expiration_s = 600};
+    for (; source.get(source.ctx, &spec, &token, NULL) == TT_EBUSY; spec.expiration_s++) {
+        respond(f, "one");
+    }
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    respond(f, "two");
+    assert_int_equal(get(f, &token), TT_OK);
+    tokens_drop(f->tokens, TT_STR("u-2"));
+    assert_int_equal(source.get(source.ctx, &spec, &token, NULL), TT_EBUSY);
+    respond(f, "three");
+    pod_unref(other);
+}
+
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -176,6 +199,7 @@ int main(void)
         TEST(token_is_requested_once_and_bound_to_pod),
         TEST(token_is_renewed_at_80_percent_of_lifetime),
         TEST(rejection_is_reported_and_outage_is_retried),
+        TEST(namespace_cannot_take_all_tokens),
         TEST(token_is_dropped_with_its_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

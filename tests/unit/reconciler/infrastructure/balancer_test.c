@@ -1,6 +1,8 @@
 /* Tests what delays the deletion of a load balancer and its backends, and for how long. The test
  * acts as HAProxy. */
+#include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "tests/unit/reconciler/large.h"
 #include "tests/unit/reconciler/outcome.h"
 
 #define INFRA "infra.tutti.dev"
@@ -90,11 +92,43 @@ static void deletion_waits_for_a_briefly_unreachable_balancer(void **state)
     assert_true(both_exist(world));
 }
 
+static bool has_reason(struct world *world, const char *ns, const char *name, const char *reason)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref(INFRA, "loadbalancerbackends", ns, name);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    return tt_str_eq_c(tt_json_get_str(tt_view_condition(&view, "Ready"), "reason"), reason);
+}
+
+static void large_rejected_backends_do_not_block_the_others(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_balancer_controller_new());
+    world_create(world, INFRA "/v1", "LoadBalancer", "",
+                 "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
+                 "\"backend\":\"web\",\"namespaces\":[\"default\"]}}");
+    large_create(world, INFRA "/v1", "LoadBalancerBackend",
+                 world_ref(INFRA, "loadbalancerbackends", "a", ""),
+                 "},\"spec\":{\"loadBalancer\":\"lb\",\"address\":\"10.0.0.2\",\"port\":80}}");
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "default",
+                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"loadBalancer\":\"lb\",\"address\":"
+                 "\"10.0.0.1\",\"port\":80}}");
+    world_settle(world);
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    assert_true(has_reason(world, "default", "a", "Joining"));
+    assert_true(has_reason(world, "a", "9", "NotAllowed"));
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(lost_balancer_does_not_block_deletion_forever),
-                                       TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
+        TEST(lost_balancer_does_not_block_deletion_forever),
+        TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

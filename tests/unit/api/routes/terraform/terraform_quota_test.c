@@ -31,9 +31,11 @@ static void lock_reserves_space(void **state)
     (void)store_fixture_put(&f, REVISIONS "shop/web-1", revision);
     (void)store_fixture_put(&f, REVISIONS "test/web-1", revision);
     struct tt_admission admission = {.version = tt_store_version(f.store)};
-    assert_int_equal(terraform_usage_read(&admission, &quota, NULL), TT_OK);
+    assert_int_equal(terraform_usage_read(&admission, TT_STR("test"), &quota, NULL), TT_OK);
     assert_int_equal(quota.stored, 2 * (sizeof revision - 1));
     assert_int_equal(quota.reserved, TERRAFORM_PACKED_SIZE_MAX);
+    assert_int_equal(quota.ns_stored, sizeof revision - 1);
+    assert_int_equal(quota.ns_reserved, 0);
     tt_version_unref(admission.version);
     store_fixture_fini(&f);
 }
@@ -51,7 +53,9 @@ static void new_states_hit_quota_before_existing_ones(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct terraform_usage quota = {cases[i].stored * MIB, cases[i].reserved * MIB};
+        const struct terraform_usage quota = {.stored = cases[i].stored * MIB,
+                                              .reserved = cases[i].reserved * MIB,
+                                              .ns_limit = TERRAFORM_NAMESPACE_SIZE_MAX};
         uint64_t growth = cases[i].growth * MIB;
         assert_int_equal(terraform_usage_check(&quota, true, growth, NULL),
                          cases[i].allows_new ? TT_OK : TT_ENOSPACE);
@@ -61,9 +65,26 @@ static void new_states_hit_quota_before_existing_ones(void **state)
     }
 }
 
+static void namespace_reaches_its_limit_before_the_cluster(void **state)
+{
+    struct terraform_usage usage = {
+        .stored = 96 * MIB, .ns_stored = 96 * MIB, .ns_limit = TERRAFORM_NAMESPACE_SIZE_MAX};
+    (void)state;
+    assert_int_equal(terraform_usage_check(&usage, true, 1, NULL), TT_ENOSPACE);
+    assert_int_equal(terraform_usage_check(&usage, false, 32 * MIB, NULL), TT_OK);
+    assert_int_equal(terraform_usage_check(&usage, false, 33 * MIB, NULL), TT_ENOSPACE);
+    assert_int_equal(terraform_usage_revisions(&usage), 1);
+    usage.ns_reserved = 66 * TERRAFORM_PACKED_SIZE_MAX;
+    assert_int_equal(terraform_usage_check_lock(&usage, NULL), TT_OK);
+    usage.ns_reserved += TERRAFORM_PACKED_SIZE_MAX;
+    assert_int_equal(terraform_usage_check_lock(&usage, NULL), TT_ENOSPACE);
+    assert_int_equal(terraform_usage_check(&usage, false, 0, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(namespace_reaches_its_limit_before_the_cluster),
         cmocka_unit_test(lock_reserves_space),
         cmocka_unit_test(new_states_hit_quota_before_existing_ones),
     };

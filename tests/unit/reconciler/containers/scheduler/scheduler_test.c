@@ -8,6 +8,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/scheduler/resources.h"
 #include "reconciler/engine/condition.h"
+#include "tests/unit/reconciler/large.h"
 
 enum { NODES = 4, PODS = 24, STEPS = 200 };
 
@@ -491,6 +492,14 @@ static void a_budget_is_respected_where_there_is_a_choice(void **state)
     assert_true(is_preempted(world, "other"));
 }
 
+static void large_budgets_do_not_block_preemption(void **state)
+{
+    large_create(*state, "policy/v1", "PodDisruptionBudget",
+                 world_ref("policy", "poddisruptionbudgets", "a", ""),
+                 "},\"spec\":{\"minAvailable\":1,\"selector\":{}}}");
+    a_budget_is_respected_where_there_is_a_choice(state);
+}
+
 static void allow_one(struct tt_object *object)
 {
     assert_true(tt_json_set(object->doc, object->root, "status.disruptionsAllowed",
@@ -627,6 +636,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_budget_is_respected_where_there_is_a_choice, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(large_budgets_do_not_block_preemption, setup, teardown),
         cmocka_unit_test_setup_teardown(budget_counts_all_victims_together, setup, teardown),
         cmocka_unit_test_setup_teardown(daemonset_pods_are_not_preempted, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_preempts_again_if_its_resources_are_taken, setup,

@@ -4,6 +4,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/large.h"
 
 #define NS "default"
 #define CLAIM(more)                                                                                \
@@ -296,6 +297,20 @@ static void invalid_claim_does_not_block_others(void **state)
     assert_true(world_has_event(world, "PersistentVolumeClaim/b Warning ProvisioningFailed"));
 }
 
+static void large_claims_do_not_block_other_namespaces(void **state)
+{
+    struct world *world = *state;
+    add_volume(world, "v", "1Gi", "\"hostPath\":{\"path\":\"/v\"}");
+    large_create(world, "v1", "PersistentVolumeClaim",
+                 world_ref("", "persistentvolumeclaims", "a", ""),
+                 "},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"storageClassName\":\"\","
+                 "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+                 "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
+}
+
 static void duplicate_template(struct tt_object *set)
 {
     yyjson_mut_val *claims = tt_json_mut_get(set->root, "spec.volumeClaimTemplates");
@@ -398,6 +413,8 @@ static void claim_rejected_by_quota_is_reported(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(large_claims_do_not_block_other_namespaces, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(volume_is_provisioned_on_the_first_pods_node, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(retained_volume_outlives_its_claim, setup, teardown),

@@ -1,0 +1,67 @@
+/* A tenant has an entry exactly while it holds a unit, so the limit also bounds the map. */
+#include "base/share.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+
+struct tt_share_pool {
+    struct tt_map *shares; /* owned; tenant to struct tt_share */
+    size_t count;          /* units of all tenants */
+    size_t limit;
+};
+struct tt_share {
+    struct tt_share_pool *pool; /* borrowed */
+    struct tt_str tenant;       /* borrowed from the map */
+    size_t count;
+};
+
+struct tt_share_pool *tt_share_pool_new(size_t limit)
+{
+    struct tt_share_pool *pool = TT_NEW(struct tt_share_pool);
+    pool->shares = tt_map_new(limit, tt_free);
+    pool->limit = limit;
+    return pool;
+}
+
+void tt_share_pool_free(struct tt_share_pool *pool)
+{
+    if (pool != NULL) {
+        tt_map_free(pool->shares);
+        tt_free(pool);
+    }
+}
+
+bool tt_share_has_room(const struct tt_share_pool *pool, struct tt_str tenant)
+{
+    const struct tt_share *share = tt_map_get(pool->shares, tenant);
+    return tt_share_fits((share != NULL ? share->count : 0) + 1, pool->count + 1, pool->limit);
+}
+
+struct tt_share *tt_share_take(struct tt_share_pool *pool, struct tt_str tenant)
+{
+    if (!tt_share_has_room(pool, tenant)) {
+        return NULL;
+    }
+    struct tt_share *share = tt_map_get(pool->shares, tenant);
+    if (share == NULL) {
+        share = TT_NEW(struct tt_share);
+        int r = tt_map_set(pool->shares, tenant, share, NULL);
+        TT_ASSERT(r == TT_OK); /* there are never more tenants than units */
+        share->pool = pool;
+        share->tenant = tt_map_key(pool->shares, tenant);
+    }
+    share->count++;
+    pool->count++;
+    return share;
+}
+
+void tt_share_release(struct tt_share *share)
+{
+    if (share == NULL) {
+        return;
+    }
+    share->pool->count--;
+    if (--share->count == 0) {
+        (void)tt_map_remove(share->pool->shares, share->tenant); /* frees it */
+    }
+}

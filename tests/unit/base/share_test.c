@@ -1,0 +1,42 @@
+/* Tests that a tenant that takes all it can leaves room for the next. */
+#include "base/share.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static size_t take_all(struct tt_share_pool *pool, const char *tenant, struct tt_share **ret_share)
+{
+    size_t count = 0;
+    for (; tt_share_has_room(pool, tt_str_c(tenant)); count++) {
+        *ret_share = tt_share_take(pool, tt_str_c(tenant));
+        assert_non_null(*ret_share);
+    }
+    assert_null(tt_share_take(pool, tt_str_c(tenant)));
+    return count;
+}
+
+static void each_tenant_leaves_a_quarter(void **state)
+{
+    struct tt_share_pool *pool = tt_share_pool_new(64);
+    struct tt_share *first = NULL, *other = NULL;
+    (void)state;
+    assert_int_equal(take_all(pool, "a", &first), 48);
+    assert_int_equal(take_all(pool, "b", &other), 12);
+    assert_int_equal(take_all(pool, "", &other), 3);
+    for (size_t i = 0; i < 48; i++) {
+        tt_share_release(first);
+    }
+    assert_int_equal(take_all(pool, "a", &first), 36);
+    assert_false(tt_share_fits(1, 65, 64));
+    tt_share_pool_free(pool);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_tenant_leaves_a_quarter)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,35 @@
+/* Creates objects that take much of a pass's arena, as a hostile namespace would.
+ *
+ * Ownership: the world's.
+ * Thread: the test's thread.
+ * Errors: cmocka assertions. */
+#ifndef TESTS_UNIT_RECONCILER_LARGE_H
+#define TESTS_UNIT_RECONCILER_LARGE_H
+
+#include "tests/unit/reconciler/world.h"
+
+static inline void large_inflate(struct tt_object *object)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(object->doc);
+    for (size_t i = 0; i < 200000; i++) {
+        assert_true(yyjson_mut_arr_add_str(object->doc, list, "a"));
+    }
+    assert_true(tt_json_set(object->doc, object->root, "metadata.finalizers", list));
+}
+
+/* Creates objects named "0", "1", ... in ref.ns that together take more than a pass's arena to
+ * parse. `rest` is the JSON text that follows the name. */
+static inline void large_create(struct world *world, const char *api_version, const char *kind,
+                                struct tt_object_ref ref, const char *rest)
+{
+    for (int i = 0; i < 20; i++) {
+        char name[8], json[512];
+        (void)snprintf(name, sizeof name, "%d", i);
+        (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"%s", name, rest);
+        world_create(world, api_version, kind, ref.ns.ptr, json);
+        ref.name = tt_str_c(name);
+        world_edit(world, ref, large_inflate);
+    }
+}
+
+#endif
