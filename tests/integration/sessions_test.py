@@ -384,6 +384,30 @@ class SessionsTest(unittest.TestCase):
         process.kill()
         process.communicate()
 
+    def test_one_namespace_cannot_use_up_the_nodes_watches(self):
+        def reader(namespace, name, config_maps):
+            sources = [{"configMapRef": {"name": one}} for one in config_maps]
+            spec = {"nodeName": "n1", "hostNetwork": True, "terminationGracePeriodSeconds": 0,
+                    "containers": [container("c", ["sleep", "600"], envFrom=sources)]}  # fmt: skip
+            return {"apiVersion": "v1", "kind": "Pod", "spec": spec,
+                    "metadata": {"namespace": namespace, "name": name}}  # fmt: skip
+
+        labels = {"pod-security.kubernetes.io/enforce": "privileged"}
+        self.apply({"apiVersion": "v1", "kind": "Namespace",
+                    "metadata": {"name": "greedy", "labels": labels}})  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", "/api/v1/namespaces/greedy")
+        path = "/api/v1/namespaces/greedy"
+        wait_for("its ServiceAccount", lambda: self.cluster.call(
+            "GET", f"{path}/serviceaccounts")["items"])  # fmt: skip
+        for i in range(7):
+            self.apply(reader("greedy", f"p{i}", [f"none-{i}-{k}" for k in range(127)]))
+        wait_for("a pod reports the limit",
+                 lambda: "used its share" in str(self.cluster.call("GET", f"{path}/pods")))
+        self.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}},
+                   reader("default", "modest", ["settings"]))  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", f"{PODS}/modest")
+        self.ctl.ok("wait", "pod/modest", "--for=condition=Ready", f"--timeout={HANG_S}s")
+
     def test_missing_program_or_container_is_reported(self):
         done = self.kubectl("exec", "shell", "-c", "main", "--", "no-such-program")
         self.assertNotEqual(done.returncode, 0)
