@@ -9,6 +9,7 @@
 #include "agent/site/deliver_decide.h"
 #include "agent/site/deliver_run.h"
 #include "api/client/informer.h"
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "model/kinds/site/placed.h"
@@ -27,14 +28,15 @@ enum {
 };
 
 struct task {
-    struct deliver *deliver; /* borrowed */
-    char *name;              /* Delivery name; owned */
-    int64_t generation;      /* latest observed */
-    uint64_t uid_hash;       /* detects a recreated Delivery */
-    uint64_t due_ms;         /* monotonic time of the next run */
-    uint64_t began_ms;       /* monotonic start of the last run; 0 = none */
-    struct tt_buf live;      /* owned; see deliver_order.live */
-    uint64_t reported;       /* see deliver_order.reported */
+    struct deliver *deliver;         /* borrowed */
+    char *name;                      /* Delivery name; owned */
+    int64_t generation;              /* latest observed */
+    uint64_t uid_hash;               /* detects a recreated Delivery */
+    uint64_t due_ms;                 /* monotonic time of the next run */
+    uint64_t began_ms;               /* monotonic start of the last run; 0 = none */
+    struct tt_buf live;              /* owned; see deliver_order.live */
+    uint64_t reported;               /* see deliver_order.reported */
+    struct tt_contention contention; /* see deliver_order.contention */
     bool is_running;
     bool is_dirty;   /* something changed since the run started */
     bool is_urgent;  /* the desired state changed */
@@ -112,6 +114,9 @@ static void run_done(void *ctx, enum deliver_result result)
     task->due_ms = task->is_urgent  ? task->began_ms
                    : task->is_dirty ? task->began_ms + DEBOUNCE_MS
                                     : now_ms(deliver) + delays_ms[result];
+    if (tt_contention_wait_ms(&task->contention, task->began_ms) > 0) {
+        task->due_ms = tt_u64_min(task->due_ms, task->contention.allowed_ms);
+    }
     deliver->running--;
     if (tt_map_count(deliver->tasks) > LIVE_COUNT_MAX) {
         tt_buf_fini(&task->live); /* too many tasks to cache objects */
@@ -132,12 +137,15 @@ static void run(struct deliver *deliver, struct task *task)
     }
     if (!task->is_urgent) {
         tt_buf_reset(&task->live); /* the local object may have changed */
+    } else {
+        task->contention = (struct tt_contention){0};
     }
     const struct deliver_order order = {.config = &deliver->config,
                                         .kinds = deliver->kinds,
                                         .json = object.json,
                                         .live = &task->live,
                                         .report_done = &task->reported,
+                                        .contention = &task->contention,
                                         .done = run_done,
                                         .ctx = task};
     task->is_running = true;

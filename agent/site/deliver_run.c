@@ -190,6 +190,7 @@ static void written(void *ctx, int status, struct tt_str response, const struct 
     }
     if (err == NULL) {
         cache_object(run, response);
+        tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
     }
     if (status == 404 && run->is_new) {
         reject(run, tt_err_cause(err)); /* the site must create the namespace */
@@ -263,6 +264,20 @@ static void delete_object(struct run *run, struct tt_str live)
 
 /* ---- reading and deciding ---- */
 
+/* Writes the object, unless a writer at the site keeps reverting it and a backoff is running. */
+static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
+{
+    if (tt_contention_wait_ms(run->order.contention, tt_clock_ms(run->order.config->clock)) == 0) {
+        write_object(run, is_new, object);
+        return;
+    }
+    (void)snprintf(run->message, sizeof run->message,
+                   "repairs are backing off: another writer at the site keeps %s the object",
+                   is_new ? "deleting" : "changing");
+    run->is_settled = false;
+    report_status(run, "Applied");
+}
+
 static void act(struct run *run, enum deliver_action action, struct tt_str live,
                 yyjson_mut_val *body)
 {
@@ -276,7 +291,7 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         break;
     case DELIVER_CREATE:
     case DELIVER_REPLACE:
-        write_object(run, action == DELIVER_CREATE, body);
+        restore_object(run, action == DELIVER_CREATE, body);
         break;
     case DELIVER_DELETE:
         delete_object(run, live);

@@ -9,6 +9,7 @@
 #define AGENT_SITE_DELIVER_RUN_H
 
 #include "agent/site/deliver.h"
+#include "base/contention.h"
 #include "model/schema/registry.h"
 
 extern const struct tt_api_resource deliver_resource;
@@ -24,6 +25,7 @@ struct deliver_order {
     struct tt_str json;                  /* the Delivery; copied */
     struct tt_buf *live;                 /* borrowed; last written object; empty = read it */
     uint64_t *report_done;               /* borrowed; hash of the last report; 0 = use status */
+    struct tt_contention *contention;    /* borrowed; counts the writes of this generation */
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */
     void *ctx;
 };

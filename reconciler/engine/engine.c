@@ -16,6 +16,7 @@
 
 #include "api/admission/definitions.h"
 #include "base/log.h"
+#include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -49,8 +50,9 @@ struct run {
     char *key;                /* owned */
     size_t key_size;          /* bytes */
     uint64_t requeue_after_ms;
-    bool requeue;               /* the pass was full: requeue after the commit */
-    struct tt_pass *event_pass; /* owned; Events to record on commit; NULL: none */
+    bool requeue;                     /* the pass was full: requeue after the commit */
+    struct tt_pass *event_pass;       /* owned; Events to record on commit; NULL: none */
+    struct contention_writes *writes; /* owned */
 };
 
 /* A key whose pass waits for webhooks. The key stays active. Its pass is then replayed with the
@@ -72,6 +74,7 @@ static void dispatch(struct tt_engine *engine);
 static void run_free(struct run *run)
 {
     tt_pass_free(run->event_pass);
+    tt_free(run->writes);
     tt_free(run->key);
     tt_free(run);
 }
@@ -103,6 +106,15 @@ static void log_failure(struct lane *lane, struct tt_str key, const struct tt_er
            TT_F_C("controller", lane->controller->name), TT_F_STR("name", key), TT_F_ERR(err));
 }
 
+static void record_writes(const struct run *run)
+{
+    uint64_t until_ms = contention_record(run->engine->contention, run->writes,
+                                          run->op.revision_first, now_ms(run->engine));
+    if (until_ms > atomic_load(&run->lane->contested_until_ms)) {
+        atomic_store(&run->lane->contested_until_ms, until_ms);
+    }
+}
+
 static void committed(struct tt_propose_op *op)
 {
     struct run *run = op->ctx;
@@ -114,6 +126,9 @@ static void committed(struct tt_propose_op *op)
         (void)TT_FAIL(&err, code, "commit: %s", tt_err_name(code));
         log_failure(run->lane, tt_str(run->key, run->key_size), &err);
     }
+    if (code == TT_OK) {
+        record_writes(run);
+    }
     if (code == TT_OK && run->event_pass != NULL) {
         tt_recorder_record(engine->recorder, run->event_pass);
     }
@@ -123,19 +138,30 @@ static void committed(struct tt_propose_op *op)
     dispatch(engine);
 }
 
-/* Proposes the writes of the pass. Takes *pass_ref if it has Events to record after the commit. */
+/* Proposes the writes of the pass, or requeues the key if they are contested. Takes *pass_ref if it
+ * has Events to record after the commit. */
 static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                   struct tt_pass **pass_ref, bool again, struct tt_err *err)
 {
-    const struct tt_pass *pass = *pass_ref;
+    struct tt_pass *pass = *pass_ref;
+    struct contention_writes *writes = NULL;
+    uint64_t wait_ms = contention_review(pass, &writes);
+    if (wait_ms > 0) {
+        tt_pass_requeue_after(pass, wait_ms);
+        const struct run later = {.requeue_after_ms = pass->requeue_after_ms};
+        finish(engine, lane, key, &later, TT_OK);
+        return TT_OK;
+    }
     struct tt_bytes *command = NULL;
     int r = tt_pass_encode(pass, engine->config.actor, &command, err);
     if (r != TT_OK) {
+        tt_free(writes);
         return r;
     }
     struct run *run = TT_NEW(struct run);
     run->engine = engine;
     run->lane = lane;
+    run->writes = writes;
     run->key = tt_str_xdup(key);
     run->key_size = key.len;
     run->requeue_after_ms = pass->requeue_after_ms;
@@ -243,6 +269,7 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     pass->controller = lane->controller->name;
     pass->key = key;
     pass->term = engine->term;
+    pass->contention = engine->contention;
     pass->seal = engine->config.seal;
     pass->reviews = waiting != NULL ? &waiting->review.reviews : NULL;
     if (waiting != NULL && waiting->replay.now_ms != 0) {
@@ -541,6 +568,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     struct tt_engine *engine = TT_NEW(struct tt_engine);
     engine->config = *config;
     engine->scratch = tt_arena_new(16 << 10, SCRATCH_MAX);
+    engine->contention = contention_table_new();
     tt_list_init(&engine->waiting);
     engine->change_cache = (struct tt_change_cache){.arena = engine->scratch, .seal = config->seal};
     tt_buf_init(&engine->listed, TT_KEY_SIZE_MAX + 1);
@@ -600,6 +628,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_version_unref(engine->seen);
     tt_buf_fini(&engine->listed);
     tt_arena_free(engine->scratch);
+    tt_free(engine->contention);
     tt_free(engine->lanes);
     tt_free(engine);
 }

@@ -21,6 +21,7 @@ struct lane {
     struct tt_quarantine_set quarantined; /* as of the last listing */
     _Atomic uint64_t error_count;         /* any thread may read it, like `duration` */
     struct tt_histogram duration;
+    _Atomic uint64_t contested_until_ms; /* until then, one of its objects is contested */
 };
 
 struct tt_engine {
@@ -29,6 +30,7 @@ struct tt_engine {
     struct lane *lanes;                       /* owned; one per controller, in the config's order */
     size_t next_lane;                         /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
+    struct tt_contention_table *contention;   /* owned */
     struct tt_webhooks webhooks;              /* those registered in `seen` */
     struct tt_list waiting;                   /* owned list of struct waiting */
     struct tt_arena *scratch;                 /* owned, for observe */

@@ -17,6 +17,8 @@ static const struct tt_metric controller_families[] = {
      "controller"},
     {"tutti_reconcile_errors_total", "counter", "Passes that failed and are retried.",
      "controller"},
+    {"tutti_reconcile_contested", "gauge",
+     "1 while another writer keeps reverting the controller's writes.", "controller"},
 };
 enum { CONTROLLER_FAMILIES = sizeof controller_families / sizeof controller_families[0] };
 
@@ -42,7 +44,8 @@ static struct controller_row read_lane(const struct lane *lane, uint64_t now)
     const struct tt_key_queue_stats stats = tt_key_queue_stats(lane->queue, now);
     return (struct controller_row){lane,
                                    {stats.depth, stats.oldest_wait_ms, stats.longest_running_ms,
-                                    stats.failing_count, atomic_load(&lane->error_count)}};
+                                    stats.failing_count, atomic_load(&lane->error_count),
+                                    now < atomic_load(&lane->contested_until_ms)}};
 }
 
 static void write_controllers(const struct controller_row *rows, size_t count, struct tt_buf *buf)

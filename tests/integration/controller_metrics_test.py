@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Tests that metrics and doctor reveal controllers that make no progress.
+"""Tests that metrics and doctor reveal controllers that make no progress or fight.
 
 Usage: controller_metrics_test.py [unittest arguments]
 """
+import itertools
 import os
 import pathlib
 import shutil
@@ -11,12 +12,22 @@ import tempfile
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
+from link import Link
 
 INFRA = "/apis/infra.tutti.dev/v1/namespaces/default"
+CORE = "/api/v1/namespaces/default"
+MERGE = {"Content-Type": "application/merge-patch+json"}
 HANGS = """#!/bin/sh
 while [ -e "$(dirname "$0")/hold" ]; do sleep 1; done
 echo '{"address": "192.0.2.7"}'
 """
+
+
+def deployment(name):
+    labels = {"app": name}
+    pod = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
+    spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": pod}
+    return {"metadata": {"name": name}, "spec": spec}
 
 
 class Controllers(unittest.TestCase):
@@ -56,6 +67,82 @@ class Controllers(unittest.TestCase):
         os.unlink(self.providers / "hold")
         self.wait_metric('tutti_effect_oldest_wait_seconds{class="program"}', lambda s: s == 0)
         self.wait_metric('tutti_objects_not_ready{kind="Server"}', lambda n: n < 40)
+
+    def contested(self):
+        events = self.cluster.call("GET", f"{CORE}/events?fieldSelector=reason%3DContested")
+        return {event["involvedObject"]["name"]: event["message"] for event in events["items"]}
+
+    def test_stack_and_controller_that_fight_back_off(self):
+        service = {"metadata": {"name": "db"},
+                   "spec": {"selector": {"app": "db"}, "ports": [{"port": 5432}]}}  # fmt: skip
+        subsets = [{"addresses": [{"ip": "192.0.2.7"}], "ports": [{"port": 5432}]}]
+        endpoints = {"apiVersion": "v1", "kind": "Endpoints", "subsets": subsets}
+        stack = {"metadata": {"name": "shop"},
+                 "spec": {"resources": [{"name": "db", "adopt": True, "object": endpoints}]}}
+        self.cluster.call("POST", f"{CORE}/services", service, codes=(201,))
+        self.cluster.call("POST", f"{INFRA}/stacks", stack, codes=(201,))
+        wait_for("the Event", lambda: "reverting subsets" in self.contested().get("db", ""))
+        wait_for("the Stack's status", lambda: "backing off" in str(
+            self.cluster.call("GET", f"{INFRA}/stacks/shop")["status"]))  # fmt: skip
+        self.wait_finding("keeps reverting the writes of the stack controller")
+        self.cluster.call("DELETE", f"{CORE}/services/db")
+        self.cluster.call("DELETE", f"{INFRA}/stacks/shop", codes=(200, 202))
+
+    def test_stack_reports_a_fight_and_applies_other_changes(self):
+        def manifest(other):
+            return {"spec": {"resources": [
+                {"name": name, "object": {"apiVersion": "v1", "kind": "ConfigMap", "data": data}}
+                for name, data in (("fought", {"a": "ours"}), ("other", {"a": other}))]}}
+
+        def value(name):
+            return self.cluster.call("GET", f"{CORE}/configmaps/{name}")["data"]
+
+        def revert():
+            annotations = {"round": str(next(rounds))}  # the object differs in every round
+            body = {"data": {"a": "theirs"}, "metadata": {"annotations": annotations}}
+            self.cluster.call("PATCH", f"{CORE}/configmaps/fought", body, MERGE, codes=(200, 404))
+            return "backing off: another writer keeps reverting data.a" in str(
+                self.cluster.call("GET", f"{INFRA}/stacks/maps").get("status"))
+
+        rounds = itertools.count()
+        stack = {"metadata": {"name": "maps"}, **manifest("1")}
+        self.cluster.call("POST", f"{INFRA}/stacks", stack, codes=(201,))
+        wait_for("the Stack reports the fight", revert, HANG_S)
+        self.cluster.call("PATCH", f"{INFRA}/stacks/maps", manifest("2"), MERGE)
+        wait_for("the other change", lambda: value("other") == {"a": "2"})
+        wait_for("the repair", lambda: value("fought") == {"a": "ours"}, HANG_S)
+
+    def test_site_agent_reports_a_fight_to_the_hub(self):
+        site = self.enterContext(Cluster(1))
+        link = Link("edge", self.cluster, site)
+        link.join()
+        link.start()
+        self.addCleanup(link.stop)
+        for cluster in (self.cluster, site):
+            cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}}, codes=(201,))
+        path = "/apis/apps/v1/namespaces/shop/deployments"
+        placements = "/apis/site.tutti.dev/v1/namespaces/shop/placements"
+        spec = {"selector": {}, "sites": {}, "replicas": 1}
+        self.cluster.call("POST", path, deployment("web"), codes=(201,))
+        self.cluster.call("POST", placements, {"metadata": {"name": "all"}, "spec": spec},
+                          codes=(201,))  # fmt: skip
+
+        def revert():
+            site.call("PATCH", f"{path}/web", {"spec": {"replicas": 0}}, MERGE, (200, 404))
+            return "repairs are backing off" in str(self.cluster.call("GET", f"{placements}/all"))
+
+        wait_for("the fight is reported", revert, 2 * HANG_S, step_s=0.2)
+        wait_for("the repair", lambda: site.call("GET", f"{path}/web")["spec"]["replicas"], HANG_S)
+
+    def test_busy_controller_is_not_contested(self):
+        path = "/apis/apps/v1/namespaces/default/deployments"
+        self.cluster.call("POST", path, deployment("busy"), codes=(201,))
+        for i in range(1, 31):
+            self.cluster.call("PATCH", f"{path}/busy", {"spec": {"replicas": i % 2}}, MERGE)
+            wait_for("the scaling", lambda i=i: self.cluster.call("GET", f"{path}/busy")[
+                "status"].get("replicas", 0) == i % 2)  # fmt: skip
+        for name in ("deployment", "replicaset", "scheduler"):
+            self.assertIn(f'tutti_reconcile_contested{{controller="{name}"}} 0', self.scrape())
 
     def test_metrics_are_well_formed(self):
         self.wait_metric('tutti_executions{phase="Running"}', lambda n: n == 0)

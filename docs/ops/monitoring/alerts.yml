@@ -56,6 +56,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.controller }} controller fails repeatedly on {{ $value }} objects."
+      - alert: TuttiObjectContested
+        expr: max by (job, controller) (tutti_reconcile_contested) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Another writer keeps reverting the writes of the {{ $labels.controller }} controller."
       - alert: TuttiEffectsQueued
         expr: max by (job, class) (tutti_effect_oldest_wait_seconds) > 120
         for: 5m

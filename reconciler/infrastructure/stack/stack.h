@@ -20,7 +20,7 @@ enum stack_step {
     STACK_REPLACING,   /* the old object is deleted first */
     STACK_PROGRESSING, /* up to date but not ready yet */
     STACK_READY,
-    STACK_DRIFTED, /* drift is only reported */
+    STACK_DRIFTED, /* drift is only reported, or its repair is backing off */
     STACK_FAILED,
     STACK_DELETING,
 };

@@ -9,6 +9,7 @@
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
 enum { ROW_SIZE_MAX = 64 << 10 };
@@ -446,6 +447,13 @@ static bool has_stale_needs(struct stack_pass *stack, const struct tt_stack_reso
     return false;
 }
 
+static void mark_contested(const struct stack_pass *stack, struct stack_state *state,
+                           struct tt_str conflict)
+{
+    set_step(state, STACK_DRIFTED,
+             stack_printf(stack, "repairs are backing off: %.*s", TT_STR_ARG(conflict)));
+}
+
 static int settle(struct stack_pass *stack, const struct tt_stack_change *change,
                   struct stack_state *state, struct tt_err *err)
 {
@@ -462,6 +470,11 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
              : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
                                                                  : STACK_PROGRESSING,
              stack_printf(stack, "%s", missing));
+    struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
+    if (is_ready && conflict.len > 0) { /* the other writer may be backing off too */
+        mark_contested(stack, state, conflict);
+        is_ready = false;
+    }
     int r = write_row(stack, resource, 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
@@ -504,6 +517,11 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
                  exists
                      ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
+        return sync_row(stack, change, err);
+    }
+    const struct tt_contested contested = tt_pass_contested(stack->pass, &state->ref);
+    if (contested.wait_ms > 0) { /* the Stack polls while a resource is not ready */
+        mark_contested(stack, state, contested.conflict);
         return sync_row(stack, change, err);
     }
     state->is_drifted = true;
