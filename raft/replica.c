@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "raft/replica_core.h"
+#include "raft/storage/fence.h"
 #include "raft/transport/peer_codec.h"
 
 enum {
@@ -162,6 +163,17 @@ static void transport_mismatch(void *ctx, uint64_t peer_id)
     env_fault(replica, &err);
 }
 
+static void transport_superseded(void *ctx, const char *successor)
+{
+    struct tt_replica *replica = ctx;
+    struct tt_err err;
+    tt_err_init(&err);
+    const char *dir = tt_datadir_member_dir(replica->core.datadir);
+    if (tt_fence_member(replica->core.env.disk, dir, successor, &err) != TT_OK) {
+        env_fault(replica, &err);
+    }
+}
+
 static void transport_removed(void *ctx, uint64_t peer_id, uint64_t index)
 {
     struct tt_replica *replica = ctx;
@@ -307,6 +319,7 @@ static int new_threads(struct tt_replica *replica, struct tt_err *err)
                                                   .reach = transport_reach,
                                                   .incarnation_mismatch = transport_mismatch,
                                                   .removed = transport_removed,
+                                                  .superseded = transport_superseded,
                                                   .stats = transport_stats,
                                                   .ctx = replica};
     return tt_transport_new(&transport, &replica->transport, err);

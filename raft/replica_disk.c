@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "raft/replica_core.h"
+#include "raft/storage/fence.h"
 
 #include <raft.h>
 
@@ -174,6 +175,9 @@ int replica_core_open(struct replica_core *core, struct tt_err *err)
         tt_datadir_open(core->env.disk, core->config.data_dir, core->env.lock, &core->datadir, err);
     if (r == TT_OK && !tt_datadir_has_member(core->datadir)) {
         r = bootstrap(core, err);
+    }
+    if (r == TT_OK) {
+        r = tt_fence_check(core->env.disk, tt_datadir_member_dir(core->datadir), err);
     }
     if (r == TT_OK) {
         r = open_member(core, err);

@@ -14,10 +14,10 @@
 #include <stdio.h>
 
 #include "base/options.h"
-#include "base/rng.h"
 #include "raft/node/membership.h"
 #include "raft/node/node_store.h"
 #include "raft/storage/datadir.h"
+#include "raft/storage/fence.h"
 #include "raft/storage/snapshot_file.h"
 #include "server/offline.h"
 
@@ -199,7 +199,6 @@ static int rewrite_membership(struct recovery *recovery, struct tt_err *err)
                        recovery->identity.name);
     }
     struct tt_member survivor = *self;
-    char uuid[TT_UUID_TEXT_SIZE];
     if (recovery->peer_address != NULL) {
         int size = snprintf(survivor.peer_address, sizeof survivor.peer_address, "%s",
                             recovery->peer_address);
@@ -207,9 +206,12 @@ static int rewrite_membership(struct recovery *recovery, struct tt_err *err)
             return TT_FAIL(err, TT_EBADREQUEST, "--peer-address is too long");
         }
     }
-    tt_uuid_v4(uuid);
-    (void)snprintf(recovery->identity.cluster_id, sizeof recovery->identity.cluster_id, "%s", uuid);
-    int r = tt_datadir_set_identity(recovery->datadir, &recovery->identity, err);
+    int r = tt_fence_check(tt_disk_system(), tt_datadir_member_dir(recovery->datadir), err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_cluster_id_advance(recovery->identity.cluster_id);
+    r = tt_datadir_set_identity(recovery->datadir, &recovery->identity, err);
     if (r == TT_OK) {
         r = append_config(recovery, &survivor, err);
     }
@@ -247,7 +249,9 @@ int offline_recover(int argc, char **argv, struct tt_err *err)
         (void)printf(
             "%s is now the only server of the new cluster %s\n"
             "next: start it as before; delete the data directories of the other servers and\n"
-            "add them as new members (tuttictl cluster add, tuttid server --join)\n",
+            "add them as new members (tuttictl cluster add, tuttid server --join)\n"
+            "Old servers that cannot reach this one can still form a second cluster: fence\n"
+            "them before you start it (docs/ops/recovery.md)\n",
             recovery.identity.name, recovery.identity.cluster_id);
     }
     tt_wal_free(recovery.wal);

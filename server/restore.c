@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/host_port.h"
+#include "base/json.h"
 #include "base/options.h"
 #include "base/rng.h"
 #include "ctl/cluster/backup_file.h"
@@ -22,8 +23,9 @@
 #include "raft/storage/datadir.h"
 #include "raft/storage/snapshot_file.h"
 #include "server/offline.h"
+#include "store/pause.h"
 #include "store/store.h"
-#include "store/version.h"
+#include "store/txn.h"
 
 enum { OPTION_COUNT = 6, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
 
@@ -132,17 +134,38 @@ static int feed_stream(struct tt_snapshot_reader *reader, FILE *file, struct tt_
     return r == TT_OK ? tt_snapshot_reader_finish(reader, err) : r;
 }
 
-/* Advances the revision past any that the old cluster can have reached. */
-static int bump_revision(struct restore *restore, struct tt_err *err)
+/* Applies `command`, which it takes, to the loaded store. */
+static int apply(struct restore *restore, struct tt_bytes *command, struct tt_err *err)
 {
     TT_AUTO(tt_version) version = tt_store_version(restore->store);
-    struct tt_bytes *command = offline_bump_command();
     struct tt_apply_result result;
     int r = tt_store_apply(restore->store, tt_version_index(version) + 1,
                            tt_str((const char *)command->ptr, command->size), &result, err);
     tt_store_publish(restore->store);
     tt_bytes_unref(command);
     return r;
+}
+
+/* Pauses the cluster, and advances the revision past any that the old cluster can have reached. */
+static int mark_restored(struct restore *restore, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf value;
+    struct tt_json_writer w;
+    tt_buf_init(&value, HEADER_SIZE_MAX);
+    tt_json_begin(&w, &value);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "backupTime", restore->created);
+    tt_json_object_end(&w);
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = TT_STR(TT_PAUSE_KEY),
+                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&value)}};
+    const struct tt_txn txn = {.ops = &put, .op_count = 1, .verb = TT_STR("restore")};
+    struct tt_bytes *command = NULL;
+    int r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        r = apply(restore, command, err);
+    }
+    return r == TT_OK ? apply(restore, offline_bump_command(), err) : r;
 }
 
 static int load_store(struct restore *restore, struct tt_err *err)
@@ -154,7 +177,7 @@ static int load_store(struct restore *restore, struct tt_err *err)
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(restore->store);
     int r = feed_stream(reader, file, err);
     (void)fclose(file); /* opened read-only */
-    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : bump_revision(restore, err);
+    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : mark_restored(restore, err);
 }
 
 /* ---- the member ---- */
@@ -309,6 +332,8 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
             "%s: restored %s as the first server of the new cluster %s, at revision %" PRIu64 "\n"
             "next: start it as before, without --bootstrap and --join, with the old cluster's\n"
             "encryption key; then add more servers (tuttictl cluster add)\n"
+            "External effects, executions and site deliveries are paused. Review them with\n"
+            "\"tuttictl cluster plan\", then run \"tuttictl cluster resume\".\n"
             "Existing join tokens are invalid. Revocations after %s, when the backup was\n"
             "created, are lost: repeat them (tuttictl pki revoke) before clients can reach\n"
             "the server (docs/ops/backup.md)\n",

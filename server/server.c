@@ -38,6 +38,7 @@
 #include "server/reconcilers.h"
 #include "server/renew.h"
 #include "server/share.h"
+#include "store/pause.h"
 
 enum {
     MAIN_MAILBOX_MAX = 1024,
@@ -282,6 +283,11 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     server_reconcilers_write_metrics(&server->reconcilers, buf);
     server_census_write_metrics(server->census, buf);
     tt_replica_write_metrics(server->replica, buf);
+    TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
+    tt_buf_printf(buf,
+                  "# HELP tutti_cluster_paused Whether the cluster is paused after a restore.\n"
+                  "# TYPE tutti_cluster_paused gauge\ntutti_cluster_paused %d\n",
+                  tt_version_is_paused(version));
     tt_buf_printf(buf,
                   "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",

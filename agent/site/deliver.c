@@ -243,8 +243,8 @@ static void delivery_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
-/* Makes all tasks compare with their Delivery's status again. After a relist, the hub may have been
- * restored from a backup and lost earlier reports. */
+/* Makes all tasks run and compare with their Delivery's status again. After a relist, the hub may
+ * have been restored from a backup, so that it has lost reports and reuses generations. */
 static void deliveries_listed(void *ctx)
 {
     const struct deliver *deliver = ctx;
@@ -252,6 +252,7 @@ static void deliveries_listed(void *ctx)
     void *task;
     for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &task);) {
         ((struct task *)task)->reported = 0;
+        wake(task, false);
     }
 }
 

@@ -62,3 +62,14 @@
 
 - name: Add the remaining hosts
   ansible.builtin.import_playbook: site.yml
+
+# Resuming is left to the operator, who must review the plan first.
+- name: Report the pause
+  hosts: tutti_servers[0]
+  gather_facts: false
+  tasks:
+    - name: Show the next steps
+      ansible.builtin.debug:
+        msg: >-
+          The cluster is restored. External effects, executions and site deliveries are paused. Review them with
+          "tuttictl cluster plan", then run "tuttictl cluster resume" (docs/ops/backup.md).

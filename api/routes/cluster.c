@@ -7,6 +7,7 @@
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "store/pause.h"
 
 enum {
     CHANGE_WAIT_MS = 30000,
@@ -72,7 +73,7 @@ static void write_member(struct tt_json_writer *w, const struct tt_cluster_statu
 }
 
 static void write_status(struct tt_buf *buf, const struct tt_cluster_status *status,
-                         uint64_t wall_ms)
+                         uint64_t wall_ms, bool is_paused)
 {
     char time[TT_TIME_TEXT_SIZE];
     char hash[24];
@@ -103,6 +104,9 @@ static void write_status(struct tt_buf *buf, const struct tt_cluster_status *sta
     tt_json_u64(&w, "featureLevel", status->feature_level);
     tt_json_u64(&w, "diskFreeBytes", status->disk_free);
     tt_json_str(&w, "time", tt_str(time, tt_time_format_ms(wall_ms, time)));
+    if (is_paused) {
+        tt_json_bool(&w, "paused", true);
+    }
     tt_json_array(&w, "members");
     for (uint32_t i = 0; i < status->member_count && i < TT_MEMBERS_MAX; i++) {
         write_member(&w, status, &status->members[i]);
@@ -121,7 +125,9 @@ static int handle_status(struct api_request *rq, struct tt_err *err)
     cluster->status(cluster, status);
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
-    write_status(buf, status, tt_clock_wall_ms(rq->worker->api->config.clock));
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    write_status(buf, status, tt_clock_wall_ms(rq->worker->api->config.clock),
+                 tt_version_is_paused(version));
     api_respond_json(rq, 200, tt_buf_view(buf));
     return TT_OK;
 }

@@ -8,6 +8,7 @@
 #include "api/serve/names.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
+#include "store/pause.h"
 
 /* Parses one alternative of an Accept header. Returns false if it is not supported. */
 static bool accept_format(struct tt_str alternative, enum api_format *ret_format)
@@ -147,6 +148,30 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
     return rq->path.name.len > 0 ? api_object_key(rq, rq->path.name, &rq->key, err) : TT_OK;
 }
 
+/* Rejects the requests through which others would act on restored state: those of a site for its
+ * Deliveries, and those of a worker that claims a Task. An empty store is being replaced by a
+ * snapshot, which may be paused. */
+static int check_not_paused(const struct api_request *rq, struct tt_err *err)
+{
+    bool is_delivery =
+        rq->subject.kind == TT_SUBJECT_SITE && tt_str_eq_c(rq->path.resource, "deliveries");
+    bool is_claim = tt_str_eq_c(rq->path.resource, "tasks") && rq->verb != TT_VERB_GET &&
+                    tt_str_eq_c(rq->path.subresource, "status") &&
+                    tt_str_eq_c(rq->path.group, "workflow.tutti.dev");
+    if (!is_delivery && !is_claim) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    if (tt_version_revision(version) == 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server is loading the cluster's state");
+    }
+    return tt_version_is_paused(version)
+               ? TT_FAIL(err, TT_EUNAVAILABLE,
+                         "the cluster is paused after a restore until an administrator runs "
+                         "\"tuttictl cluster resume\"")
+               : TT_OK;
+}
+
 /* Authorizes before looking up the kind, so that an unauthorized user cannot learn which kinds
  * exist. */
 static int prepare(struct api_request *rq, struct tt_err *err)
@@ -177,7 +202,7 @@ static int prepare(struct api_request *rq, struct tt_err *err)
     if (r == TT_OK && resource) {
         r = resource_verb(rq, err);
     }
-    return r;
+    return r == TT_OK && resource ? check_not_paused(rq, err) : r;
 }
 
 /* Passes the request to the feature that serves it. */

@@ -52,6 +52,10 @@ static void print_summary(yyjson_val *root)
                   TT_STR_ARG(text_at(root, "clusterId")),
                   TT_STR_ARG(leader.len > 0 ? leader : TT_STR("none")),
                   TT_STR_ARG(text_at(root, "term")), TT_STR_ARG(text_at(root, "revision")));
+    if (yyjson_is_true(yyjson_obj_get(root, "paused"))) {
+        tt_buf_c(&text, "the cluster is paused after a restore: run \"tuttictl cluster plan\", "
+                        "then \"tuttictl cluster resume\"\n");
+    }
     struct tt_str removed = text_at(root, "removedIndex");
     if (removed.len > 0) {
         tt_buf_printf(&text,

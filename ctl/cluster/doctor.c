@@ -421,6 +421,11 @@ uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *t
     size_t i, n;
     summarize(input, &summary);
     check_quorum(&findings, &summary);
+    if (yyjson_is_true(yyjson_obj_get(input->status, "paused"))) {
+        add_finding(&findings,
+                    "external effects, executions and site deliveries are paused after a restore");
+        add_hint(&findings, "tuttictl cluster plan, then tuttictl cluster resume");
+    }
     yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, value)
     {
         check_server(&findings, value, input->metrics[i]);

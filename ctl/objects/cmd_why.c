@@ -203,6 +203,18 @@ static int read_list(void *ctx, struct tt_str path, yyjson_val **ret_items, stru
     return r;
 }
 
+/* Appends a note if the cluster is paused, because the status of any object may then be stale. */
+static void write_pause(struct ctl_session *session, struct tt_buf *text)
+{
+    CTL_AUTO_RESPONSE struct ctl_response pause = {0};
+    if (ctl_get(session, TT_STR("/tutti/v1/cluster/pause"), &pause, NULL) == TT_OK &&
+        yyjson_obj_size(yyjson_doc_get_root(pause.doc)) > 0) {
+        tt_buf_c(text,
+                 "The cluster is paused after a restore: external resources, executions and "
+                 "site deliveries wait until an administrator runs \"tuttictl cluster resume\".\n");
+    }
+}
+
 static int explain(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_session *session = args->session;
@@ -231,6 +243,9 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                             : TT_FAIL(err, TT_EBADREQUEST,
                                       "the name of a %.*s is required: tuttictl why %.*s NAME",
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
+    }
+    if (r == TT_OK) {
+        write_pause(session, &text);
     }
     ctl_print_buf(&text);
     for (size_t i = 0; i < state->count; i++) {

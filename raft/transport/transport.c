@@ -109,6 +109,34 @@ void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_i
     }
 }
 
+struct superseded_msg {
+    struct tt_msg msg;                  /* to the core */
+    struct tt_transport *transport;     /* valid until `stopped`, which is posted later */
+    char successor[TT_CLUSTER_ID_SIZE]; /* ID of the new cluster */
+};
+
+static void superseded_run(struct tt_msg *msg)
+{
+    struct superseded_msg *notice = TT_CONTAINER_OF(msg, struct superseded_msg, msg);
+    const struct tt_transport_config *config = &notice->transport->config;
+    config->superseded(config->ctx, notice->successor);
+    tt_free(notice);
+}
+
+void tt_transport_report_superseded(struct tt_transport *transport, struct tt_str successor)
+{
+    if (transport->config.superseded == NULL) {
+        return;
+    }
+    struct superseded_msg *notice = TT_NEW(struct superseded_msg);
+    notice->msg.run = superseded_run;
+    notice->transport = transport;
+    (void)snprintf(notice->successor, sizeof notice->successor, "%.*s", TT_STR_ARG(successor));
+    if (tt_mailbox_post_response(transport->config.deliver_to, &notice->msg) != 0) {
+        tt_free(notice); /* the core is shutting down */
+    }
+}
+
 struct stats_msg {
     struct tt_msg msg;               /* to the core */
     struct tt_transport *transport;  /* valid until `stopped`, which is posted later */

@@ -84,6 +84,9 @@ struct tt_transport_config {
     /* Reports that, according to a known and dialled peer, the configuration committed at `index`
      * excludes this server (membership.h). May be NULL. */
     void (*removed)(void *ctx, uint64_t peer_id, uint64_t index);
+    /* Reports that a dialled peer belongs to the cluster `successor`, which a recovery created from
+     * this one (fence.h). This member must stop. May be NULL. */
+    void (*superseded)(void *ctx, const char *successor);
     /* Reports statistics about once a second, if they changed. May be NULL. */
     void (*stats)(void *ctx, const struct tt_transport_stats *stats);
     void *ctx;                  /* borrowed */

@@ -15,6 +15,7 @@ enum {
     TT_FRAME_ACCEPT = 1,       /* response: the member's frames are accepted */
     TT_FRAME_REMOVED = 2,      /* response: the member was removed; u64 index, little-endian */
     TT_FRAME_REMOVED_SIZE = 8, /* payload size of TT_FRAME_REMOVED */
+    TT_FRAME_SUPERSEDED = 3,   /* response: a recovery replaced the cluster; the new ID */
     TT_HELLO_VERSION = 5,
     TT_HELLO_SIZE_MAX = 256,
     TT_CLUSTER_ID_SIZE = 64,    /* including the NUL */

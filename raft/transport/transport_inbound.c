@@ -1,5 +1,6 @@
 #include "base/intmath.h"
 #include "base/log.h"
+#include "raft/storage/fence.h"
 #include "raft/transport/transport_internal.h"
 
 /* Handles accepted connections.
@@ -14,7 +15,7 @@
  * members can always connect. Each member has at most two accepted connections.
  * A provably removed member (membership.h) receives the index of the configuration that proves it,
  * and is disconnected. Removal revokes its certificate, so the handshake admits revoked
- * certificates.
+ * certificates. A member of a cluster that this one has replaced receives this cluster's ID.
  * Back-pressure: once per quarter window, the core confirms its progress by sending a delivery
  * back. With a full window outstanding, reading pauses; TCP then blocks the peer, whose queue limit
  * does the rest. Deliveries bypass the core mailbox's limit, because the windows bound them.
@@ -51,14 +52,14 @@ static int incarnation_check(struct tt_transport *transport, struct peer *peer,
     return r != TT_OK ? TT_WRAP(err, TT_EFORBIDDEN, "%s", peer->name) : TT_OK;
 }
 
-/* Sends the removal notice and closes the connection. */
-static void send_removed(struct inbound *inbound)
+/* Responds to the hello with a notice and closes the connection. */
+static void send_notice(struct inbound *inbound, uint8_t type, struct tt_str text)
 {
-    uint8_t *index;
+    uint8_t *bytes;
     uint8_t header[TT_FRAME_HEADER_SIZE];
-    struct tt_bytes *payload = tt_bytes_new_uninit(TT_FRAME_REMOVED_SIZE, &index);
-    tt_le64_put(index, inbound->transport->committed_index);
-    tt_frame_header(header, TT_FRAME_REMOVED, &payload, 1);
+    struct tt_bytes *payload = tt_bytes_new_uninit(text.len, &bytes);
+    memcpy(bytes, text.ptr, text.len);
+    tt_frame_header(header, type, &payload, 1);
     int r = tt_tls_stream_write(inbound->stream, tt_str((const char *)header, sizeof header));
     if (r == 0) {
         r = tt_tls_stream_write(inbound->stream, tt_bytes_view(payload));
@@ -79,6 +80,11 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
         return TT_FAIL(err, TT_EFORBIDDEN, "%s is not a server of this cluster",
                        identity != NULL ? identity->uri : "an unknown peer");
     }
+    if (tt_cluster_id_supersedes(tt_str_c(transport->cluster_id), tt_str_c(hello->cluster_id))) {
+        send_notice(inbound, TT_FRAME_SUPERSEDED, tt_str_c(transport->cluster_id));
+        return TT_FAIL(err, TT_EFORBIDDEN, "fencing %s, a member of the replaced cluster %s",
+                       identity->uri, hello->cluster_id);
+    }
     if (hello->to != transport->config.self_id ||
         strcmp(hello->cluster_id, transport->cluster_id) != 0) {
         return TT_FAIL(err, TT_EFORBIDDEN, "%s tried to reach member %llu of cluster %s",
@@ -86,7 +92,9 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (tt_membership_proves_removed(&transport->committed, transport->committed_index,
                                      hello->from)) {
-        send_removed(inbound);
+        uint8_t index[TT_FRAME_REMOVED_SIZE];
+        tt_le64_put(index, transport->committed_index);
+        send_notice(inbound, TT_FRAME_REMOVED, tt_str((const char *)index, sizeof index));
         return TT_FAIL(err, TT_EFORBIDDEN, "%s connected as member %llu, which was removed",
                        identity->uri, (unsigned long long)hello->from);
     }
@@ -302,7 +310,7 @@ void tt_transport_accept(void *ctx, int fd, const char *remote)
     struct tt_tls_stream_config config = {
         .loop = transport->loop,
         .tls = transport->config.server_tls,
-        .write_queue_max = 4 * TT_FRAME_HEADER_SIZE,
+        .write_queue_max = TT_FRAME_HEADER_SIZE + TT_CLUSTER_ID_SIZE,
         .unauth = &inbound->unauth,
         .handshake_timeout_ms = transport->config.user_timeout_ms,
         .user_timeout_ms = transport->config.user_timeout_ms,

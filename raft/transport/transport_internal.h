@@ -157,6 +157,7 @@ struct peer *tt_transport_peer_find(struct tt_transport *transport, uint64_t id)
 void tt_transport_release(struct tt_transport *transport);
 void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id);
 void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
+void tt_transport_report_superseded(struct tt_transport *transport, struct tt_str successor);
 void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
                                enum tt_transport_reach reach);
 

@@ -3,6 +3,7 @@
 #include "base/host_port.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "raft/storage/fence.h"
 #include "raft/transport/transport_internal.h"
 
 /* The outgoing connection to one peer on one channel.
@@ -217,16 +218,33 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
     mark_dirty(link);
 }
 
-/* Reports whether `frame` is a removal notice. The core decides whether to trust it; a spare has no
- * log, so its notice is ignored. */
-static bool is_removal(const struct link *link, const struct tt_frame *frame)
+/* Passes a notice of removal or of a recovery to the core, and returns false for any other frame. A
+ * spare has no log, so its notice is ignored. */
+static bool handle_notice(const struct link *link, const struct tt_frame *frame)
 {
-    return frame->type == TT_FRAME_REMOVED && frame->payload->size == TT_FRAME_REMOVED_SIZE &&
-           link->state == LINK_DIALING;
+    struct tt_transport *transport = transport_of(link);
+    struct tt_str payload = tt_bytes_view(frame->payload);
+    bool is_trusted = link->peer->role != TT_ROLE_SPARE;
+    if (link->state != LINK_DIALING) {
+        return false;
+    }
+    if (frame->type == TT_FRAME_REMOVED && payload.len == TT_FRAME_REMOVED_SIZE) {
+        if (is_trusted) {
+            tt_transport_report_removed(transport, link->peer->id,
+                                        tt_le64_get(frame->payload->ptr));
+        }
+        return true;
+    }
+    bool is_superseded = frame->type == TT_FRAME_SUPERSEDED &&
+                         tt_cluster_id_supersedes(payload, tt_str_c(transport->cluster_id));
+    if (is_superseded && is_trusted) {
+        tt_transport_report_superseded(transport, payload);
+    }
+    return is_superseded;
 }
 
-/* Handles the response to the hello, which is the only data that a peer sends: accept or
- * removed. */
+/* Handles the response to the hello, which is the only data that a peer sends: an accept frame or a
+ * notice. */
 static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes)
 {
     struct link *link = ctx;
@@ -242,13 +260,9 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
     }
     bool valid = r == 1 && frame.type == TT_FRAME_ACCEPT && frame.payload->size == 0 &&
                  bytes.len == 0 && link->state == LINK_DIALING;
-    bool removed = r == 1 && is_removal(link, &frame);
-    if (removed && link->peer->role != TT_ROLE_SPARE) {
-        tt_transport_report_removed(transport_of(link), link->peer->id,
-                                    tt_le64_get(frame.payload->ptr));
-    }
+    bool is_notice = r == 1 && handle_notice(link, &frame);
     tt_bytes_unref(frame.payload);
-    if (removed) {
+    if (is_notice) {
         tt_transport_link_reset(link);
         return;
     }
@@ -306,8 +320,8 @@ static void link_dial(struct link *link)
     struct tt_err err;
     tt_err_init(&err);
     TT_ASSERT(link->stream == NULL && link->state != LINK_CLOSED);
-    /* The larger of the two responses. */
-    tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE);
+    /* The largest response. */
+    tt_frame_reader_init(&link->reader, TT_CLUSTER_ID_SIZE);
     struct tt_tls_stream_config config = {
         .loop = transport->loop,
         .tls = transport->config.client_tls,

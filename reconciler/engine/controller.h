@@ -111,6 +111,9 @@ struct tt_controller {
     /* Exempts its writes from admission webhooks. Set it for a controller that an unavailable
      * webhook needs in order to recover. */
     bool skips_webhooks;
+    /* Suspends all its passes while the cluster is paused after a restore. Set it if a pass starts
+     * external work, so that the pass sees the corrections that an operator makes meanwhile. */
+    bool is_pausable;
     uint32_t runs_max; /* commits in flight; 0: 16 */
 
     /* Clears the controller's own cache before the engine lists all objects. NULL: no cache. */

@@ -301,6 +301,13 @@ static void commit_pass(struct tt_engine *engine, struct lane *lane, struct tt_s
     }
 }
 
+/* Reports whether the pause after a restore or a Quarantine keeps the key from being reconciled. */
+static bool is_suspended(const struct tt_engine *engine, const struct lane *lane, struct tt_str key)
+{
+    return (engine->is_paused && lane->controller->is_pausable) ||
+           tt_quarantine_blocks(&lane->quarantined, lane->controller, key);
+}
+
 /* Runs one pass for `key`. Takes `waiting`, the webhook responses so far, which is NULL on the
  * first attempt. */
 static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
@@ -309,7 +316,7 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     struct tt_err err;
     tt_err_init(&err);
     tt_loop_mark(engine->loop, lane->controller->name);
-    if (tt_quarantine_blocks(&lane->quarantined, lane->controller, key)) {
+    if (is_suspended(engine, lane, key)) {
         finish(engine, lane, key, NULL, TT_OK); /* the listing after its release enqueues it */
         waiting_free(waiting);
         return;

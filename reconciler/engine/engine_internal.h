@@ -51,6 +51,7 @@ struct tt_engine {
     struct tt_version *seen;
     bool is_listing;      /* rows from `listed` on are not observed yet */
     struct tt_buf listed; /* while listing: the first key not yet observed */
+    bool is_paused;       /* after a restore; as of the last listing */
     bool resync_due;      /* a queue overflowed: list everything again */
 };
 

@@ -1,9 +1,10 @@
 /* Offers the store's rows to the controllers: first all of them in a listing, then each change.
- * The engine lists again if the history was compacted, a queue overflowed or a Quarantine was
- * created or deleted. */
+ * The engine lists again if the history was compacted, a queue overflowed, a Quarantine was created
+ * or deleted, or the cluster was resumed. */
 #include "reconciler/engine/engine_internal.h"
 
 #include "reconciler/engine/effects/effects.h"
+#include "store/pause.h"
 
 enum { LIST_STEP = 256 }; /* rows listed before yielding: a few milliseconds */
 
@@ -111,6 +112,7 @@ void engine_resync(struct tt_engine *engine)
     int r = tt_history_seek(version, tt_version_revision(version), &engine->cursor, NULL);
     TT_ASSERT(r == TT_OK); /* the newest revision is never compacted */
     engine->resync_due = false;
+    engine->is_paused = tt_version_is_paused(version);
     engine->is_listing = true;
     tt_buf_reset(&engine->listed);
     tt_buf_str(&engine->listed, TT_STR("o/"));
@@ -143,11 +145,12 @@ static bool is_listed(const struct tt_engine *engine, const struct tt_change *ch
     return !engine->is_listing || tt_str_cmp(key, tt_buf_view(&engine->listed)) < 0;
 }
 
-static bool changes_quarantines(const struct tt_change *change)
+static bool needs_listing(const struct tt_change *change)
 {
     const struct tt_item *item = change->item != NULL ? change->item : change->prev;
     return (change->item == NULL || change->prev == NULL) &&
-           tt_str_starts(item->key, TT_STR(TT_QUARANTINE_PREFIX));
+           (tt_str_starts(item->key, TT_STR(TT_QUARANTINE_PREFIX)) ||
+            tt_str_eq(item->key, TT_STR(TT_PAUSE_KEY)));
 }
 
 void engine_follow(struct tt_engine *engine)
@@ -171,7 +174,7 @@ void engine_follow(struct tt_engine *engine)
     uint64_t now = now_ms(engine);
     struct tt_change change;
     while (tt_history_next(version, &cursor, &change)) {
-        if (changes_quarantines(&change)) {
+        if (needs_listing(&change)) {
             engine_resync(engine);
             return;
         }

@@ -700,6 +700,7 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
 
 static const struct tt_controller declaration = {
     .name = "loadbalancer",
+    .is_pausable = true,
     .component = "loadbalancer-controller",
     .resource = {.group = GROUP, .plural = "loadbalancers", .is_cluster_scoped = true},
     .watches = {{.group = GROUP,

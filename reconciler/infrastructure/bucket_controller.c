@@ -252,6 +252,7 @@ static int reconcile_bucket(struct tt_controller *self, struct tt_pass *pass,
 
 static const struct tt_controller declaration = {
     .name = "s3bucket",
+    .is_pausable = true,
     .component = "s3bucket-controller",
     .resource = {.group = GROUP, .plural = "s3buckets"},
     .reconcile_object = reconcile_bucket,

@@ -558,6 +558,7 @@ static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass
 
 static const struct tt_controller declaration = {
     .name = "dnsrecordset",
+    .is_pausable = true,
     .component = "dns-controller",
     .resource = {.group = GROUP, .plural = "dnsrecordsets"},
     .reconcile_object = reconcile_record_set,

@@ -425,6 +425,7 @@ static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
 
 static const struct tt_controller declaration = {
     .name = "server",
+    .is_pausable = true,
     .component = "server-controller",
     .resource = {.group = GROUP, .plural = "servers"},
     .watches = {{.group = GROUP,

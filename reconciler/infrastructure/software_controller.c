@@ -306,6 +306,7 @@ static int reconcile_software(struct tt_controller *self, struct tt_pass *pass,
 
 static const struct tt_controller declaration = {
     .name = "software",
+    .is_pausable = true,
     .component = "software-controller",
     /* One pass handles all Software of a Server, so installations run one at a time. */
     .resource = {.group = GROUP, .plural = "servers"},

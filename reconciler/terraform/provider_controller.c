@@ -277,6 +277,7 @@ static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass,
 
 static const struct tt_controller declaration = {
     .name = "provider",
+    .is_pausable = true,
     .component = "provider-controller",
     .resource = {.group = GROUP, .plural = "providers", .is_cluster_scoped = true},
     .reconcile_object = reconcile_provider,

@@ -550,6 +550,7 @@ static void resource_free(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "terraform",
+    .is_pausable = true,
     .component = "terraform-controller",
     .observe = resource_observe,
     .reconcile = reconcile_resource,

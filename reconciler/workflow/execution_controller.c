@@ -630,6 +630,7 @@ static void execution_free(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "execution",
+    .is_pausable = true,
     .component = "workflow-controller",
     .resource = {.group = WORKFLOW_GROUP,
                  .plural = "executions",

@@ -3,8 +3,9 @@
  *
  * It claims a new Task, sends the request as an effect (engine/effects/effect.h) and writes the
  * result to the Task's status. A finalizer keeps the Task until its effect is removed. Every
- * attempt carries the same idempotency key. If a response is lost, only the target knows whether
- * the request ran, and the state's Retry decides what happens.
+ * attempt carries the Task's uid as its idempotency key, which a restore preserves. If a response
+ * is lost, only the target knows whether the request ran, and the state's Retry decides what
+ * happens.
  *
  * Function tasks without an endpoint are left to workers. Unclaimed ones are indexed, so that a
  * Function created later picks them up. */
@@ -118,7 +119,8 @@ static int begin(struct http_pass *rec, yyjson_mut_val *input, struct tt_str sco
         .request =
             TT_JSON_BUILD(doc, "{namespace: %, scope: %?, isJson: %?, input: %}",
                           TT_IN(rec->view.ref.ns), TT_IN(scope), TT_IN(is_deferred), TT_IN(input)),
-        .timeout_ms = timeout_of(rec)};
+        .timeout_ms = timeout_of(rec),
+        .token = tt_view_uid(&rec->view)};
     struct tt_err why;
     tt_err_init(&why);
     int r = effect.request != NULL ? tt_effect_begin(rec->pass, &rec->view, &effect, &why)
@@ -302,6 +304,7 @@ static void http_free(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "http-task",
+    .is_pausable = true,
     .component = "workflow-controller",
     .resource = {.group = WORKFLOW_GROUP, .plural = "tasks", .predicate = tt_predicate_never},
     .observe = http_observe,

@@ -14,9 +14,11 @@
  * for the next, as does a task whose object another task has just written. A task fails if another
  * object has its object's name. */
 #include "lib/json/build.h"
+#include "reconciler/engine/pass_derive.h"
 #include "reconciler/workflow/step.h"
 
 enum {
+    SEED_SIZE_MAX = 4 << 20,    /* more than any object */
     STEPS_MAX = 32,             /* task results per pass */
     CREATE_SIZE_MAX = 128 << 10 /* pass size beyond which no object is created */
 };
@@ -155,6 +157,22 @@ static const char *why_not_started(struct execution_step *step, yyjson_mut_val *
                : NULL;
 }
 
+/* Appends what identifies the task, from which the uid of its object is derived. Concurrent
+ * branches may be numbered in another order after a restore, so the state and the input are
+ * included: a different request must never reuse an idempotency key. */
+static void write_seed(const struct execution_step *step, yyjson_mut_val *task, struct tt_buf *seed)
+{
+    static const char *const fields[] = {"number", "make.state", "make.stateMachine", "make.input"};
+    tt_buf_str(seed, tt_view_uid(&step->view));
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *value = tt_json_mut_get(task, fields[i]);
+        tt_buf_char(seed, '\n');
+        if (value != NULL) {
+            tt_json_mut_write(seed, value);
+        }
+    }
+}
+
 static int create_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
     struct tt_pass *pass = step->pass;
@@ -184,11 +202,14 @@ static int create_object(struct execution_step *step, yyjson_mut_val *task, stru
         TT_JSON_BUILD(doc, "{metadata: {name: %, ownerReferences: [%]}, spec: %}",
                       TT_IN(tt_json_mut_get_str(task, "name")), TT_IN(owner), TT_IN(spec));
     TT_ASSERT(kind != NULL);
-    if (root == NULL) {
+    TT_AUTO_BUF struct tt_buf seed;
+    tt_buf_init(&seed, SEED_SIZE_MAX);
+    write_seed(step, task, &seed);
+    if (root == NULL || !tt_buf_ok(&seed)) {
         return TT_TOO_LARGE(err, "the task list");
     }
     yyjson_mut_doc_set_root(doc, root);
-    r = tt_pass_create(pass, kind, step->view.ref.ns, doc, err);
+    r = tt_pass_create_derived(pass, kind, step->view.ref.ns, doc, tt_buf_view(&seed), err);
     return r == TT_OK ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err)
                       : r;
 }

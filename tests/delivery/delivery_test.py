@@ -332,6 +332,10 @@ def restore(testbed):
     assert testbed.voters() == SERVERS
     kept = testbed.control.call("GET", "/api/v1/namespaces/default/secrets/kept")
     assert kept["data"] == {"a": "Yg=="}, kept
+    assert "tuttictl cluster resume" in testbed.control.output, testbed.control.output
+    assert all(testbed.status(name)["paused"] for name in SERVERS)
+    testbed.nodes.all["s1"].ssh(f"{TUTTICTL} cluster resume --yes")
+    assert testbed.control.call("GET", "/tutti/v1/cluster/pause") == {}
 
 
 def remove(testbed):

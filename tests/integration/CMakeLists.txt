@@ -54,6 +54,7 @@ tt_integration_test(peers 20)
 tt_integration_test(quarantine 15)
 tt_integration_test(controller_metrics 35)
 tt_integration_test(releases 10)
+tt_integration_test(restore 15)
 tt_integration_test(rotation 20)
 tt_integration_test(security 30)
 

@@ -448,7 +448,7 @@ def check_restore(ctl, cluster):
 
 def check_recover(cluster):
     """Checks recovery from the permanent loss of all but one server. The survivor keeps every
-    acknowledged write, and the old servers are not members if they return.
+    acknowledged write, and the old servers are fenced if they return.
     """
     survivor, lost = cluster.first[0], cluster.first[1:]
     ctl = Ctl(cluster, cluster.first)
@@ -481,10 +481,17 @@ def check_recover(cluster):
     assert alone.json("get", "cm/one", "-n", "shop")["data"]["b"] == "last"
     lost[0].start()
     lost[1].start()
+    for server in lost:
+        assert server.wait_exit() != 0
+        assert "this server is fenced" in server.tail(), server.tail()
+    # The fence holds without the new cluster, and against a second recovery.
+    survivor.kill()
+    lost[0].start()
+    assert lost[0].wait_exit() != 0
+    assert "is fenced" in ctl.fails(6, "cluster", "recover", "--data-dir", lost[1].data_dir)
+    survivor.start(wait=True)
     alone.ok("apply", "-f", "-", stdin=MANIFEST)
     assert len(alone.json("cluster", "status")["members"]) == 1
-    for server in lost:
-        server.kill()
     # Add one of them as a new member with an empty data directory.
     back = lost[0]
     shutil.rmtree(back.data_dir)

@@ -26,6 +26,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind."
+      - alert: TuttiClusterPaused
+        expr: max by (job) (tutti_cluster_paused) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is paused after a restore and waits for tuttictl cluster resume."
       - alert: TuttiObjectQuarantined
         expr: max by (job) (tutti_quarantines) > 0
         for: 1m

@@ -130,7 +130,7 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                                 .term = pass->term,
                                 .timeout_ms = effect->timeout_ms};
     tt_rng_uuid(&pass->rng, token);
-    row.token = tt_str_c(token);
+    row.token = effect->token.len > 0 ? effect->token : tt_str_c(token);
     if (r == TT_OK) {
         r = freeze(pass, effect->request, &row.request, err);
     }

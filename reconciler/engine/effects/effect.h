@@ -28,6 +28,7 @@ struct tt_effect {
     const char *class;       /* static; selects the effector */
     yyjson_mut_val *request; /* the effector's input; in the pass's arena */
     uint32_t timeout_ms;     /* per attempt */
+    struct tt_str token;     /* idempotency token; empty: a random one */
 };
 
 enum tt_effect_state {

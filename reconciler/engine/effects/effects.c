@@ -25,6 +25,7 @@
 #include "reconciler/engine/effects/preview.h"
 #include "reconciler/engine/metrics.h"
 #include "reconciler/engine/pass_capacity.h"
+#include "store/pause.h"
 #include "store/txn.h"
 #include "store/usage.h"
 
@@ -513,7 +514,9 @@ static void offer(struct tt_effects *effects, struct tt_str key)
         }
         return;
     }
-    struct run *run = item != NULL ? new_run(effects, item) : NULL;
+    /* The engine lists all rows, and so offers this one again, when the cluster is resumed. */
+    struct run *run =
+        item != NULL && !tt_version_is_paused(version) ? new_run(effects, item) : NULL;
     if (run == NULL) {
         return;
     }

@@ -283,6 +283,7 @@ static void pool_observe(struct tt_controller *self, const struct tt_change *cha
 
 static const struct tt_controller declaration = {
     .name = "serverpool",
+    .is_pausable = true,
     .component = "serverpool-controller",
     .resource = {.group = POOL_GROUP, .plural = "serverpools"},
     .observe = pool_observe,

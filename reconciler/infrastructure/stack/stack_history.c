@@ -7,8 +7,10 @@
  *
  * Failure: without a ready revision there is no rollback; existing objects remain and the spec is
  * retried. */
+#include "base/intmath.h"
 #include "model/object/ready.h"
 #include "reconciler/infrastructure/stack/stack.h"
+#include "store/pause.h"
 
 enum { KEPT_MAX = 5, REJECTED_GRACE_MS = 30000 };
 
@@ -147,11 +149,23 @@ int stack_delete_history(struct stack_pass *stack, struct tt_err *err)
 
 /* ---- detecting failure ---- */
 
-/* Returns how long the resource has been in its step, counted from the start of this generation at
- * the earliest. */
+/* Returns the end of the pause that followed the last restore: now while it lasts, 0 if none. */
+static uint64_t pause_end_ms(const struct tt_pass *pass)
+{
+    uint64_t end_ms = 0;
+    if (tt_version_is_paused(pass->version)) {
+        return pass->now_ms;
+    }
+    const struct tt_item *item = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
+    return item != NULL && tt_str_to_u64(item->value.bytes, &end_ms) ? end_ms : 0;
+}
+
+/* Returns how long the resource has been in its step, counted at the earliest from the start of
+ * this generation and from the end of a pause, during which it could not progress. */
 static uint64_t time_in_step(const struct stack_pass *stack, const struct stack_state *state)
 {
-    uint64_t since_ms = stack_since(stack, state), start_ms = stack_start_time(stack);
+    uint64_t since_ms = stack_since(stack, state),
+             start_ms = tt_u64_max(stack_start_time(stack), pause_end_ms(stack->pass));
     since_ms = since_ms == 0 ? stack->pass->now_ms : since_ms < start_ms ? start_ms : since_ms;
     return stack->pass->now_ms > since_ms ? stack->pass->now_ms - since_ms : 0;
 }

@@ -61,6 +61,9 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/cluster/transfer", TT_HTTP_POST, "A"},
     {"/tutti/v1/cluster/snapshot", TT_HTTP_POST, "A"},
     {"/tutti/v1/cluster/raise", TT_HTTP_POST, "A"},
+    {"/tutti/v1/cluster/pause", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/cluster/effects", TT_HTTP_GET, "A"},
+    {"/tutti/v1/cluster/resume", TT_HTTP_POST, "A"},
     {"/tutti/v1/cluster/backup", TT_HTTP_GET, "A"},
 };
 

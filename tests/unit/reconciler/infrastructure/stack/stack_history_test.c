@@ -73,6 +73,40 @@ static void each_change_has_its_own_progress_deadline(void **state)
         world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1"));
 }
 
+/* Writes the row t/cluster/ID, or deletes it if `value` is 0. */
+static void set_row(struct world *world, const char *id, uint64_t value)
+{
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 32);
+    tt_buf_u64(&json, value);
+    assert_int_equal(value > 0 ? tt_pass_put_row(pass, TT_STR("cluster"), tt_str_c(id), &json, NULL)
+                               : tt_pass_remove_row(pass, TT_STR("cluster"), tt_str_c(id), NULL),
+                     TT_OK);
+    world_commit(world, pass);
+}
+
+static bool has_rolled_back_after(struct world *world, uint64_t ms)
+{
+    world->now_ms += ms;
+    world_settle(world);
+    return world_has_event(world, "Warning RollingBack generation 2 failed, rolling back to 1");
+}
+
+static void progress_deadline_restarts_when_a_restored_cluster_resumes(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world_edit(world, web_ref(), set_unready);
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," LINK("new", "1")));
+    set_row(world, "pause", 1);
+    assert_false(has_rolled_back_after(world, 700000));
+    set_row(world, "resumed", world_wall(world));
+    set_row(world, "pause", 0);
+    assert_false(has_rolled_back_after(world, 500000));
+    assert_true(has_rolled_back_after(world, 200000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -81,6 +115,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(spec_with_reported_drift_is_a_rollback_target, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(each_change_has_its_own_progress_deadline, setup, teardown),
+        cmocka_unit_test_setup_teardown(progress_deadline_restarts_when_a_restored_cluster_resumes,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,284 @@
+/* tuttictl cluster plan lists the work that waits while a restored cluster is paused. tuttictl
+ * cluster resume shows the same plan, asks for confirmation and ends the pause.
+ *
+ * The plan consists of the open effects and of the objects whose controllers are suspended. If any
+ * of them cannot be listed, both commands fail, because a partial plan could hide a deletion. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/common/listing.h"
+#include "ctl/common/output.h"
+#include "ctl/common/resources.h"
+#include "ctl/common/table.h"
+#include "lib/json/json.h"
+#include "model/object/ready.h"
+
+enum { TEXT_SIZE_MAX = 256 << 20, PATH_SIZE_MAX = 4096 };
+
+enum section { EFFECTS, DELETIONS, CHANGES, REPAIRS, EXECUTIONS, DELIVERIES, SECTION_COUNT };
+static const struct {
+    const char *title;
+    const char *noun; /* for the summary */
+} sections[SECTION_COUNT] = {
+    [EFFECTS] = {"External calls that were in progress at the backup, and are repeated", "calls"},
+    [DELETIONS] = {"Objects that are being deleted, along with what they manage", "deletions"},
+    [CHANGES] = {"External resources that are created or updated", "changes"},
+    [REPAIRS] = {"External resources that are reverted or recreated if they differ from their spec",
+                 "drift checks"},
+    [EXECUTIONS] = {"Executions that continue from the backup and repeat later steps",
+                    "executions"},
+    [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
+};
+
+struct plan {
+    bool yes;                                /* --yes */
+    struct ctl_table *tables[SECTION_COUNT]; /* owned; without headers */
+    const struct ctl_resource *resource;     /* borrowed; the one being listed */
+};
+
+static void add_row(struct ctl_table *table, struct tt_str ns, struct tt_str object,
+                    struct tt_str detail)
+{
+    ctl_table_c(table, ""); /* indents the row */
+    ctl_table_cell(table, ns.len > 0 ? ns : TT_STR("-"));
+    ctl_table_cell(table, object);
+    ctl_table_cell(table, detail);
+}
+
+static bool is_kind(const struct ctl_resource *resource, const char *group, const char *kind)
+{
+    return tt_str_eq_c(resource->group, group) && tt_str_eq_c(resource->kind, kind);
+}
+
+static bool is_execution(const struct ctl_resource *resource)
+{
+    return is_kind(resource, "workflow.tutti.dev", "Execution");
+}
+
+static bool is_delivery(const struct ctl_resource *resource)
+{
+    return is_kind(resource, "site.tutti.dev", "Delivery");
+}
+
+/* Returns the section of an infrastructure object, or SECTION_COUNT if nothing waits for it. */
+static enum section classify_external(const struct ctl_resource *resource, yyjson_val *object,
+                                      char missing[TT_MISSING_SIZE])
+{
+    struct tt_str policy = tt_json_get_str(object, "spec.driftPolicy");
+    if (is_kind(resource, "infra.tutti.dev", "Stack") ||
+        is_kind(resource, "infra.tutti.dev", "Provider")) {
+        return SECTION_COUNT; /* they act only through objects that are listed too */
+    }
+    if (!tt_object_is_ready(resource->group, resource->kind, object, missing)) {
+        return CHANGES;
+    }
+    return tt_str_eq_c(policy, "Report") || tt_str_eq_c(policy, "Ignore") ? SECTION_COUNT : REPAIRS;
+}
+
+static void add_object(struct plan *plan, yyjson_val *object)
+{
+    const struct ctl_resource *resource = plan->resource;
+    struct tt_str phase = tt_json_get_str(object, "status.phase");
+    char missing[TT_MISSING_SIZE] = "";
+    struct tt_str detail = TT_STR("");
+    enum section section = DELETIONS;
+    if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
+        detail = tt_json_get_str(object, "spec.deletionPolicy");
+    } else if (is_execution(resource)) {
+        section = phase.len == 0 || tt_str_eq_c(phase, "Running") ? EXECUTIONS : SECTION_COUNT;
+        detail = tt_json_get_str(object, "spec.stateMachine");
+    } else if (is_delivery(resource)) {
+        section = DELIVERIES;
+        detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
+    } else {
+        section = classify_external(resource, object, missing);
+        detail = tt_str_c(missing);
+    }
+    if (section != SECTION_COUNT) {
+        TT_AUTO_BUF struct tt_buf label;
+        tt_buf_init(&label, PATH_SIZE_MAX);
+        ctl_resource_label(resource, tt_json_get_str(object, "metadata.name"), &label);
+        add_row(plan->tables[section], tt_json_get_str(object, "metadata.namespace"),
+                tt_buf_view(&label), detail);
+    }
+}
+
+static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
+{
+    (void)err;
+    yyjson_val *object;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, object)
+    {
+        add_object(ctx, object);
+    }
+    return TT_OK;
+}
+
+static int add_objects(struct plan *plan, struct ctl_session *session, struct tt_err *err)
+{
+    TT_AUTO(ctl_resources) resources = NULL;
+    int r = ctl_resources_load(session, &resources, err);
+    for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
+        const struct ctl_resource *resource = ctl_resources_at(resources, i);
+        if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource)) {
+            continue;
+        }
+        TT_AUTO_BUF struct tt_buf path;
+        tt_buf_init(&path, PATH_SIZE_MAX);
+        ctl_resource_path(resource, TT_STR(""), TT_STR(""), &path);
+        plan->resource = resource;
+        tt_buf_char(&path, '?');
+        const struct ctl_listing listing = {
+            .path = tt_buf_view(&path), .page = add_page, .ctx = plan};
+        r = ctl_list_pages(session, &listing, err);
+    }
+    return r;
+}
+
+static int add_effects(struct plan *plan, struct ctl_session *session, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_get(session, TT_STR("/tutti/v1/cluster/effects"), &response, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc), *effect;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, effect)
+    {
+        struct tt_str name = tt_json_get_str(effect, "key"), ns = TT_STR("");
+        if (tt_str_find(name, '/') >= 0) {
+            (void)tt_str_cut(&name, '/', &ns); /* the separator exists */
+        }
+        TT_AUTO_FREE char *label = tt_xasprintf(
+            "%.*s/%.*s", TT_STR_ARG(tt_json_get_str(effect, "controller")), TT_STR_ARG(name));
+        add_row(plan->tables[EFFECTS], ns, tt_str_c(label), tt_json_get_str(effect, "class"));
+    }
+    int64_t remaining = tt_json_get_i64(root, "remainingItemCount", 0);
+    if (remaining > 0) {
+        ctl_print("%lld further external calls are not listed.\n", (long long)remaining);
+    }
+    return TT_OK;
+}
+
+static void print_sections(struct plan *plan)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    TT_AUTO_BUF struct tt_buf summary;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    tt_buf_init(&summary, PATH_SIZE_MAX);
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        size_t count = ctl_table_row_count(plan->tables[i]);
+        tt_buf_printf(&summary, "%s %zu %s", i == 0 ? "\nPlan:" : ",", count, sections[i].noun);
+        if (count > 0) {
+            tt_buf_printf(&text, "\n%s:\n", sections[i].title);
+            ctl_table_write(plan->tables[i], &text);
+        }
+    }
+    tt_buf_c(&summary, ".\n");
+    ctl_print_buf(&text);
+    ctl_print_buf(&summary);
+}
+
+/* Prints the plan. Returns CTL_CHANGES if the cluster is paused, and TT_OK if it is not. */
+static int run_plan(const struct ctl_args *args, struct tt_err *err)
+{
+    struct plan *plan = args->state;
+    CTL_AUTO_RESPONSE struct ctl_response pause = {0};
+    int r = ctl_get(args->session, TT_STR("/tutti/v1/cluster/pause"), &pause, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(pause.doc);
+    if (yyjson_obj_size(root) == 0) {
+        ctl_print("the cluster is not paused\n");
+        return TT_OK;
+    }
+    ctl_print("The cluster is paused after the restore of a backup from %.*s.\n",
+              TT_STR_ARG(tt_json_get_str(root, "backupTime")));
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        plan->tables[i] = ctl_table_new(4);
+    }
+    r = add_effects(plan, args->session, err);
+    if (r == TT_OK) {
+        r = add_objects(plan, args->session, err);
+    }
+    if (r == TT_OK) {
+        print_sections(plan);
+    }
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        ctl_table_free(plan->tables[i]);
+    }
+    return r == TT_OK ? CTL_CHANGES : r;
+}
+
+static bool confirm(void)
+{
+    char answer[16] = "";
+    if (isatty(STDIN_FILENO) != 1) {
+        return false;
+    }
+    (void)fflush(stdout); /* ctl_output_end reports a failure */
+    (void)fprintf(stderr, "Do you want to resume the cluster? [y/N] ");
+    struct tt_str word = tt_str_trim(tt_str_c(fgets(answer, sizeof answer, stdin)));
+    return tt_str_eq_nocase(word, TT_STR("y")) || tt_str_eq_nocase(word, TT_STR("yes"));
+}
+
+static int run_resume(const struct ctl_args *args, struct tt_err *err)
+{
+    const struct plan *plan = args->state;
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    const struct ctl_request request = {.method = "POST",
+                                        .path = TT_STR("/tutti/v1/cluster/resume")};
+    int r = run_plan(args, err);
+    if (r != CTL_CHANGES) {
+        return r;
+    }
+    if (!plan->yes && !confirm()) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the cluster remains paused: confirm the plan at the prompt, or pass --yes");
+    }
+    r = ctl_send_json(args->session, &request, &response, err);
+    if (r == TT_OK) {
+        ctl_print("the cluster has resumed\n");
+    }
+    return r;
+}
+
+static const struct ctl_option resume_options[] = {
+    CTL_OPTION(struct plan, yes, "yes", 'y', NULL, "Resume without asking for confirmation"),
+    {.name = NULL},
+};
+
+const struct ctl_command ctl_resume_commands[] = {
+    {
+        .name = "cluster plan",
+        .usage = "",
+        .summary = "Show what a restored cluster will do when it resumes.",
+        .help =
+            "A restored cluster starts with external effects, executions and site deliveries\n"
+            "paused. Correct or delete the listed objects, then run \"tuttictl cluster resume\".\n"
+            "Exit codes: 0 the cluster is not paused; 2 it is paused.\n\n"
+            "Examples:\n"
+            "  tuttictl cluster plan",
+        .state = CTL_ZERO_STATE(struct plan),
+        .needs_session = true,
+        .run = run_plan,
+    },
+    {
+        .name = "cluster resume",
+        .usage = "[--yes]",
+        .summary = "End the pause that follows a restore.",
+        .help = "Shows the output of \"tuttictl cluster plan\" and asks for confirmation. Only\n"
+                "another restore pauses the cluster again. See docs/ops/backup.md.\n\n"
+                "Examples:\n"
+                "  tuttictl cluster resume\n"
+                "  tuttictl cluster resume --yes",
+        .options = resume_options,
+        .state = CTL_ZERO_STATE(struct plan),
+        .needs_session = true,
+        .run = run_resume,
+    },
+    {.name = NULL},
+};

@@ -1,0 +1,28 @@
+/* Fencing stops the members of a cluster that a recovery has replaced (docs/adr/0330).
+ *
+ * A recovered cluster's ID records its ancestry. It is a version 8 UUID,
+ *   LLLLLLLL-LLLL-8GGG-8000-............
+ * where L is copied from the previous ID and G counts the recoveries. Any other ID has the count 0.
+ * A member that learns of a successor writes DIR/member/fenced and does not start again.
+ *
+ * Ownership: everything is borrowed.
+ * Thread: any.
+ * Errors: documented per function. */
+#ifndef RAFT_STORAGE_FENCE_H
+#define RAFT_STORAGE_FENCE_H
+
+#include "raft/storage/datadir.h"
+
+/* Replaces `cluster_id` with the ID of a new cluster that supersedes it. */
+void tt_cluster_id_advance(char cluster_id[TT_DATADIR_UUID_SIZE]);
+/* Reports whether the cluster `newer` descends from the same cluster as `older`, through more
+ * recoveries. Accepts any text. */
+bool tt_cluster_id_supersedes(struct tt_str newer, struct tt_str older);
+/* Durably records in the member directory `dir` that the cluster `successor` has replaced the
+ * member's cluster. Always fails: returns the error of tt_fence_check, or the disk's. */
+int tt_fence_member(const struct tt_disk *disk, const char *dir, const char *successor,
+                    struct tt_err *err) TT_MUST_USE;
+/* Returns TT_ECONFLICT, with the remedy, if the member in `dir` is fenced. */
+int tt_fence_check(const struct tt_disk *disk, const char *dir, struct tt_err *err) TT_MUST_USE;
+
+#endif

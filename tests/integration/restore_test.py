@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+"""Tests the pause that follows a restore, and that a restore keeps idempotency keys.
+
+Usage: restore_test.py [unittest arguments]
+"""
+import http.server
+import json
+import shutil
+import threading
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+from link import Link
+
+FLOW = "/apis/workflow.tutti.dev/v1/namespaces/default"
+DELIVERIES = "/apis/site.tutti.dev/v1/namespaces/site-shop/deliveries"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+
+
+class Service(http.server.BaseHTTPRequestHandler):
+    """Records the path and key of each request. Responds once the test releases it."""
+
+    def do_POST(self):
+        self.server.calls.append((self.path, self.headers["Idempotency-Key"]))
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.released.wait()
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def create(cluster, path, name, spec):
+    cluster.call("POST", path, {"metadata": {"name": name}, "spec": spec}, codes=(201, 409))
+
+
+def restore(cluster):
+    """Replaces the only server with a restore of the backup, and restarts it once."""
+    server = cluster.servers["s1"]
+    server.kill()
+    shutil.rmtree(server.data_dir)
+    cluster.ctl("cluster", "restore", "--from", f"{cluster.dir}/backup", "--data-dir",
+                server.data_dir, "--name", "s1", "--peer-address", server.peer_address)  # fmt: skip
+    server.membership = []
+    server.start(wait=True)
+    server.kill()
+    server.start(wait=True)
+
+
+def is_paused(cluster):
+    with cluster.client() as client:
+        return "tutti_cluster_paused 1" in client.call("GET", "/metrics").text
+
+
+class Restore(unittest.TestCase):
+    def test_calls_wait_and_then_repeat_with_the_same_keys(self):
+        """The backup has one call in progress. A later one is made by a child execution."""
+        service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service)
+        service.calls, service.released = [], threading.Event()
+        threading.Thread(target=service.serve_forever, daemon=True).start()
+        self.addCleanup(service.server_close)
+        self.addCleanup(service.shutdown)
+        self.addCleanup(service.released.set)
+        url = f"http://127.0.0.1:{service.server_port}"
+        cluster = self.enterContext(Cluster(count=1, options=["--egress", url]))
+
+        def post(path, **then):
+            return {"Type": "Task", "Resource": "arn:aws:states:::http:invoke", **then,
+                    "Parameters": {"ApiEndpoint": url + path, "Method": "POST"}}  # fmt: skip
+
+        def has_succeeded():
+            return cluster.call("GET", f"{FLOW}/executions/first")["status"]["phase"] == "Succeeded"
+
+        child = {"Type": "Task", "Resource": "arn:aws:states:::states:startExecution.sync",
+                 "Parameters": {"StateMachineArn": "charge"}, "End": True}  # fmt: skip
+        for name, states in (("charge", {"a": post("/charge", End=True)}),
+                             ("order", {"a": post("/slow", Next="b"), "b": child})):  # fmt: skip
+            definition = json.dumps({"StartAt": "a", "States": states})
+            create(cluster, f"{FLOW}/statemachines", name, {"definition": definition})
+        create(cluster, f"{FLOW}/executions", "first", {"stateMachine": "order"})
+        wait_for("the first call", lambda: service.calls)
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        service.released.set()
+        wait_for("the execution succeeds", has_succeeded)
+        before = set(service.calls)
+        self.assertEqual(len({key for _, key in before}), 2)
+        service.calls.clear()
+
+        restore(cluster)
+        create(cluster, f"{FLOW}/executions", "second", {"stateMachine": "charge"})
+        create(cluster, "/apis/infra.tutti.dev/v1/namespaces/default/servers", "vm",
+               {"provider": "absent"})  # fmt: skip
+        plan = cluster.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"created or updated:\n +default +server\S*/vm")
+        self.assertRegex(plan, r"default +http-task/first-\S+ +http")
+        self.assertRegex(plan, r"default +execution\S*/first +order")
+        self.assertIn("paused after a restore", cluster.ctl("doctor", code=2))
+        self.assertIn("paused after a restore", cluster.ctl("cluster", "status"))
+        self.assertIn("paused after a restore", cluster.ctl("why", "execution/first"))
+        task = cluster.call("GET", f"{FLOW}/tasks")["items"][0]["metadata"]["name"]
+        cluster.issue("user", "alice")
+        with cluster.client() as admin, cluster.client(user="alice") as alice:
+            claim = admin.call("PATCH", f"{FLOW}/tasks/{task}/status", {}, MERGE)
+            self.assertEqual(claim.code, 503)
+            self.assertEqual(alice.call("POST", "/tutti/v1/cluster/resume").code, 403)
+        cluster.ctl("cluster", "resume", code=2)
+        self.assertTrue(is_paused(cluster))
+        second = cluster.call("GET", f"{FLOW}/executions/second")
+        self.assertNotIn("phase", second.get("status", {}))
+        cluster.ctl("delete", "execution/second")
+        self.assertEqual(service.calls, [])
+
+        cluster.ctl("cluster", "resume", "--yes")
+        wait_for("the execution succeeds again", has_succeeded)
+        self.assertEqual(set(service.calls), before)
+        self.assertFalse(is_paused(cluster))
+        self.assertIn("not paused", cluster.ctl("cluster", "plan"))
+
+    def test_site_is_not_rolled_back_until_the_hub_resumes(self):
+        hub = self.enterContext(Cluster(count=1))
+        shop = self.enterContext(Cluster(count=1))
+        link = Link("shop", hub, shop)
+        link.join()
+        link.start()
+        self.addCleanup(link.stop)
+
+        def template(image):
+            return {"metadata": {"labels": {"a": "b"}},
+                    "spec": {"containers": [{"name": "c", "image": image}]}}  # fmt: skip
+
+        def image_of(deployment):
+            return deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+
+        def images():
+            return [image_of(item) for item in shop.call("GET", DEPLOYMENTS)["items"]]
+
+        def deploy(image):
+            hub.call("PATCH", f"{DEPLOYMENTS}/web", {"spec": {"template": template(image)}}, MERGE)
+
+        create(hub, DEPLOYMENTS, "web",
+               {"replicas": 0, "selector": {"matchLabels": {"a": "b"}}, "template": template("v1")})
+        create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
+               {"selector": {}, "sites": {}, "replicas": 1})  # fmt: skip
+        wait_for("the site has v1", lambda: images() == ["v1"])
+        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+        deploy("v2")
+        wait_for("the site has v2", lambda: images() == ["v2"])
+
+        restore(hub)
+        wait_for("the hub rejects the agent", lambda: "paused after a restore" in link.log())
+        self.assertEqual(link.call("GET", DELIVERIES).code, 503)
+        self.assertEqual(images(), ["v2"])
+        plan = hub.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"site-shop +\S+deployments.web +apply")
+        # The corrected Delivery has the generation that the site knows from the old cluster.
+        deploy("v3")
+        delivery = f"{DELIVERIES}/default.deployments.web"
+        wait_for("the Delivery is corrected",
+                 lambda: image_of(hub.call("GET", delivery)["spec"]["object"]) == "v3")  # fmt: skip
+        hub.ctl("cluster", "resume", "--yes")
+        wait_for("the site changes", lambda: images() != ["v2"])
+        self.assertEqual(images(), ["v3"])
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
