@@ -8,7 +8,8 @@
 #include "base/rng.h"
 
 enum {
-    LINEAGE_SIZE = 14, /* "LLLLLLLL-LLLL-", which the version digit follows */
+    LINEAGE_SIZE = 8, /* the next group is random, because store IDs use only the first half */
+    VERSION_AT = 14,
     COUNT_DIGITS = 3,
     COUNT_MAX = 0xfff,
     FILE_SIZE_MAX = 256,
@@ -19,11 +20,11 @@ enum {
 static unsigned recovery_count(struct tt_str id)
 {
     char digits[COUNT_DIGITS + 1] = {0};
-    if (id.len != TT_UUID_TEXT_SIZE - 1 || id.ptr[LINEAGE_SIZE] != '8' ||
-        !tt_str_starts(tt_str_skip(id, LINEAGE_SIZE + 1 + COUNT_DIGITS), TT_STR(MARKER))) {
+    if (id.len != TT_UUID_TEXT_SIZE - 1 || id.ptr[VERSION_AT] != '8' ||
+        !tt_str_starts(tt_str_skip(id, VERSION_AT + 1 + COUNT_DIGITS), TT_STR(MARKER))) {
         return 0;
     }
-    memcpy(digits, id.ptr + LINEAGE_SIZE + 1, COUNT_DIGITS);
+    memcpy(digits, id.ptr + VERSION_AT + 1, COUNT_DIGITS);
     return (unsigned)strtoul(digits, NULL, 16) & COUNT_MAX;
 }
 
@@ -36,7 +37,7 @@ void tt_cluster_id_advance(char cluster_id[TT_DATADIR_UUID_SIZE])
     if (strlen(cluster_id) == TT_UUID_TEXT_SIZE - 1 && count < COUNT_MAX) {
         (void)snprintf(version, sizeof version, "8%03x" MARKER, (count + 1) & COUNT_MAX);
         memcpy(next, cluster_id, LINEAGE_SIZE);
-        memcpy(next + LINEAGE_SIZE, version, sizeof version - 1);
+        memcpy(next + VERSION_AT, version, sizeof version - 1);
     }
     memcpy(cluster_id, next, sizeof next);
 }

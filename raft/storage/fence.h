@@ -1,7 +1,7 @@
 /* Fencing stops the members of a cluster that a recovery has replaced (docs/adr/0330).
  *
  * A recovered cluster's ID records its ancestry. It is a version 8 UUID,
- *   LLLLLLLL-LLLL-8GGG-8000-............
+ *   LLLLLLLL-....-8GGG-8000-............
  * where L is copied from the previous ID and G counts the recoveries. Any other ID has the count 0.
  * A member that learns of a successor writes DIR/member/fenced and does not start again.
  *
