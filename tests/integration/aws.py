@@ -9,6 +9,7 @@
 The proxy uses TLS, as AWS does; moto does not.
 """
 import collections
+import hashlib
 import http.client
 import random
 import shutil
@@ -32,6 +33,7 @@ TOOL = (
 DAY = time.strftime("%Y%m%d", time.gmtime())
 THROTTLED = b"""<?xml version="1.0"?><Response><Errors><Error><Code>RequestLimitExceeded</Code>
 <Message>Request limit exceeded.</Message></Error></Errors></Response>"""
+BAD_HASH = b"<Error><Code>XAmzContentSHA256Mismatch</Code><Message>Bad hash</Message></Error>"
 
 
 class Proxy(BaseHTTPRequestHandler):
@@ -56,6 +58,10 @@ class Proxy(BaseHTTPRequestHandler):
         with aws.lock:
             aws.request_counts[action] += 1
             fault = aws.faults[action].popleft() if aws.faults[action] else None
+        is_s3 = "/s3/aws4_request" in self.headers.get("Authorization", "")
+        if is_s3 and self.headers.get("x-amz-content-sha256") != hashlib.sha256(body).hexdigest():
+            self.reply(400, "text/xml", BAD_HASH)  # S3 checks this header; moto does not
+            return
         if fault == "slow":
             self.reply(503, "text/xml", THROTTLED)
             return

@@ -323,19 +323,36 @@ static struct tt_str digest_of(struct aws_work *work)
     return tt_str(text, tt_base64_encode(digest, size, text));
 }
 
+/* Returns the x-amz-content-sha256 value, which S3 requires and libcurl 7.88 does not add. */
+static struct tt_str payload_hash_of(struct aws_work *work)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    char *text = tt_arena_alloc(work->tree, 2 * sizeof digest + 1);
+    if (text == NULL ||
+        EVP_Digest(work->body.ptr, work->body.len, digest, &size, EVP_sha256(), NULL) != 1) {
+        return TT_STR("");
+    }
+    return tt_str(text, tt_hex_encode(digest, size, text));
+}
+
 /* Sends, or resends, the request in work->url and work->body. */
 static void send_request(struct aws_work *work)
 {
     const struct account *account = &work->account;
     bool is_global = strcmp(work->service, "route53") == 0;
     bool is_form = strcmp(work->method, "POST") == 0 && !is_global;
-    struct tt_web_header headers[3] = {
+    struct tt_web_header headers[4] = {
         {TT_STR("Content-Type"), is_form
                                      ? TT_STR("application/x-www-form-urlencoded; charset=utf-8")
                                      : TT_STR("application/xml")}};
     size_t count = 1;
     if (account->session.len > 0) {
         headers[count++] = (struct tt_web_header){TT_STR("X-Amz-Security-Token"), account->session};
+    }
+    if (strcmp(work->service, "s3") == 0) {
+        headers[count++] =
+            (struct tt_web_header){TT_STR("x-amz-content-sha256"), payload_hash_of(work)};
     }
     if (strcmp(work->service, "s3") == 0 && work->body.len > 0) {
         headers[count++] = (struct tt_web_header){TT_STR("Content-MD5"), digest_of(work)};
