@@ -7,8 +7,10 @@
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugins/owners.h"
+#include "api/admission/protection.h"
 #include "api/admission/review.h"
 #include "model/crd/crd.h"
+#include "model/patch/three_way.h"
 
 enum { SITE_STATUS_SIZE_MAX = 16 << 10 };
 
@@ -256,12 +258,47 @@ static int authorize_owners(struct tt_admission *admission, const struct tt_obje
                          admission_title(old, admission->arena));
 }
 
+static struct tt_str managing_stack(const struct tt_object *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    return tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION));
+}
+
+/* Rejects a change to the Stack annotation of a protected object, because a deletion finds the
+ * object's protection through it. Namespaces and definitions are looked up in all inventories. */
+static int check_stack_annotation(struct tt_admission *admission, const struct tt_object *object,
+                                  const struct tt_object *old, struct tt_err *err)
+{
+    struct tt_str stack = managing_stack(old);
+    if (stack.len == 0 || tt_str_eq(stack, managing_stack(object))) {
+        return TT_OK;
+    }
+    const struct tt_protection_target target = {.ref = admission_ref(old), .stack = stack};
+    const struct tt_object_ref *ref = &target.ref;
+    if ((ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces")) ||
+        (tt_str_eq_c(ref->group, TT_DEFINITION_GROUP) &&
+         tt_str_eq_c(ref->resource, TT_DEFINITION_RESOURCE))) {
+        return TT_OK;
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_protection_check(admission->version, &target, &why);
+    return r == TT_OK ? r
+                      : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r,
+                                "%s is forbidden: cannot remove or change the annotation %s: %s",
+                                admission_title(old, admission->arena), TT_STACK_ANNOTATION,
+                                tt_err_cause(&why));
+}
+
 int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
     int r = admission_chain_update(admission, object, old, err);
     if (r == TT_OK) {
         r = authorize_owners(admission, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = check_stack_annotation(admission, object, old, err);
     }
     if (r == TT_OK) {
         r = tt_admit_own_event_update(admission, old, err);

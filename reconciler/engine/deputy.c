@@ -162,9 +162,15 @@ bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object
                           struct tt_observer *observer)
 {
     (void)observer; /* the key suffices */
-    return change->prev != NULL &&
-           (tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP)) ||
-            (change->item == NULL && tt_str_eq(ref->resource, TT_STR("serviceaccounts"))));
+    return change->prev != NULL && tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP));
+}
+
+bool tt_predicate_account_deleted(const struct tt_change *change, const struct tt_object_ref *ref,
+                                  struct tt_observer *observer)
+{
+    (void)observer; /* the key suffices */
+    return change->item == NULL && ref->group.len == 0 &&
+           tt_str_eq(ref->resource, TT_STR("serviceaccounts"));
 }
 
 int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)

@@ -34,14 +34,22 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
                             const struct tt_err *cause);
 
 /* Filters watched changes: returns true if one may revoke a permission, as an update or deletion of
- * a role, a binding or a ServiceAccount may. */
+ * a role or a binding may. */
 bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
-/* The `watches` entry of a controller whose objects may have to pause. */
+/* Filters watched changes: returns true for the deletion of a ServiceAccount. */
+bool tt_predicate_account_deleted(const struct tt_change *change, const struct tt_object_ref *ref,
+                                  struct tt_observer *observer);
+/* The `watches` entries of a controller whose objects may have to pause. Any tenant can delete a
+ * ServiceAccount, so that enqueues only its namespace; other objects pause in their next pass. */
 #define TT_WATCH_REVOCATIONS                                                                       \
+    {.plural = TT_ANY_RESOURCE,                                                                    \
+     .enqueue = TT_ENQUEUE_ALL,                                                                    \
+     .delay_ms = TT_PAUSED_POLL_MS / 2,                                                            \
+     .predicate = tt_predicate_revokes},                                                           \
     {                                                                                              \
-        .plural = TT_ANY_RESOURCE, .enqueue = TT_ENQUEUE_ALL, .delay_ms = TT_PAUSED_POLL_MS / 2,   \
-        .predicate = tt_predicate_revokes                                                          \
+        .plural = "serviceaccounts", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,                       \
+        .delay_ms = TT_PAUSED_POLL_MS / 2, .predicate = tt_predicate_account_deleted               \
     }
 
 /* Returns TT_ECONFLICT and the reason if deleting the object would delete a protected object

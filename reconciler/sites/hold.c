@@ -5,6 +5,8 @@
 
 #include "base/crc32c.h"
 #include "base/map.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/strategy.h"
 
 enum { DISRUPTED_MAX = 10, SHARE = 4 };
 
@@ -56,6 +58,25 @@ void hold_add_resources(struct hold *hold, yyjson_mut_val *stack)
         hold_add(hold, tt_json_mut_get_str(resource, "name"));
         hold_add(hold, TT_STR(" "));
     }
+}
+
+bool hold_add_object(struct hold *hold, const char *plural, struct tt_str name,
+                     yyjson_mut_val *object)
+{
+    const struct tt_placed *placed = tt_placed_plural(tt_str_c(plural));
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    tt_buf_printf(&text, "%s/%.*s ", plural, TT_STR_ARG(name));
+    if (tt_strategy_of(tt_str_c(placed->group), tt_str_c(placed->plural))->is_encrypted) {
+        hold_add_resources(hold, object);
+    } else if (object != NULL) {
+        tt_json_mut_write(&text, object);
+    }
+    if (!tt_buf_ok(&text)) {
+        return false;
+    }
+    hold_add(hold, tt_buf_view(&text));
+    return true;
 }
 
 void hold_evaluate(struct hold *hold, struct tt_str confirmed)

@@ -139,7 +139,8 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
         tt_index_each(self->placements, ALL, enqueue_namespace, observer);
     } else if (tt_predicate_revokes(change, ref, observer)) {
         tt_index_each(self->placements, ALL, enqueue_namespace_later, observer);
-    } else if (placed != NULL && tt_str_eq_c(ref->group, placed->group)) {
+    } else if ((placed != NULL && tt_str_eq_c(ref->group, placed->group)) ||
+               tt_predicate_account_deleted(change, ref, observer)) {
         tt_index_each(self->placements, ref->ns, set_found, &is_placed);
         if (is_placed) {
             tt_observe_add(observer, ref->ns, self->delay_ms);

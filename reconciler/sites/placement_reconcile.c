@@ -534,7 +534,7 @@ static int withdraw(struct placement_pass *run, const struct tt_view *view, stru
     if (r != TT_OK) {
         return r;
     }
-    run->pass->is_essential = true;
+    run->pass->is_essential = true; /* write_changes adds nothing else to this pass */
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
                ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
@@ -623,29 +623,15 @@ static int sweep(struct placement_pass *run, struct tt_err *err)
 
 /* ---- mass changes ---- */
 
-/* Computes the checksum of a site's desired state. It is public, so it excludes the content of
- * Secrets and Stacks. */
+/* Computes the checksum of a site's desired state. */
 static int compute_checksum(const struct placement_pass *run, struct hold *hold, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
     for (size_t i = 0; i < run->bindings.count; i++) {
         const struct placement_binding *binding = &run->bindings.items[i];
-        if (!tt_str_eq(binding->site, hold->site)) {
-            continue;
-        }
-        tt_buf_reset(&text);
-        tt_buf_printf(&text, "%s/%.*s ", binding->resource, TT_STR_ARG(binding->name));
-        const struct tt_placed *placed = tt_placed_plural(tt_str_c(binding->resource));
-        if (tt_strategy_of(tt_str_c(placed->group), tt_str_c(placed->plural))->is_encrypted) {
-            hold_add_resources(hold, binding->object);
-        } else if (binding->object != NULL) {
-            tt_json_mut_write(&text, binding->object);
-        }
-        if (!tt_buf_ok(&text)) {
+        if (tt_str_eq(binding->site, hold->site) &&
+            !hold_add_object(hold, binding->resource, binding->name, binding->object)) {
             return TT_TOO_LARGE(err, "the namespace's placement data");
         }
-        hold_add(hold, tt_buf_view(&text));
     }
     return TT_OK;
 }
@@ -696,6 +682,31 @@ static int init_holds(struct placement_pass *run, struct tt_err *err)
 
 /* ---- reconciling ---- */
 
+/* Writes either Deliveries or withdrawals, because the store's limits do not apply to a pass that
+ * withdraws. Returns TT_EBUSY to continue in the next pass. Withdrawals follow one round of
+ * Deliveries, so that neither constant changes nor a rejected commit can starve them. */
+static int write_changes(struct placement_pass *run, struct tt_err *err)
+{
+    size_t end = cursor_end(run), before = run->pass->write_count;
+    int r = run->cursor >= end ? withdraw_all(run, err) : TT_OK;
+    if (r == TT_OK && !run->pass->is_essential) {
+        r = deliver_all(run, err);
+        while (run->orphans != NULL && run->orphans->hold->is_held) {
+            run->orphans = run->orphans->next;
+        }
+        if (r == TT_OK && run->orphans != NULL && run->pass->write_count > before) {
+            run->cursor = end;
+            return TT_FAIL(err, TT_EBUSY, "withdrawals continue in the next pass");
+        }
+        r = r == TT_OK ? withdraw_all(run, err) : r;
+    }
+    if (r != TT_OK || !run->pass->is_essential) {
+        return r;
+    }
+    run->cursor = end > 0 ? run->cursor % end : 0;
+    return TT_FAIL(err, TT_EBUSY, "deliveries continue in the next pass");
+}
+
 /* Compares all workloads first, then applies the changes that are not held. */
 static int apply_all(struct placement_pass *run, struct tt_err *err)
 {
@@ -710,12 +721,7 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
         r = evaluate_hold(run, i, err);
     }
-    /* Constant changes must not starve withdrawals. */
-    if (r == TT_OK && run->cursor >= cursor_end(run)) {
-        r = withdraw_all(run, err);
-    }
-    r = r == TT_OK ? deliver_all(run, err) : r;
-    return r == TT_OK ? withdraw_all(run, err) : r;
+    return r == TT_OK ? write_changes(run, err) : r;
 }
 
 static int update_statuses(struct placement_pass *run, struct tt_err *err)

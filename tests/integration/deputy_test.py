@@ -289,6 +289,10 @@ class Deputies(unittest.TestCase):
         for path in (f"{self.maps}/here", self.maps, "/api/v1/namespaces/data", CRDS,
                      f"/api/v1/namespaces/{self.ns}", f"{CRDS}/disks.example.com"):  # fmt: skip
             self.forbidden("is protected: set protect: false", "DELETE", path)
+        for mark in (None, f"{self.ns}/other"):
+            self.forbidden("cannot remove or change the annotation", "PATCH", f"{self.maps}/here",
+                           {"metadata": {"annotations": {f"{INFRA}/stack": mark}}})  # fmt: skip
+        self.forbidden("is protected", "PUT", f"{self.maps}/here", a_map("here"))
         for name, target in [("map", a_map("here")), ("stack", stack("web"))]:
             self.call("POST", self.machines, machine(name, "object:delete", target))
             self.assertIn("is protected", self.finish(self.start(name, name))["cause"])

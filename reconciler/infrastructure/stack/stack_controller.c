@@ -72,18 +72,26 @@ static int annotate_nested(const struct stack_pass *stack, struct tt_object *nes
     return tt_retention_record_deletion(stack->pass->version, stack->pass->kinds, nested, err);
 }
 
+/* Reports whether the manifest that was last applied to a nested Stack protects a resource. Returns
+ * false if the manifest is unreadable or was stored as a hash. */
+static bool applied_protects(const struct stack_pass *stack, const struct tt_view *view)
+{
+    struct tt_str applied = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_LAST_APPLIED));
+    yyjson_doc *doc = NULL;
+    return applied.len > 0 && tt_json_read(stack->world.arena, applied, &doc, NULL) == TT_OK &&
+           stack_spec_protects(yyjson_doc_get_root(doc));
+}
+
 /* Checks that nothing needs the object and that it contains no protected object. Admission has
  * checked the protection in this Stack's spec, but not that of a nested Stack's own edits. */
 static int check_delete(const struct stack_pass *stack, const struct tt_view *view,
                         struct tt_err *err)
 {
-    struct tt_str applied = tt_json_str_of(
-        yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_LAST_APPLIED));
     const struct tt_protection_target target = {
         .ref = view->ref,
         .stack = TT_STR(""),
-        .checks_inventory = stack_spec_protects(view->root) &&
-                            tt_str_find_str(applied, TT_STR("\"protect\":true")) < 0 &&
+        .checks_inventory = stack_spec_protects(view->root) && !applied_protects(stack, view) &&
                             !tt_str_eq_c(tt_view_str(view, "spec.deletionPolicy"), "Retain")};
     int r = tt_protection_check(stack->pass->version, &target, err);
     return r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;

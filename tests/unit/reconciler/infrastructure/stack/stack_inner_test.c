@@ -120,6 +120,75 @@ static void nested_stacks_are_annotated_during_a_rollback(void **state)
 #undef DEEP
 }
 
+static void increment_generation(struct tt_object *stack)
+{
+    int64_t generation = tt_json_mut_get_i64(stack->root, "metadata.generation", 0);
+    assert_true(tt_json_set(stack->doc, stack->root, "metadata.generation",
+                            yyjson_mut_sint(stack->doc, generation + 1)));
+}
+
+static void protect_first_resource(struct tt_object *stack)
+{
+    yyjson_mut_val *first =
+        yyjson_mut_arr_get_first(tt_json_mut_get(stack->root, "spec.resources"));
+    assert_true(tt_json_put(stack->doc, first, TT_STR("protect"), yyjson_mut_true(stack->doc)));
+    increment_generation(stack);
+}
+
+static void suspend(struct tt_object *stack)
+{
+    assert_true(tt_json_set(stack->doc, stack->root, "spec.suspend", yyjson_mut_true(stack->doc)));
+    increment_generation(stack);
+}
+
+static void remove_inner_and_resume(struct tt_object *stack)
+{
+    assert_non_null(yyjson_mut_arr_remove_last(tt_json_mut_get(stack->root, "spec.resources")));
+    assert_true(tt_json_remove_path(stack->root, "spec.suspend"));
+    increment_generation(stack);
+}
+
+/* The outer spec contains "protect":true only as data, so it never recorded the protection. */
+static void parameter_named_protect_does_not_disable_protection(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    update_spec(world, "{\"spec\":{\"resources\":[" WEB "," CONFIG
+                       ",{\"name\":\"inner\",\"object\":{\"apiVersion\":\"" STACK
+                       "\",\"kind\":\"Stack\",\"spec\":{\"parameters\":{\"protect\":true},"
+                       "\"resources\":[" LINK("own", "1") "]}}}]}}");
+    assert_string_equal(not_ready_reason(world), "");
+    world_edit(world, stack_ref(), suspend);
+    world_edit(world, inner_ref("inner"), protect_first_resource);
+    world_settle(world);
+    world_edit(world, stack_ref(), remove_inner_and_resume);
+    world_settle(world);
+    assert_true(exists(world, inner_ref("inner")));
+    assert_string_equal(text_at(world, inner_ref("inner"), "metadata.deletionTimestamp"), "");
+    assert_true(exists(world, map_ref("own")));
+}
+
+/* Returns the number of passes that the deletion of a ServiceAccount in `ns` causes. */
+static size_t passes_after_account_deletion(struct world *world, const char *ns)
+{
+    world_create(world, "v1", "ServiceAccount", ns, "{\"metadata\":{\"name\":\"robot\"}}");
+    world_settle(world);
+    world_delete(world, world_ref("", "serviceaccounts", ns, "robot"));
+    world->passes = 0;
+    world_run(world);
+    world->now_ms += 1500;
+    world_run(world);
+    return world->passes;
+}
+
+static void account_deletion_enqueues_only_its_namespace(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    assert_int_equal(passes_after_account_deletion(world, "other"), 0);
+    assert_int_equal(passes_after_account_deletion(world, "default"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +199,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(nested_pruning_waits_until_the_outer_stack_is_ready, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(nested_stacks_are_annotated_during_a_rollback, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(parameter_named_protect_does_not_disable_protection, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(account_deletion_enqueues_only_its_namespace, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

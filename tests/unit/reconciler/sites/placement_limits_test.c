@@ -1,0 +1,61 @@
+/* Tests that a tenant cannot use Placements to exhaust the store or the controller. */
+#include "tests/unit/reconciler/sites/hub.h"
+
+static void replace_reference(struct tt_object *deployment)
+{
+    yyjson_mut_val *container = yyjson_mut_arr_get_first(
+        tt_json_mut_get(deployment->root, "spec.template.spec.containers"));
+    yyjson_mut_val *source = yyjson_mut_arr_get_first(yyjson_mut_obj_get(container, "envFrom"));
+    assert_true(tt_json_set_str(deployment->doc, source, "configMapRef.name", TT_STR("next")));
+}
+
+/* The store's limits do not apply to an essential pass. The first pass is discarded, like one that
+ * the limits reject, which must not block the withdrawal. */
+static void only_withdrawals_are_exempt_from_store_limits(void **state)
+{
+    struct world *world = *state;
+    struct tt_controller *controller = world->controllers[1];
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"next\"}}");
+    world_edit(world, world_ref("apps", "deployments", "shop", "web"), replace_reference);
+    for (int i = 0; i < 2; i++) {
+        struct tt_pass *pass = world_pass(world);
+        int r = controller->reconcile(controller, pass, TT_STR("shop"), NULL);
+        assert_int_equal(pass->is_essential, i == 1);
+        assert_int_equal(pass->write_count, i == 1 ? 1 : 2);
+        assert_int_equal(r, TT_EBUSY);
+        if (i == 0) {
+            tt_pass_free(pass);
+        } else {
+            world_commit(world, pass);
+        }
+    }
+    check(world, delivery("shop.configmaps.conf"), "spec.remove", "true");
+    settle(world);
+    check(world, delivery("shop.configmaps.next"), "spec.object.metadata.name", "\"next\"");
+}
+
+static void account_deletion_enqueues_only_its_namespace(void **state)
+{
+    static const char *const namespaces[] = {"other", "shop"};
+    struct world *world = *state;
+    for (size_t i = 0; i < 2; i++) {
+        world_create(world, "v1", "ServiceAccount", namespaces[i],
+                     "{\"metadata\":{\"name\":\"robot\"}}");
+        settle(world);
+        world_delete(world, world_ref("", "serviceaccounts", namespaces[i], "robot"));
+        world->passes = 0;
+        world_run(world);
+        world->now_ms += 600;
+        world_run(world);
+        assert_int_equal(world->passes, i);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(only_withdrawals_are_exempt_from_store_limits),
+        TEST(account_deletion_enqueues_only_its_namespace),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
