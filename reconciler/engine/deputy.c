@@ -1,6 +1,6 @@
 /* Resolves the identity of an object: its ServiceAccount, else the identity of the Stack that wrote
- * and still manages it, else its author. Failure: an identity that no longer exists, or that cannot
- * be read, is TT_EFORBIDDEN, which pauses the object. */
+ * and still specifies it, else its author. Failure: an identity that no longer exists, or that
+ * cannot be read, is TT_EFORBIDDEN, which pauses the object. */
 #include "reconciler/engine/deputy.h"
 
 #include "model/patch/three_way.h"
@@ -22,6 +22,92 @@ static yyjson_val *author_of(yyjson_val *object)
     return author != NULL ? author : tt_json_get(object, "spec.author");
 }
 
+/* Reports whether `text` can result from `pattern`, in which each reference stands for any text. */
+static bool is_rendered_text(struct tt_str pattern, struct tt_str text)
+{
+    for (bool is_first = true;; is_first = false) {
+        ptrdiff_t open = tt_str_find_str(pattern, TT_STR("${"));
+        if (open < 0) {
+            return is_first ? tt_str_eq(text, pattern) : tt_str_ends(text, pattern);
+        }
+        struct tt_str literal = tt_str_head(pattern, (size_t)open);
+        ptrdiff_t at = literal.len > 0 ? tt_str_find_str(text, literal) : 0;
+        pattern = tt_str_skip(pattern, (size_t)open);
+        ptrdiff_t close = tt_str_find(pattern, '}');
+        if (at < 0 || (is_first && at > 0)) {
+            return false;
+        }
+        text = tt_str_skip(text, (size_t)at + literal.len);
+        pattern = tt_str_skip(pattern, close >= 0 ? (size_t)close + 1 : pattern.len);
+    }
+}
+
+/* Reports whether `value` can result from `pattern`, a part of a Stack's resource. Objects may have
+ * additional members, because of defaults. The document depth limit bounds the recursion. */
+static bool is_rendered(yyjson_val *pattern, yyjson_val *value)
+{
+    yyjson_val *key, *part;
+    size_t i, count;
+    if (yyjson_is_str(pattern)) {
+        struct tt_str text = tt_json_str_of(pattern);
+        return yyjson_is_str(value) ? is_rendered_text(text, tt_json_str_of(value))
+                                    : tt_str_starts(text, TT_STR("${"));
+    }
+    if (!yyjson_is_ctn(pattern)) {
+        return yyjson_is_null(pattern) || yyjson_equals(pattern, value);
+    }
+    bool is_same = yyjson_is_obj(pattern) || yyjson_arr_size(pattern) == yyjson_arr_size(value);
+    yyjson_obj_iter members = yyjson_obj_iter_with(value);
+    yyjson_obj_foreach(pattern, i, count, key, part)
+    {
+        is_same = is_same && is_rendered(part, yyjson_obj_iter_getn(&members, yyjson_get_str(key),
+                                                                    yyjson_get_len(key)));
+    }
+    yyjson_arr_iter items = yyjson_arr_iter_with(value);
+    yyjson_arr_foreach(pattern, i, count, part)
+    {
+        is_same = is_same && is_rendered(part, yyjson_arr_iter_next(&items));
+    }
+    return is_same;
+}
+
+/* Reports whether a resource of this kind in the Stack specifies `content` as spec.<field>. */
+static bool has_resource(yyjson_val *stack, const char *kind, const char *field,
+                         yyjson_val *content)
+{
+    yyjson_val *resource;
+    size_t i, count;
+    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, count, resource)
+    {
+        yyjson_val *spec = tt_json_get(resource, "object.spec");
+        yyjson_val *pattern = yyjson_is_str(spec) ? spec : yyjson_obj_get(spec, field);
+        if (tt_str_eq_c(tt_json_get_str(resource, "object.kind"), kind) && pattern != NULL &&
+            is_rendered(pattern, content)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether the Stack's current spec lists what the object does, so that its identity has
+ * accepted it. That excludes earlier versions, and objects that the Stack has not updated or
+ * deleted yet (ADR 0341). */
+static bool is_specified_by(yyjson_val *stack, yyjson_val *object)
+{
+    yyjson_val *definition = tt_json_get(object, "spec.definition");
+    yyjson_val *resources = tt_json_get(object, "spec.resources");
+    yyjson_val *overrides = tt_json_get(object, "spec.overrides");
+    if (definition != NULL) {
+        return has_resource(stack, "StateMachine", "definition", definition);
+    }
+    if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
+        return true; /* it only deletes what it has created */
+    }
+    return resources != NULL
+               ? has_resource(stack, "Stack", "resources", resources)
+               : overrides == NULL || has_resource(stack, "Placement", "overrides", overrides);
+}
+
 /* Finds the Stack whose identity the object inherits. ret_stack->root is NULL if there is none. */
 static int find_parent(struct tt_pass *pass, yyjson_val *object, struct tt_view *ret_stack,
                        struct tt_err *err)
@@ -36,7 +122,8 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, struct tt_view 
         return TT_OK;
     }
     int r = tt_pass_get(pass, &ref, ret_stack, err);
-    if (r == TT_OK && !tt_str_eq(tt_view_uid(ret_stack), tt_json_get_str(stack, "uid"))) {
+    if (r == TT_OK && (!tt_str_eq(tt_view_uid(ret_stack), tt_json_get_str(stack, "uid")) ||
+                       !is_specified_by(ret_stack->root, object))) {
         ret_stack->root = NULL;
     }
     return r;

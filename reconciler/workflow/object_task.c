@@ -94,6 +94,12 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
     if (kind == NULL || ref.name.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the kind is unknown or metadata.name is missing");
     }
+    /* The task was authorized in the execution's namespace only. Admission does not check the
+     * definition of a StateMachine that a Stack writes for a ServiceAccount. */
+    if (!kind->namespaced) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "workflows cannot manage %.*s: it is not namespaced",
+                       TT_STR_ARG(kind->kind));
+    }
     /* This pass already writes it. */
     if (tt_str_eq_c(ref.group, WORKFLOW_GROUP) && tt_str_eq_c(ref.resource, "executions") &&
         tt_str_eq(ref.name, step->view.ref.name)) {

@@ -362,6 +362,45 @@ class Deputies(unittest.TestCase):
             author = self.call("PATCH", path, patch, "ann")["status"]["author"]
         self.assertEqual((author["username"], author.get("stack")), ("ann", None))
 
+    def test_workflow_cannot_write_cluster_kinds(self):
+        self.grant("robot", rule("*", "*"), subject=self.account("robot"))
+        self.grant("edit-all", rule(INFRA, "stacks"), rule(FLOW, "*"), rule("", "serviceaccounts"))
+        priority = named("ghost", apiVersion="scheduling.k8s.io/v1", kind="PriorityClass",
+                         value=1000, globalDefault=True)  # fmt: skip
+        flow = machine("flow", "object:apply", priority, serviceAccountName="robot")
+        self.call("POST", self.stacks, stack("web", {"name": "flow", "object": flow}), "ann")
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        status = self.finish(self.start("run", "flow", "ann"))
+        classes = self.send("GET", "/apis/scheduling.k8s.io/v1/priorityclasses")
+        self.assertNotIn("ghost", classes.text)
+        self.assertIn("is not namespaced", status["cause"])
+
+    def test_takeover_covers_only_listed_content(self):
+        self.grant("all", rule(INFRA, "stacks software"), rule(FLOW, "*"), rule("", "configmaps"))
+
+        def flow(name, playbook):
+            software = named(name, apiVersion=f"{INFRA}/v1", kind="Software",
+                             spec={"server": "none", "playbook": playbook})  # fmt: skip
+            return {"name": name, "object": machine(name, "object:apply", software)}
+
+        kept = flow("kept", "web-${names.data.a}")
+        web = f"{self.stacks}/web"
+        first = stack("web", flow("old", "join"), flow("gone", "join"), kept, config_map("names"))
+        self.call("POST", self.stacks, first, "ann")
+        self.wait_reason(web, "Synced")
+        self.call("POST", self.path(FLOW, "statemachineversions"),
+                  named("old.1", spec={"stateMachine": "old"}), "ann")  # fmt: skip
+        self.call("PATCH", web, {"spec": {"suspend": True}}, "ann")
+        reviewed = [flow("old", "web"), kept, config_map("names")]
+        self.call("PATCH", web, {"spec": {"resources": reviewed}})
+
+        executions = self.path(FLOW, "executions")
+        of_version = named("v1", spec={"stateMachine": "old", "version": 1})
+        self.call("POST", executions, of_version, "ann")
+        for run in f"{executions}/v1", self.start("gone", "gone", "ann"):
+            self.assertIn("permission to use playbooks", self.finish(run).get("cause", ""))
+        self.assertEqual(self.finish(self.start("kept", "kept", "ann"))["phase"], "Succeeded")
+
     def test_balancer_needs_its_secret(self):
         self.grant("balancers", rule(INFRA, "loadbalancers"), is_cluster_wide=True)
         aws = {"credentialsSecretRef": {"namespace": self.ns, "name": "key"}}
