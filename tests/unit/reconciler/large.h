@@ -23,7 +23,7 @@ static inline void large_create(struct world *world, const char *api_version, co
                                 struct tt_object_ref ref, const char *rest)
 {
     for (int i = 0; i < 20; i++) {
-        char name[8], json[512];
+        char name[16], json[512];
         (void)snprintf(name, sizeof name, "%d", i);
         (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"%s", name, rest);
         world_create(world, api_version, kind, ref.ns.ptr, json);
