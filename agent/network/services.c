@@ -3,15 +3,21 @@
  * rewrites its ruleset section.
  *
  * Each Service port gets a chain that picks an endpoint, and map elements that jump to that chain
- * from the cluster IP and from the node port. */
+ * from the cluster IP and from the node port.
+ *
+ * The rules grow with ports times endpoints, so small objects can produce more than one nftables
+ * transaction holds. Namespaces therefore share RULES_SIZE_MAX (base/share.h). A Service beyond its
+ * namespace's share has no rules until there is room. */
 #include "agent/network/services.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/cidr.h"
+#include "base/log.h"
 #include "base/map.h"
 #include "base/queue.h"
+#include "base/share.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/core/system_namespace.h"
 
@@ -23,7 +29,8 @@ enum {
     PORT_NAME_SIZE = 64,
     KEY_SIZE = 520,
     VARIABLE_SIZE = 64, /* one DNS label in a variable name */
-    TEXT_MAX = 16 << 20
+    TEXT_MAX = 16 << 20,
+    RULES_SIZE_MAX = 32 << 20 /* bytes of commands for all Services */
 };
 #define API_KEY "default/kubernetes"
 
@@ -51,6 +58,8 @@ struct service {
     struct ports ports;
     uint32_t address;    /* cluster IP; 0 = none */
     char *external_name; /* owned; NULL unless type is ExternalName */
+    size_t rules_size;   /* bytes of its section in the ruleset */
+    size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
     bool exists;         /* false if known only from its slices */
     bool is_sticky;      /* sessionAffinity is ClientIP */
     bool is_changed;     /* not yet applied to the ruleset */
@@ -58,6 +67,8 @@ struct service {
 struct services {
     struct tt_map *all;    /* owned; key -> struct service */
     struct tt_map *slices; /* owned; namespace/name -> struct slice */
+    struct tt_map *usage;  /* owned; namespace -> size_t, the sum of its rules_size */
+    size_t rules_size;     /* of all Services */
     bool is_dirty;         /* at least one Service has changed */
 };
 
@@ -511,8 +522,56 @@ static void write_port(const struct service *service, const struct port *port, u
     tt_buf_printf(to->chains, "delete chain ip %s %s\n", to->table, chain);
 }
 
-static int put_rules(const struct service *service, struct ruleset *rules, const char *table,
-                     struct tt_err *err)
+static struct tt_str namespace_of(const struct service *service)
+{
+    struct tt_str key = tt_str_c(service->key);
+    return tt_str_head(key, (size_t)tt_str_find(key, '/'));
+}
+
+/* Reports whether the Service's section may have `size` bytes. It may always keep its size. */
+static bool rules_fit(const struct services *services, const struct service *service, size_t size)
+{
+    const size_t *own = tt_map_get(services->usage, namespace_of(service));
+    size_t growth = size - service->rules_size;
+    return size <= service->rules_size ||
+           tt_share_fits((own != NULL ? *own : 0) + growth, services->rules_size + growth,
+                         RULES_SIZE_MAX);
+}
+
+static void set_rules_size(struct services *services, struct service *service, size_t size)
+{
+    struct tt_str ns = namespace_of(service);
+    size_t *own = tt_map_get(services->usage, ns);
+    if (own == NULL) {
+        own = TT_NEW(size_t);
+        int r = tt_map_set(services->usage, ns, own, NULL);
+        TT_ASSERT(r == TT_OK); /* there are never more namespaces than Services */
+    }
+    *own = *own - service->rules_size + size;
+    services->rules_size = services->rules_size - service->rules_size + size;
+    service->rules_size = size;
+    if (*own == 0) {
+        (void)tt_map_remove(services->usage, ns); /* always present */
+    }
+}
+
+/* Charges a section of `size` bytes to the Service. Returns false, and charges nothing, if it
+ * exceeds the namespace's share. */
+static bool charge_rules(struct services *services, struct service *service, size_t size)
+{
+    bool fits = rules_fit(services, service, size);
+    if (!fits && service->refused_size == 0) {
+        TT_LOG(TT_LOG_WARN, "network",
+               "a Service is unreachable: its namespace has too many Service ports and endpoints",
+               TT_F_C("name", service->key));
+    }
+    service->refused_size = fits ? 0 : size;
+    set_rules_size(services, service, fits ? size : 0);
+    return fits;
+}
+
+static int put_rules(struct services *services, struct service *service, struct ruleset *rules,
+                     const char *table, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf add;
     TT_AUTO_BUF struct tt_buf remove;
@@ -524,7 +583,7 @@ static int put_rules(const struct service *service, struct ruleset *rules, const
     for (size_t i = 0; service->address != 0 && i < service->ports.count; i++) {
         write_port(service, &service->ports.all[i], (unsigned)i, &to);
     }
-    if (add.len == 0) {
+    if (!charge_rules(services, service, add.len) || add.len == 0) {
         ruleset_drop(rules, "service", tt_str_c(service->key));
         return TT_OK;
     }
@@ -542,8 +601,9 @@ bool services_are_dirty(const struct services *services)
     return services->is_dirty;
 }
 
-int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
-                   struct tt_err *err)
+/* Rewrites the sections of the Services that have changed or that now fit. */
+static int apply_once(struct services *services, struct ruleset *rules, const char *table,
+                      bool is_new, bool *ret_has_shrunk, struct tt_err *err)
 {
     size_t cursor = 0;
     struct tt_str key;
@@ -551,17 +611,39 @@ int services_apply(struct services *services, struct ruleset *rules, const char 
     int r = TT_OK;
     while (r == TT_OK && tt_map_next(services->all, &cursor, &key, &value)) {
         struct service *service = value;
-        if (!service->is_changed && !is_new) {
+        bool has_room =
+            service->refused_size > 0 && rules_fit(services, service, service->refused_size);
+        if (!service->is_changed && !is_new && !has_room) {
             continue;
         }
-        r = put_rules(service, rules, table, err);
+        size_t size = service->rules_size;
+        r = put_rules(services, service, rules, table, err);
+        *ret_has_shrunk = *ret_has_shrunk || service->rules_size < size;
         service->is_changed = r != TT_OK;
         if (r == TT_OK && !service->exists && tt_list_empty(&service->slices)) {
             (void)tt_map_remove(services->all, key); /* safe during iteration */
         }
     }
+    return r;
+}
+
+int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
+                   struct tt_err *err)
+{
+    bool has_shrunk = false;
+    int r = apply_once(services, rules, table, is_new, &has_shrunk, err);
+    if (r == TT_OK && has_shrunk) { /* a Service visited earlier may fit now */
+        r = apply_once(services, rules, table, false, &has_shrunk, err);
+    }
     services->is_dirty = r != TT_OK;
     return r;
+}
+
+size_t services_rules_size(const struct services *services, struct tt_str ns, struct tt_str name)
+{
+    char text[KEY_SIZE];
+    const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
+    return service != NULL ? service->rules_size : 0;
 }
 
 /* ---- lifecycle ---- */
@@ -571,6 +653,7 @@ struct services *services_new(void)
     struct services *services = TT_NEW(struct services);
     services->all = tt_map_new(SERVICES_MAX, service_free);
     services->slices = tt_map_new(SLICES_MAX, slice_free);
+    services->usage = tt_map_new(SERVICES_MAX, tt_free);
     return services;
 }
 
@@ -579,6 +662,7 @@ void services_free(struct services *services)
     if (services != NULL) {
         tt_map_free(services->slices); /* first: slices are linked into Services */
         tt_map_free(services->all);
+        tt_map_free(services->usage);
         tt_free(services);
     }
 }

@@ -71,5 +71,8 @@ bool services_are_dirty(const struct services *services);
  * The caller must then call ruleset_commit. */
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err) TT_MUST_USE;
+/* Returns the size in bytes of a Service's rules as of the last services_apply, or 0 if it has
+ * none, for example because its namespace has used its share of the ruleset. */
+size_t services_rules_size(const struct services *services, struct tt_str ns, struct tt_str name);
 
 #endif

@@ -12,9 +12,11 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/share.h"
 
 enum {
-    PODS_MAX = 4096,
+    SHARED_PODS_MAX = 6144,            /* in any phase; divided among namespaces */
+    PODS_MAX = SHARED_PODS_MAX + 4096, /* adds orphans and pods that are already running */
     RESYNC_MS = 5000,
     LIST_RETRY_MS = 1000,
     LIST_IDLE_FACTOR = 4,    /* idle time between lists, as a multiple of the last one's duration */
@@ -94,6 +96,7 @@ static void pod_free(void *value)
     struct sync_pod *sp = value;
     TT_ASSERT(sp->steps == 0);
     pod_unref(sp->pod);
+    tt_share_release(sp->share);
     tt_free(sp->containers);
     tt_buf_fini(&sp->sent);
     tt_arena_free(sp->arena);
@@ -184,6 +187,26 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     sp->sync->refs_stale = true;
 }
 
+/* Returns the pod's entry, or NULL if it is new and its namespace has used its share. A pod that
+ * has started is exempt, because its sandbox would otherwise be removed as an orphan. */
+static struct sync_pod *entry_of_pod(struct sync *sync, const struct pod *pod)
+{
+    struct tt_str uid = tt_str_c(pod->uid), ns = tt_str_c(pod->namespace);
+    bool has_started = !pod->is_finished && tt_json_get_str(pod->status, "podIP").len > 0;
+    if (!has_started && tt_map_get(sync->pods, uid) == NULL &&
+        !tt_share_has_room(sync->shares, ns)) {
+        TT_LOG(TT_LOG_WARN, "sync",
+               "pod ignored: its namespace has too many pods on this node; delete finished pods",
+               TT_F_C("namespace", pod->namespace), TT_F_C("name", pod->name));
+        return NULL;
+    }
+    struct sync_pod *sp = entry_of(sync, uid);
+    if (sp != NULL && sp->share == NULL) {
+        sp->share = tt_share_take(sync->shares, ns);
+    }
+    return sp;
+}
+
 static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
 {
     struct pod *pod;
@@ -198,7 +221,7 @@ static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
         sync->has_unparsed_pod = sync->has_unparsed_pod || !is_cached;
         return;
     }
-    struct sync_pod *sp = entry_of(sync, tt_str_c(pod->uid));
+    struct sync_pod *sp = entry_of_pod(sync, pod);
     if (sp == NULL) {
         pod_unref(pod);
         return;
@@ -675,6 +698,7 @@ struct sync *sync_new(const struct sync_config *config)
     sync->host_ip = tt_xstrndup(config->host_ip, strlen(config->host_ip));
     files_init(&sync->files, config->loop);
     sync->pods = tt_map_new(PODS_MAX, pod_free);
+    sync->shares = tt_share_pool_new(SHARED_PODS_MAX);
     tt_list_init(&sync->checks);
     tt_list_init(&sync->hooks);
     tt_timer_init(&sync->pass, config->loop, pass_fired);
@@ -694,6 +718,7 @@ void sync_free_when_done(struct sync *sync)
     void (*closed)(void *) = sync->closed;
     void *closed_ctx = sync->closed_ctx;
     tt_map_free(sync->pods);
+    tt_share_pool_free(sync->shares);
     rt_snapshot_free(sync->snapshot);
     tt_free(sync->host_ip);
     tt_free(sync);

@@ -54,6 +54,7 @@ struct sync_slot {
 struct sync_pod {
     struct sync *sync;            /* owner */
     char uid[64];                 /* key in sync->pods; never changes */
+    struct tt_share *share;       /* its namespace's unit of sync->shares; NULL = none */
     struct pod *pod;              /* desired state; NULL if deleted or orphaned */
     struct sync_slot sandbox;     /* for pod-level steps */
     struct sync_slot *containers; /* one per container */
@@ -89,6 +90,7 @@ struct sync {
     char node_name[256];          /* copied */
     char *host_ip;                /* owned; may be a host name of any length */
     struct files files;           /* queue of file jobs */
+    struct tt_share_pool *shares; /* owned; divides `pods` among namespaces */
     struct tt_map *pods;          /* uid -> struct sync_pod */
     struct rt_snapshot *snapshot; /* owned; latest runtime state; NULL = none yet */
     uint64_t snapshot_seq;        /* list_seq of the snapshot; 0 = none yet */

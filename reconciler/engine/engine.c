@@ -16,6 +16,7 @@
 
 #include "api/admission/definitions.h"
 #include "base/log.h"
+#include "base/share.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
@@ -33,7 +34,7 @@ enum {
     TIME_SLICE_MS = 5,      /* time slice of dispatch before it yields */
     KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
-    WAITING_KEYS_MAX = 48,  /* keys per controller waiting for webhooks */
+    WAITING_KEYS_MAX = 48,  /* per controller, waiting for webhooks; divided among namespaces */
 };
 
 /* Notifies the loop of a leadership change. */
@@ -63,6 +64,7 @@ struct waiting {
     struct tt_engine *engine;           /* borrowed */
     struct lane *lane;                  /* borrowed */
     struct tt_str key;                  /* borrowed from the lane's queue, where it is active */
+    struct tt_share *share;             /* its unit of lane->waiting_shares during a call */
     uint64_t term;                      /* Raft term of its first pass */
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
@@ -192,6 +194,7 @@ static void waiting_free(struct waiting *waiting)
 {
     if (waiting != NULL) {
         tt_list_remove(&waiting->link);
+        tt_share_release(waiting->share);
         tt_reviews_fini(&waiting->review.reviews);
         tt_free(waiting);
     }
@@ -206,6 +209,7 @@ static void on_webhooks_done(struct tt_async_review *review)
         engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
     TT_ASSERT(waiting->lane->waiting_count > 0);
     waiting->lane->waiting_count--;
+    tt_share_release(TT_TAKE(waiting->share));
     if (engine->term != waiting->term || is_cache_partial || review->is_busy) {
         finish(engine, waiting->lane, key, NULL, TT_EBUSY);
         waiting_free(waiting);
@@ -252,8 +256,11 @@ static int call_webhooks(struct lane *lane, struct waiting *waiting, struct tt_p
     TT_ASSERT(waiting != NULL); /* a pass without it is never pending */
     waiting->replay = pass->replay;
     pass->event_count = 0; /* this pass is discarded */
-    int r = lane->waiting_count < WAITING_KEYS_MAX ? tt_async_review_start(&waiting->review, err)
-                                                   : tt_async_review_busy(err);
+    ptrdiff_t slash = tt_str_find(waiting->key, '/');
+    waiting->share =
+        tt_share_take(lane->waiting_shares, tt_str_head(waiting->key, (size_t)(slash + 1)));
+    int r = waiting->share != NULL ? tt_async_review_start(&waiting->review, err)
+                                   : tt_async_review_busy(err);
     lane->waiting_count += r == TT_OK;
     return r;
 }
@@ -586,6 +593,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     for (size_t i = 0; i < config->controller_count; i++) {
         engine->lanes[i].controller = config->controllers[i];
         engine->lanes[i].queue = tt_key_queue_new(&limits);
+        engine->lanes[i].waiting_shares = tt_share_pool_new(WAITING_KEYS_MAX);
     }
     engine->config.name = config->name != NULL ? config->name : "reconcile";
     const struct tt_loop_config loop_config = {.name = engine->config.name,
@@ -630,6 +638,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_webhooks_fini(&engine->webhooks);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_free(engine->lanes[i].queue);
+        tt_share_pool_free(engine->lanes[i].waiting_shares);
         tt_quarantine_set_fini(&engine->lanes[i].quarantined);
     }
     tt_version_unref(engine->seen);

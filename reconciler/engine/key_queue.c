@@ -1,5 +1,5 @@
-/* The key queue: a map from key to entry, a FIFO list of ready entries and a binary heap of delayed
- * entries.
+/* The key queue: a map from key to entry, a FIFO list of ready entries for each namespace and a
+ * binary heap of delayed entries. The namespaces that have ready entries are served round-robin.
  *
  *   idle ──add──▶ ready ──take──▶ active ──done──▶ idle (or ready if it was added meanwhile)
  *     └─add_at──▶ delayed ──due──▶ ready              └──retry──▶ delayed
@@ -22,22 +22,31 @@ enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
 
 enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
+/* The ready keys of one namespace. It exists while it has any. */
+struct flow {
+    struct tt_list link;  /* in `turns` */
+    struct tt_list ready; /* its entries, by in_flow, oldest first */
+};
+
 struct entry {
-    struct tt_list link;  /* in `ready` or `active`, unless KEY_DELAYED */
-    struct tt_str key;    /* the map's own copy */
-    uint64_t due_ms;      /* when it is or was due; while KEY_ACTIVE: when it was taken */
-    size_t heap_slot;     /* index in `heap`, while KEY_DELAYED */
-    uint32_t failures;    /* consecutive */
-    enum key_state state; /* never idle: idle entries are freed */
-    bool again;           /* added while active */
-    bool backing_off;     /* delayed because it failed */
-    uint64_t again_ms;    /* when `again` is due; 0: immediately */
+    struct tt_list in_flow; /* while KEY_READY */
+    struct tt_list link;    /* in `ready` or `active`, unless KEY_DELAYED */
+    struct tt_str key;      /* the map's own copy */
+    uint64_t due_ms;        /* when it is or was due; while KEY_ACTIVE: when it was taken */
+    size_t heap_slot;       /* index in `heap`, while KEY_DELAYED */
+    uint32_t failures;      /* consecutive */
+    enum key_state state;   /* never idle: idle entries are freed */
+    bool again;             /* added while active */
+    bool backing_off;       /* delayed because it failed */
+    uint64_t again_ms;      /* when `again` is due; 0: immediately */
 };
 
 struct tt_key_queue {
     struct tt_key_queue_limits limits; /* immutable */
     struct tt_map *entries;            /* key to entry; owns the entries */
     struct tt_list ready;              /* KEY_READY entries, oldest first */
+    struct tt_map *flows;              /* namespace to flow; owns the flows */
+    struct tt_list turns;              /* the flows; the first is served next */
     struct entry **heap;               /* owned array of borrowed entries, by due_ms */
     size_t heap_count;                 /* KEY_DELAYED entries */
     size_t heap_cap;                   /* doubles, never shrinks */
@@ -56,6 +65,8 @@ struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
     queue->limits = *limits;
     queue->entries = tt_map_new(limits->key_count_max, tt_free);
     tt_list_init(&queue->ready);
+    queue->flows = tt_map_new(limits->key_count_max, tt_free);
+    tt_list_init(&queue->turns);
     tt_list_init(&queue->active);
     TT_ASSERT(pthread_mutex_init(&queue->lock, NULL) == 0);
     return queue;
@@ -67,6 +78,7 @@ void tt_key_queue_free(struct tt_key_queue *queue)
         return;
     }
     tt_map_free(queue->entries);
+    tt_map_free(queue->flows);
     tt_free(queue->heap);
     TT_ASSERT(pthread_mutex_destroy(&queue->lock) == 0);
     tt_free(queue);
@@ -146,8 +158,40 @@ static void undelay(struct tt_key_queue *queue, struct entry *entry)
     entry->backing_off = false;
 }
 
+/* Returns the key up to and including its first slash, or "/" if it has none. */
+static struct tt_str flow_name(struct tt_str key)
+{
+    ptrdiff_t slash = tt_str_find(key, '/');
+    return slash >= 0 ? tt_str_head(key, (size_t)slash + 1) : TT_STR("/");
+}
+
+/* Removes and returns the oldest entry of the next flow, which then moves to the back. */
+static struct entry *pop_ready(struct tt_key_queue *queue)
+{
+    struct flow *flow = TT_CONTAINER_OF(tt_list_pop_front(&queue->turns), struct flow, link);
+    struct entry *entry = TT_CONTAINER_OF(tt_list_pop_front(&flow->ready), struct entry, in_flow);
+    tt_list_remove(&entry->link);
+    if (tt_list_empty(&flow->ready)) {
+        (void)tt_map_remove(queue->flows, flow_name(entry->key)); /* frees the flow */
+    } else {
+        tt_list_push_back(&queue->turns, &flow->link);
+    }
+    return entry;
+}
+
 static void make_ready(struct tt_key_queue *queue, struct entry *entry)
 {
+    struct tt_str name = flow_name(entry->key);
+    struct flow *flow = tt_map_get(queue->flows, name);
+    if (flow == NULL) {
+        flow = TT_NEW(struct flow);
+        int r = tt_map_set(queue->flows, name, flow, NULL);
+        TT_ASSERT(r == TT_OK); /* there are never more flows than keys */
+        tt_list_init(&flow->link);
+        tt_list_init(&flow->ready);
+        tt_list_push_back(&queue->turns, &flow->link);
+    }
+    tt_list_push_back(&flow->ready, &entry->in_flow);
     entry->state = KEY_READY;
     tt_list_push_back(&queue->ready, &entry->link);
     queue->ready_count++;
@@ -158,6 +202,7 @@ static struct entry *entry_new(struct tt_key_queue *queue, struct tt_str key)
 {
     struct entry *entry = TT_NEW(struct entry);
     tt_list_init(&entry->link);
+    tt_list_init(&entry->in_flow);
     if (tt_map_set(queue->entries, key, entry, NULL) != TT_OK) {
         tt_free(entry);
         return NULL;
@@ -214,7 +259,7 @@ bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_st
     }
     lock(queue);
     wake_due(queue, now_ms);
-    struct entry *entry = TT_CONTAINER_OF(tt_list_pop_front(&queue->ready), struct entry, link);
+    struct entry *entry = pop_ready(queue);
     TT_ASSERT(entry->state == KEY_READY);
     queue->ready_count--;
     queue->active_count++;
@@ -272,6 +317,9 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
     struct tt_str key;
     void *value;
     lock(queue);
+    while (!tt_list_empty(&queue->turns)) {
+        (void)pop_ready(queue); /* freed below */
+    }
     for (size_t i = 0; tt_map_next(queue->entries, &i, &key, &value);) {
         struct entry *entry = value;
         entry->again = false;
@@ -280,7 +328,6 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
             (void)tt_map_remove(queue->entries, key); /* removes the current entry */
         }
     }
-    tt_list_init(&queue->ready);
     queue->ready_count = 0;
     queue->heap_count = 0;
     unlock(queue);

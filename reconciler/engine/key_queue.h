@@ -33,8 +33,9 @@ bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t no
  * already due earlier or is backing off. An active key is queued again only after
  * tt_key_queue_done. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
-/* Makes the keys that are due at now_ms ready, then takes the oldest ready key and makes it active.
- * Returns false if no key is ready. The key is borrowed until tt_key_queue_done. */
+/* Makes the keys that are due at now_ms ready, then takes one and makes it active. Namespaces (the
+ * text before a key's first slash) take turns, each with its oldest ready key. Returns false if no
+ * key is ready. The key is borrowed until tt_key_queue_done. */
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key);
 /* Ends the processing of a key from tt_key_queue_take. TT_KEY_RETRY queues it again with
  * exponential backoff. TT_KEY_DONE queues it again only if it was added while active. */

@@ -236,6 +236,34 @@ class Webhooks(unittest.TestCase):
         self.assertIn("/hang?timeout=5s\": context deadline exceeded", waiting[0].json["message"])
         return is_first
 
+    def test_namespace_cannot_take_all_waiting_passes_of_a_controller(self):
+        share = 36
+        for name in ("flood", "other"):
+            namespace = {"metadata": {"name": name, "labels": {"tenant": name}}}
+            self.cluster.call("POST", "/api/v1/namespaces", namespace, codes=[201])
+            self.addCleanup(self.cluster.call, "DELETE", f"/api/v1/namespaces/{name}")
+        for path, name in (("/hang", "flood"), ("/label", "other")):
+            self.register("mutating", path, ["pods"], ["CREATE"], timeoutSeconds=30,
+                          namespaceSelector={"matchLabels": {"tenant": name}})  # fmt: skip
+
+        def create(namespace, name):
+            labels = {"app": name}
+            pod = {"containers": [{"name": "c", "image": "example.com/none"}]}
+            template = {"metadata": {"labels": labels}, "spec": pod}
+            spec = {"selector": {"matchLabels": labels}, "template": template}
+            self.cluster.call("POST", f"/apis/apps/v1/namespaces/{namespace}/replicasets",
+                              {"metadata": {"name": name}, "spec": spec}, codes=[201])  # fmt: skip
+
+        def hung():
+            return sum(r.get("namespace") == "flood" for r in self.webhook.requests_to("/hang"))
+
+        for i in range(50):
+            create("flood", f"r{i}")
+        wait_for("the webhook to be called", lambda: hung() >= share)
+        create("other", "web")
+        wait_for("a pod", lambda: self.cluster.call("GET", "/api/v1/namespaces/other/pods")["items"])
+        self.assertEqual(hung(), share)
+
     def test_versions_are_converted_on_write(self):
         def version(name, *fields):
             properties = {field: {"type": "string"} for field in fields}

@@ -1,5 +1,7 @@
 /* A node that pods refer to stays in the cache even without a Node object, so that those pods are
- * already charged if the Node is created. */
+ * already charged if the Node is created. Tenants choose those names, and each takes a slot in the
+ * selector counts, so there are at most MISSING_NODES_MAX. Any other such pod is charged when it
+ * next changes, for example when its agent reports its status. */
 #include "reconciler/containers/scheduler/cache.h"
 
 #include "base/log.h"
@@ -8,6 +10,7 @@
 #include "reconciler/containers/scheduler/pod_terms.h"
 
 enum { NODES_MAX = 1 << 16, PODS_MAX = 1 << 22, NODE_SIZE_MAX = 8 << 20 };
+enum { MISSING_NODES_MAX = 256 };
 
 static void free_pod(void *value)
 {
@@ -138,6 +141,14 @@ static struct node_info *node_of(struct sched_cache *cache, struct tt_str name)
                                                 : cache->slot_count++;
     }
     return node;
+}
+
+/* Returns the entry of the node that a pod names, or NULL if there is none and no room for one. */
+static struct node_info *named_node(struct sched_cache *cache, struct tt_str name)
+{
+    size_t missing = tt_map_count(cache->nodes_by_name) - cache->node_count;
+    return missing < MISSING_NODES_MAX ? node_of(cache, name)
+                                       : tt_map_get(cache->nodes_by_name, name);
 }
 
 /* Drops the cached Node object, if there is one. */
@@ -341,7 +352,7 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
     counted_pod_add(&pod->counted, cache->counts, view);
     struct tt_str nominee = tt_view_str(view, "status.nominatedNodeName");
     struct node_info *at =
-        node.len + nominee.len > 0 ? node_of(cache, node.len > 0 ? node : nominee) : NULL;
+        node.len + nominee.len > 0 ? named_node(cache, node.len > 0 ? node : nominee) : NULL;
     if (at != NULL) {
         resources_of_pod(view, &pod->requests);
     }

@@ -145,9 +145,61 @@ static void stored_services_cannot_have_reserved_addresses(void **state)
     assert_string_equal(services_owner(f->services, 0x0a60000a), "kube-system/dns");
 }
 
+/* Adds a Service with 64 ports and 1,000 endpoints, which needs about 1.5 MB of rules. */
+static void put_large(struct fixture *f, const char *ns, const char *name)
+{
+    TT_AUTO_BUF struct tt_buf ports;
+    TT_AUTO_BUF struct tt_buf slice;
+    tt_buf_init(&ports, TEXT_MAX);
+    tt_buf_init(&slice, TEXT_MAX);
+    for (int i = 1; i <= 64; i++) {
+        tt_buf_printf(&ports, "%s{\"name\":\"p%d\",\"port\":%d}", i > 1 ? "," : "", i, i);
+    }
+    TT_AUTO_FREE char *spec = tt_xasprintf("\"clusterIP\":\"10.96.1.2\",\"ports\":[%s]", ports.ptr);
+    put(f, ns, name, spec);
+    tt_buf_printf(&slice,
+                  "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
+                  "\"addressType\":\"IPv4\",\"ports\":[%s],\"endpoints\":[",
+                  name, ports.ptr);
+    for (int i = 0; i < 1000; i++) {
+        tt_buf_printf(&slice, "%s{\"addresses\":[\"10.244.100.100\"]}", i > 0 ? "," : "");
+    }
+    tt_buf_c(&slice, "]}");
+    set(f, services_set_slice, ns, name, slice.ptr);
+}
+
+static void one_namespace_cannot_fill_the_ruleset(void **state)
+{
+    enum { COUNT = 16 };
+    struct fixture *f = *state;
+    struct ruleset *rules = ruleset_new("t", TT_STR(""));
+    char name[2] = "a", refused[2] = "", served[2] = "";
+    for (int i = 0; i < COUNT; i++, name[0]++) {
+        put_large(f, "flood", name);
+    }
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    for (name[0] = 'a'; name[0] < 'a' + COUNT; name[0]++) {
+        bool has_rules = services_rules_size(f->services, TT_STR("flood"), tt_str_c(name)) > 0;
+        (has_rules ? served : refused)[0] = name[0];
+    }
+    assert_true(served[0] != '\0' && refused[0] != '\0');
+    put_large(f, "shop", "db");
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(services_rules_size(f->services, TT_STR("shop"), TT_STR("db")) > 0);
+    for (name[0] = 'a'; name[0] < 'a' + COUNT; name[0]++) {
+        if (name[0] != refused[0]) {
+            services_set(f->services, TT_STR("flood"), tt_str_c(name), NULL);
+        }
+    }
+    assert_int_equal(services_apply(f->services, rules, "t", false, NULL), TT_OK);
+    assert_true(services_rules_size(f->services, TT_STR("flood"), tt_str_c(refused)) > 0);
+    ruleset_free(rules);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_ruleset, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stored_services_cannot_have_reserved_addresses, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(variables_cover_services_in_namespace, set_up, tear_down),

@@ -474,9 +474,43 @@ static void agent_stops_while_runtime_is_unavailable(void **state)
     sync_world_run(stop_without_runtime);
 }
 
+static void set_flood_pod(struct test *test, int number, const char *status)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"namespace\":\"flood\",\"name\":\"p%d\",\"uid\":\"f%d\"},"
+        "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]},\"status\":{%s}}",
+        number, number, status);
+    sync_pod_changed(test->sync, tt_str_c(json));
+}
+
+static void flood(struct test *test)
+{
+    enum { SHARE = 4608 };
+    if (test->phase == 0) {
+        for (int i = 0; i < SHARE + 2; i++) {
+            set_flood_pod(test, i, "\"phase\":\"Failed\"");
+        }
+        assert_int_equal(sync_pod_count(test->sync), SHARE);
+        set_pod(test, "u1", "");
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "u1") != NULL) {
+        set_flood_pod(test, SHARE + 2, "\"phase\":\"Running\",\"podIP\":\"10.244.0.2\"");
+        assert_int_equal(sync_pod_count(test->sync), SHARE + 2);
+        test->phase = 2;
+        sync_world_end(test);
+    }
+}
+
+static void one_namespace_cannot_fill_the_pod_table(void **state)
+{
+    (void)state;
+    sync_world_run(flood);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_namespace_cannot_fill_the_pod_table),
         cmocka_unit_test(pod_starts_restarts_and_is_deleted),
         cmocka_unit_test(a_new_agent_adopts_its_pods_and_removes_orphans),
         cmocka_unit_test(a_pod_that_does_not_fit_is_not_started),

@@ -161,9 +161,31 @@ static void a_key_counts_as_failing_until_it_succeeds(void **state)
     }
 }
 
+static void namespaces_take_turns(void **state)
+{
+    static const char *const added[] = {"a/1", "a/2", "a/3", "a/4", "b/1", "b/2", "n"};
+    static const char *const taken[] = {"a/1", "b/1", "n", "a/2", "b/2", "a/3"};
+    struct tt_key_queue *queue = *state;
+    struct tt_str key;
+    for (size_t i = 0; i < 7; i++) {
+        assert_true(tt_key_queue_add(queue, tt_str_c(added[i]), i));
+    }
+    for (size_t i = 0; i < 6; i++) {
+        assert_true(tt_key_queue_take(queue, 10, &key));
+        assert_true(tt_str_eq_c(key, taken[i]));
+        tt_key_queue_done(queue, key, TT_KEY_DONE, 10);
+    }
+    assert_int_equal(tt_key_queue_stats(queue, 10).oldest_wait_ms, 7);
+    tt_key_queue_clear(queue);
+    assert_true(tt_key_queue_add(queue, TT_STR("a/5"), 10));
+    assert_true(tt_key_queue_take(queue, 10, &key));
+    assert_true(tt_str_eq_c(key, "a/5"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(namespaces_take_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(stats_age_without_progress_of_the_queue, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_counts_as_failing_until_it_succeeds, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_added_twice_is_taken_once, setup, teardown),

@@ -622,9 +622,34 @@ static void required_node_affinity_is_honored(void **state)
     assert_string_not_equal(node_of(world, "either"), "");
 }
 
+/* A pod beyond the limit on missing nodes is charged only when it changes. */
+static void pods_of_missing_nodes_cannot_fill_the_cache(void **state)
+{
+    enum { MISSING = 256 };
+    struct world *world = *state;
+    for (int i = 0; i <= MISSING; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("p%d", i);
+        TT_AUTO_FREE char *spec = tt_xasprintf("\"nodeName\":\"n%d\",", i);
+        add_pod(world, name, "\"cpu\":\"600m\"", spec);
+    }
+    world_settle(world);
+    add_node(world, "n0", "");
+    add_node(world, "n256", "");
+    add_pod(world, "first", "\"cpu\":\"600m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "first"), "n256");
+    world_edit(world, world_ref("", "pods", "default", "p256"), label);
+    force_delete_pod(world, "first");
+    add_pod(world, "second", "\"cpu\":\"600m\"", "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "second"), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(pods_of_missing_nodes_cannot_fill_the_cache, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_waits_for_a_missing_device, setup, teardown),
         cmocka_unit_test_setup_teardown(binding_to_a_healthy_node_causes_no_reconcile, setup,
