@@ -5,6 +5,16 @@
 
 enum { CLIENT_SHARE = 2 }; /* one client gets at most half */
 
+/* Returns the client that a request counts for. The ServiceAccounts of a namespace count as one,
+ * because a tenant can create any number of them. */
+static struct tt_str client_of(const struct api_request *rq)
+{
+    const struct tt_str prefix = TT_STR("system:serviceaccount:"), actor = rq->subject.actor;
+    ptrdiff_t colon =
+        tt_str_starts(actor, prefix) ? tt_str_find(tt_str_skip(actor, prefix.len), ':') : -1;
+    return colon >= 0 ? tt_str_head(actor, prefix.len + (size_t)colon) : actor;
+}
+
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
 {
     struct api_tunnels *tunnels = &rq->worker->tunnels;
@@ -13,7 +23,7 @@ int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
     for (struct tt_list *node = tunnels->requests.next; node != &tunnels->requests;
          node = node->next) {
         const struct api_request *other = TT_CONTAINER_OF(node, struct api_request, tunnel);
-        own += tt_str_eq(other->subject.actor, rq->subject.actor);
+        own += tt_str_eq(client_of(other), client_of(rq));
     }
     if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_SHARE) {
         return TT_FAIL(err, TT_EBUSY,

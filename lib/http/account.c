@@ -1,6 +1,9 @@
 /* An account exists as long as its client has a connection. Requests run only on connections, so an
  * account without connections has no requests. Everything charged to an account is also charged to
- * its share: the one for all authenticated clients or the one for all unauthenticated clients. */
+ * its share: the one for all authenticated clients or the one for all unauthenticated clients.
+ *
+ * A tenant can create any number of ServiceAccounts, so those of one namespace are also charged to
+ * a common account. */
 #include "lib/http/server_internal.h"
 
 #include <inttypes.h>
@@ -8,7 +11,7 @@
 
 #include "lib/tls/address.h"
 
-static struct http_account *account_ref(struct tt_http_server *server, struct http_share *share,
+static struct http_account *find_or_add(struct tt_http_server *server, struct http_share *share,
                                         const char *name)
 {
     struct tt_str view = tt_str_c(name);
@@ -22,8 +25,14 @@ static struct http_account *account_ref(struct tt_http_server *server, struct ht
         TT_ASSERT(r == 0); /* bounded by the number of connections */
     }
     account->refs++;
-    share->connections++;
     return account;
+}
+
+static struct http_account *account_ref(struct tt_http_server *server, struct http_share *share,
+                                        const char *name)
+{
+    share->connections++;
+    return find_or_add(server, share, name);
 }
 
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri)
@@ -31,7 +40,17 @@ struct http_account *http_account_ref_identity(struct tt_http_server *server, st
     char name[sizeof((struct http_account *)NULL)->key];
     /* Identities that are equal after truncation share an account. */
     (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri));
-    return account_ref(server, &server->auth_share, name);
+    struct http_account *account = account_ref(server, &server->auth_share, name);
+    const struct tt_str prefix = TT_STR("system:serviceaccount:");
+    if (account->refs == 1 && tt_str_starts(uri, prefix)) {
+        struct tt_str rest = tt_str_skip(uri, prefix.len), ns = TT_STR("");
+        TT_IGNORE(tt_str_cut(&rest, ':', &ns)); /* malformed names share one account */
+        (void)snprintf(name, sizeof name, "ns:%.*s", TT_STR_ARG(ns));
+        account->tenant = find_or_add(server, &server->auth_share, name);
+    } else if (account->tenant) {
+        account->tenant->refs++;
+    }
+    return account;
 }
 
 struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote)
@@ -41,10 +60,8 @@ struct http_account *http_account_ref_network(struct tt_http_server *server, con
     return account_ref(server, &server->unauth_share, name);
 }
 
-void http_account_unref(struct tt_http_server *server, struct http_account *account)
+static void release(struct tt_http_server *server, struct http_account *account)
 {
-    TT_ASSERT(account->refs > 0 && account->share->connections > 0);
-    account->share->connections--;
     if (--account->refs > 0) {
         return;
     }
@@ -54,6 +71,16 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
     bool removed = tt_map_remove(server->accounts, tt_str_c(account->key));
     TT_ASSERT(removed);
     tt_free(account);
+}
+
+void http_account_unref(struct tt_http_server *server, struct http_account *account)
+{
+    TT_ASSERT(account->refs > 0 && account->share->connections > 0);
+    account->share->connections--;
+    if (account->tenant) {
+        release(server, account->tenant);
+    }
+    release(server, account);
 }
 
 void http_account_move(struct http_conn *conn, struct tt_str uri)
@@ -67,9 +94,9 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
         http_account_out(old, 0, ex->out_bytes);
         http_account_out(new, ex->out_bytes, 0);
         if (ex->account) {
-            ex->account->requests--;
+            http_account_requests(ex->account, 0, 1);
             ex->account = new;
-            new->requests++;
+            http_account_requests(new, 1, 0);
         }
     }
     old->share->exchanges -= conn->exchange_count;

@@ -27,11 +27,13 @@ struct http_share {
 /* The current usage of one client: an identity, or a network before authentication. */
 struct http_account {
     struct http_share *share; /* also charged for this usage */
-    uint32_t refs;            /* referencing connections; freed at 0 */
-    uint32_t requests;        /* being handled or responded to */
-    size_t body_bytes;        /* request bytes awaiting a response */
-    size_t out_bytes;         /* queued response bytes */
-    char key[272];            /* "id:<URI>" or "ip:<network>"; key in `accounts` */
+    /* Also charged, except for out_bytes: the namespace of a ServiceAccount. NULL: none. */
+    struct http_account *tenant;
+    uint32_t refs;     /* referencing connections; freed at 0 */
+    uint32_t requests; /* being handled or responded to */
+    size_t body_bytes; /* request bytes awaiting a response */
+    size_t out_bytes;  /* queued response bytes */
+    char key[272];     /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
 };
 
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
@@ -45,6 +47,18 @@ static inline void http_account_body(struct http_account *account, size_t added,
 {
     account->body_bytes += added - removed;
     account->share->body_bytes += added - removed;
+    if (account->tenant) {
+        account->tenant->body_bytes += added - removed;
+    }
+}
+
+static inline void http_account_requests(struct http_account *account, uint32_t added,
+                                         uint32_t removed)
+{
+    account->requests += added - removed;
+    if (account->tenant) {
+        account->tenant->requests += added - removed;
+    }
 }
 
 static inline void http_account_out(struct http_account *account, size_t added, size_t removed)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/share.h"
 
 enum { FILL_ROUNDS_MAX = 32 };
 
@@ -61,13 +62,6 @@ static void authenticate(struct http_conn *conn, struct tt_str identity)
     http_account_move(conn, identity);
 }
 
-void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
-{
-    if (ex->conn->account->share == &ex->server->unauth_share) {
-        authenticate(ex->conn, identity);
-    }
-}
-
 bool http_conn_may_begin(const struct http_conn *conn)
 {
     const struct http_share *share = conn->account->share;
@@ -78,9 +72,23 @@ bool http_conn_may_begin(const struct http_conn *conn)
 static bool is_over_limit(const struct http_conn *conn)
 {
     const struct tt_http_limits *limits = &conn->server->limits;
-    return conn->account->share == &conn->server->auth_share &&
-           (conn->account->refs > limits->connections_per_client_max ||
-            conn->server->auth_share.connections > limits->connections_max);
+    const struct http_account *account = conn->account;
+    uint32_t total = conn->server->auth_share.connections;
+    return account->share == &conn->server->auth_share &&
+           (account->refs > limits->connections_per_client_max || total > limits->connections_max ||
+            (account->tenant &&
+             !tt_share_fits(account->tenant->refs, total, limits->connections_max)));
+}
+
+void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
+{
+    if (ex->conn->account->share != &ex->server->unauth_share) {
+        return;
+    }
+    authenticate(ex->conn, identity);
+    if (is_over_limit(ex->conn)) {
+        http_conn_abort(ex->conn); /* draining would wait for a watch that never ends */
+    }
 }
 
 static void conn_opened(void *ctx, struct tt_tls_stream *stream)

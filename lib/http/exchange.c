@@ -106,7 +106,7 @@ void http_exchange_close(struct tt_http_exchange *ex)
     http_account_body(conn->account, 0, ex->body_len);
     if (ex->account) {
         TT_ASSERT(ex->account->requests > 0);
-        ex->account->requests--;
+        http_account_requests(ex->account, 0, 1);
         ex->account = NULL;
     }
     tt_list_remove(&ex->link);

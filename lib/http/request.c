@@ -6,6 +6,7 @@
 #include "lib/http/server_internal.h"
 
 #include "base/intmath.h"
+#include "base/share.h"
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
 
@@ -257,12 +258,19 @@ void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
         http_request_reject(ex, 429, "too many request bytes in flight across all clients");
         return;
     }
+    if (account->tenant && !tt_share_fits(account->tenant->body_bytes + bytes.len,
+                                          share->body_bytes + bytes.len, share->body_bytes_max)) {
+        http_request_reject(ex, 429, "too many request bytes in flight for this namespace");
+        return;
+    }
     grow_body(ex, bytes.len);
     memcpy(ex->body + ex->body_len, bytes.ptr, bytes.len);
     ex->body_len += bytes.len;
     http_account_body(account, bytes.len, 0);
     TT_ASSERT(ex->body_len <= ex->body_cap);
 }
+
+enum { TENANT_CLIENTS = 2 }; /* a namespace may have as many requests as this many clients */
 
 void http_request_complete(struct tt_http_exchange *ex)
 {
@@ -280,6 +288,11 @@ void http_request_complete(struct tt_http_exchange *ex)
         http_request_reject(ex, 429, "too many requests in flight for this client");
         return;
     }
+    if (account->tenant &&
+        account->tenant->requests / TENANT_CLIENTS >= server->limits.requests_per_client_max) {
+        http_request_reject(ex, 429, "too many requests in flight for this namespace");
+        return;
+    }
     if (ex->body_len > 0) {
         memset(ex->body + ex->body_len, 0, HTTP_BODY_PADDING);
         ex->request.body = tt_str(ex->body, ex->body_len);
@@ -290,7 +303,7 @@ void http_request_complete(struct tt_http_exchange *ex)
     ex->request.impersonation = ex->impersonation.first;
     ex->request.headers = ex->headers.first;
     ex->request.handshake = ex->handshake.first;
-    account->requests++;
+    http_account_requests(account, 1, 0);
     ex->account = account;
     ex->state = HTTP_EX_HANDLING;
     server->stats.requests++;

@@ -261,7 +261,7 @@ class Webhooks(unittest.TestCase):
             create("flood", f"r{i}")
         wait_for("the webhook to be called", lambda: hung() >= share)
         create("other", "web")
-        wait_for("a pod", lambda: self.cluster.call("GET", "/api/v1/namespaces/other/pods")["items"])
+        wait_for("pods", lambda: self.cluster.call("GET", "/api/v1/namespaces/other/pods")["items"])
         self.assertEqual(hung(), share)
 
     def test_versions_are_converted_on_write(self):

@@ -1,5 +1,5 @@
 /* Allocates a Service's cluster IP and node ports during admission, so that the response contains
- * them.
+ * them. Also limits the number of Services and EndpointSlices of a namespace.
  *
  *   requested value              → must be in range, free and not reserved
  *   no value                     → the next free one
@@ -19,6 +19,9 @@ enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
     PORT_DIGITS = 5,
+    /* Every agent caches all of these, also those without an address, in tables of a fixed size. */
+    SERVICES_MAX = 1 << 16,
+    SLICES_MAX = 100000,
     ADDRESSES_RESERVED = 16 /* the first addresses are reserved for the cluster */
 };
 
@@ -352,6 +355,32 @@ static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx
                : TT_OK;
 }
 
+static uint64_t count_objects(const struct tt_admission *admission, const struct tt_kind *kind,
+                              struct tt_str ns)
+{
+    const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural, .ns = ns};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
+        return 0; /* an invalid namespace, which validation rejects */
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    return tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
+}
+
+/* Fails if the new object exceeds its namespace's share of `limit` objects of its kind. */
+static int check_count(const struct tt_admission *admission, const struct tt_object *object,
+                       uint64_t limit, const char *what, struct tt_err *err)
+{
+    struct tt_str ns = tt_object_namespace(object);
+    return tt_share_fits(count_objects(admission, object->kind, ns) + 1,
+                         count_objects(admission, object->kind, TT_STR("")) + 1, limit)
+               ? TT_OK
+               : exceeded(ns, what, err);
+}
+
 /* ---- plugin callbacks ---- */
 
 /* Adds a write of the row that serializes all allocations. */
@@ -413,15 +442,27 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     return r != TT_OK ? r : serialize_allocations(admission, err);
 }
 
+static bool is_slice(const struct tt_object *object)
+{
+    return object->kind->group.len > 0;
+}
+
 static int service_create(struct tt_admission *admission, struct tt_object *service,
                           struct tt_err *err)
 {
-    return admit(admission, service, err);
+    if (is_slice(service)) {
+        return check_count(admission, service, SLICES_MAX, "EndpointSlices", err);
+    }
+    int r = check_count(admission, service, SERVICES_MAX, "Services", err);
+    return r != TT_OK ? r : admit(admission, service, err);
 }
 
 static int service_update(struct tt_admission *admission, struct tt_object *service,
                           const struct tt_object *old, struct tt_err *err)
 {
+    if (is_slice(service)) {
+        return TT_OK;
+    }
     if (!keep_allocations(service, old)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
@@ -430,7 +471,8 @@ static int service_update(struct tt_admission *admission, struct tt_object *serv
 
 const struct tt_admission_plugin admission_service_plugin = {
     .name = "ServiceAllocation",
-    .resources = {ADMISSION_RESOURCE("", "services")},
+    .resources = {ADMISSION_RESOURCE("", "services"),
+                  ADMISSION_RESOURCE("discovery.k8s.io", "endpointslices")},
     .on_create = service_create,
     .on_update = service_update,
 };

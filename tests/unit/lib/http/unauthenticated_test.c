@@ -192,9 +192,50 @@ static void slow_body_times_out(void **state)
     harness_down(&harness);
 }
 
+static bool route_by_token(struct web *web, struct tt_http_exchange *ex)
+{
+    (void)web;
+    tt_http_authenticate(ex, tt_http_request(ex)->authorization);
+    return false;
+}
+
+static void token_connections_are_limited(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *account;
+        bool is_accepted;
+    } clients[] = {{"a:x", true}, {"a:x", true},  {"a:x", false}, /* the client's limit */
+                   {"a:y", true}, {"a:y", true},  {"a:z", true},
+                   {"a:z", true}, {"a:w", false}, /* the namespace's share */
+                   {"b:x", true}};
+    enum { COUNT = sizeof clients / sizeof clients[0] };
+    struct harness harness;
+    struct raw raws[COUNT];
+    struct tt_http_limits limits = {.connections_max = 8, .connections_per_client_max = 2};
+    harness_up(&harness, &limits);
+    harness.web.route = route_by_token;
+    for (size_t i = 0; i < COUNT; i++) {
+        TT_AUTO_FREE char *request = tt_xasprintf(
+            "GET /echo HTTP/1.1\r\nHost: a\r\nAuthorization: system:serviceaccount:%s\r\n\r\n",
+            clients[i].account);
+        raw_connect(&harness.web, &raws[i], harness.anonymous);
+        raw_text(&raws[i], request);
+        assert_true(clients[i].is_accepted
+                        ? raw_wait(&harness.web, &raws[i], " 200 OK", 1)
+                        : fixture_turn_until(&harness.web.fixture, raw_is_closed, &raws[i]));
+    }
+    for (size_t i = 0; i < COUNT; i++) {
+        assert_int_equal(raws[i].closed, !clients[i].is_accepted);
+        raw_end(&harness.web, &raws[i]);
+    }
+    harness_down(&harness);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(token_connections_are_limited),
         cmocka_unit_test(unauthenticated_request_size_is_limited),
         cmocka_unit_test(new_connection_evicts_idle_unauthenticated_one),
         cmocka_unit_test(token_authenticates_the_connection),

@@ -1,4 +1,4 @@
-/* Tests that one namespace cannot take all node ports. */
+/* Tests that one namespace cannot take all node ports, Services or EndpointSlices. */
 #include "tests/unit/reconciler/world.h"
 
 enum { PORTS = 50 }; /* per Service */
@@ -58,8 +58,72 @@ static void namespace_leaves_node_ports_for_others(void **state)
     world_free(world);
 }
 
+/* Stores `count` empty objects below the key prefix, without admission. */
+static void store_many(struct world *world, const char *prefix, size_t count)
+{
+    enum { BATCH = 64 };
+    char keys[BATCH][80];
+    struct tt_txn_op ops[BATCH];
+    while (count > 0) {
+        struct tt_txn txn = {.ops = ops, .actor = TT_STR("test"), .verb = TT_STR("create")};
+        for (size_t i = 0; i < BATCH && count > 0; i++) {
+            (void)snprintf(keys[i], sizeof keys[i], "%s/x%zu", prefix, count--);
+            ops[txn.op_count++] =
+                (struct tt_txn_op){.kind = TT_OP_PUT,
+                                   .key = tt_str_c(keys[i]),
+                                   .value = {.codec = TT_CODEC_JSON, .bytes = TT_STR("{}")}};
+        }
+        struct tt_bytes *command = NULL;
+        struct tt_apply_result result;
+        assert_int_equal(tt_txn_encode(&txn, &command, NULL), TT_OK);
+        assert_int_equal(tt_store_apply(world->store, ++world->index,
+                                        tt_str((const char *)command->ptr, command->size), &result,
+                                        NULL),
+                         TT_OK);
+        tt_bytes_unref(command);
+    }
+    tt_store_publish(world->store);
+}
+
+static int create_slice(struct world *world, const char *ns, const char *name)
+{
+    struct tt_pass *pass = world_pass(world);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"%s\"},\"addressType\":\"IPv4\",\"endpoints\":[]}", name);
+    yyjson_mut_doc *doc;
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
+        TT_OK);
+    const struct tt_kind *kind =
+        tt_kinds_kind(pass->kinds, TT_STR("discovery.k8s.io/v1"), TT_STR("EndpointSlice"));
+    int r = tt_pass_create(pass, kind, tt_str_c(ns), doc, &err);
+    world_commit(world, pass);
+    return r;
+}
+
+static void namespace_cannot_fill_the_caches_of_agents(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"a\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"b\"}}");
+    store_many(world, "o/core/services/a", 49151);
+    store_many(world, "o/discovery.k8s.io/endpointslices/a", 74999);
+    assert_int_equal(create(world, "a", 0, 1), TT_OK);
+    assert_int_equal(create(world, "a", 1, 1), TT_EFORBIDDEN);
+    assert_int_equal(create(world, "b", 0, 1), TT_OK);
+    assert_int_equal(create_slice(world, "a", "first"), TT_OK);
+    assert_int_equal(create_slice(world, "a", "second"), TT_EFORBIDDEN);
+    assert_int_equal(create_slice(world, "b", "first"), TT_OK);
+    world_free(world);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_leaves_node_ports_for_others)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(namespace_leaves_node_ports_for_others),
+        cmocka_unit_test(namespace_cannot_fill_the_caches_of_agents)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
