@@ -13,6 +13,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/owners.h"
+#include "api/admission/plugins/placement_access.h"
 #include "api/admission/policies.h"
 #include "model/crd/conversion.h"
 #include "model/patch/three_way.h"
@@ -94,6 +95,11 @@ static int check_literal(const struct checker *checker, const char *field, struc
                          field, TT_STR_ARG(checker->part->name));
 }
 
+static bool is_placement(const struct tt_kind *kind)
+{
+    return tt_str_eq_c(kind->group, "site.tutti.dev") && tt_str_eq_c(kind->plural, "placements");
+}
+
 /* Merges `object` with the stored object, as model/stack/change.c will, so that unspecified fields
  * keep their values. A change to an existing Placement is authorized as an update by the stack's
  * writer. */
@@ -112,8 +118,9 @@ static int merge_stored(const struct checker *checker, struct tt_object *object,
         return r;
     }
     r = tt_object_stored(kind, checker->scratch, item->value.bytes, 0, &merged, err);
-    if (r == TT_OK && admission_plugin_applies(&admission_placement_plugin, kind)) {
-        r = admission_placement_plugin.on_update(checker->admission, object, &merged, err);
+    if (r == TT_OK && is_placement(kind)) {
+        r = admission_placement_write(checker->admission, object, &merged, tt_authorize_stack_spec,
+                                      err);
     }
     if (r != TT_OK) {
         return r;
@@ -167,7 +174,7 @@ static int check_literal_grants(const struct checker *checker, struct tt_err *er
 {
     static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
     const struct tt_kind *kind = checker->part->kind;
-    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
+    if (is_placement(kind)) {
         int r = check_literal(checker, "kinds", err);
         if (r != TT_OK) {
             return r;
@@ -189,8 +196,9 @@ static int authorize_content(const struct checker *checker, struct tt_object *ob
                              struct tt_err *err)
 {
     const struct tt_kind *kind = checker->part->kind;
-    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
-        return admission_placement_plugin.on_create(checker->admission, object, err);
+    if (is_placement(kind)) {
+        return admission_placement_write(checker->admission, object, NULL, tt_authorize_stack_spec,
+                                         err);
     }
     if (admission_plugin_applies(&admission_provider_plugin, kind)) {
         return admission_provider_plugin.on_create(checker->admission, object, err);
@@ -226,8 +234,7 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
 {
     const struct tt_kind *kind = checker->part->kind;
     struct tt_object object = {.kind = kind, .arena = checker->scratch};
-    if (!admission_plugin_applies(&admission_placement_plugin, kind) &&
-        !admission_plugin_applies(&admission_provider_plugin, kind) &&
+    if (!is_placement(kind) && !admission_plugin_applies(&admission_provider_plugin, kind) &&
         !admission_plugin_applies(&admission_webhook_configuration_plugin, kind) &&
         !tt_str_eq_c(object.kind->group, TT_RBAC_GROUP)) {
         return TT_OK;
@@ -237,7 +244,7 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    if (admission_plugin_applies(&admission_placement_plugin, kind)) {
+    if (is_placement(kind)) {
         /* Check before merging too: other users may later remove the sites that they added. */
         r = authorize_content(checker, &object, err);
     }
