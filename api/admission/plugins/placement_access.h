@@ -1,4 +1,4 @@
-/* Authorizes writes of Placements, for the Placement plugin and for Stacks that contain a Placement.
+/* Authorizes writes of Placements, for the Placement plugin and for Stacks that contain one.
  * A Placement's overrides can in turn contain a Stack's spec, so the caller supplies that check.
  *
  * Ownership: the functions borrow their arguments and allocate in the admission's arena.

@@ -10,6 +10,7 @@
 #include "api/admission/plugin.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/schema/registry.h"
+#include "model/stack/graph.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 
@@ -51,12 +52,13 @@ static bool is_forbidden_kind(const struct tt_kind *kind, bool is_delete)
 {
     bool is_execution =
         tt_str_eq_c(kind->group, "workflow.tutti.dev") && tt_str_eq_c(kind->plural, "executions");
+    bool is_placement =
+        tt_str_eq_c(kind->group, "site.tutti.dev") && tt_str_eq_c(kind->plural, "placements");
     bool is_creatable = tt_kind_has_verb(kind, TT_STR("create"));
     return !is_creatable || admission_plugin_applies(&admission_roles_plugin, kind) ||
            admission_plugin_applies(&admission_access_key_plugin, kind) ||
            admission_plugin_applies(&admission_state_machine_plugin, kind) ||
-           admission_plugin_applies(&admission_approval_plugin, kind) ||
-           admission_plugin_applies(&admission_placement_plugin, kind) ||
+           admission_plugin_applies(&admission_approval_plugin, kind) || is_placement ||
            (is_execution && !is_delete);
 }
 
@@ -68,8 +70,7 @@ int tt_authorize_object_task(struct tt_admission *admission, struct tt_str ns,
     if (is_forbidden_kind(kind, is_delete)) {
         return forbid(&checker, kind->kind, "is not allowed: workflows cannot manage this kind");
     }
-    if (admission_plugin_applies(&admission_stack_plugin, kind) &&
-        !admission_is_superuser(admission)) {
+    if (tt_kind_is_stack(kind) && !admission_is_superuser(admission)) {
         return forbid(&checker, kind->kind, "requires all permissions");
     }
     int r = TT_OK;
