@@ -100,8 +100,8 @@ static inline bool world_step(struct world *world, size_t i)
         assert_true(
             tt_key_queue_add_at(world->queues[i], key, world->now_ms + pass->requeue_after_ms));
     }
+    world_commit(world, pass); /* the pass borrows from the key */
     tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
-    world_commit(world, pass);
     assert_true(++world->passes < WORLD_PASSES_MAX); /* controllers must converge */
     return true;
 }
