@@ -291,12 +291,16 @@ static int open_client(struct agent *agent, struct tt_err *err)
 
 static int open_pods(struct agent *agent, struct tt_err *err)
 {
+    /* Any tenant can bind pods to this node, and a full informer reports no new pod of any
+     * namespace. It keeps only metadata; the sync loop divides its table among namespaces. */
+    enum { BOUND_PODS_MAX = 1 << 22 };
     char selector[320];
     int size = snprintf(selector, sizeof selector, "spec.nodeName=%s", agent->options.name);
     const struct tt_informer_config config = {.loop = agent->loop,
                                               .client = agent->client,
                                               .resource = request_pods,
                                               .field_selector = tt_str(selector, (size_t)size),
+                                              .object_count_max = BOUND_PODS_MAX,
                                               .changed = pod_changed,
                                               .synced = pods_synced,
                                               .on_error = pods_watch_failed,

@@ -14,16 +14,14 @@
 #include "lib/json/build.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
+#include "reconciler/sites/delivery_share.h"
 #include "reconciler/sites/hold.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_read.h"
 #include "reconciler/sites/tally.h"
 #include "reconciler/sites/unreachable.h"
 
-enum {
-    SCRATCH_CHUNK = 64 << 10,
-    SCRATCH_MAX = 32 << 20,
-};
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 #define GROUP "site.tutti.dev"
 /* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
 #define CONFIRM "confirm.site.tutti.dev/"
@@ -66,6 +64,7 @@ struct placement_pass {
     struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
     struct orphan *orphans;             /* in the arena */
     const char *held;                   /* message of a held change, or NULL; in the arena */
+    bool is_over_share;                 /* an Event reports an omitted Delivery */
 };
 
 /* ---- reading ---- */
@@ -463,14 +462,17 @@ static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
         return r;
     }
     r = is_new ? TT_OK : load_delivery(run, at, &delivery, err);
-    if (r != TT_OK) {
+    const struct tt_view *placement = &run->rows.placements.views[binding->placement];
+    if (r != TT_OK ||
+        (delivery.view.item == NULL && !delivery_share_admit(run->pass, run->locations[at].key,
+                                                             placement, &run->is_over_share))) {
         return r;
     }
     r = delivery.view.item == NULL ? create(run, binding, &delivery, err)
                                    : update(run, binding, &delivery, err);
     if (r == TT_EFORBIDDEN || r == TT_EINVALID) {
-        tt_pass_event(run->pass, &run->rows.placements.views[binding->placement], TT_EVENT_WARNING,
-                      "FailedDelivery", "%s", tt_err_cause(err));
+        tt_pass_event(run->pass, placement, TT_EVENT_WARNING, "FailedDelivery", "%s",
+                      tt_err_cause(err));
     }
     return r;
 }
@@ -502,11 +504,9 @@ static int only_compare(struct placement_pass *run, size_t at, struct tt_err *er
 static int deliver_all(struct placement_pass *run, struct tt_err *err)
 {
     size_t count = cursor_end(run), begin = run->cursor;
+    size_t skipped = count > 0 && run->bindings.wave_count > 1 ? begin % count : 0;
     int r = TT_OK;
-    if (count == 0) {
-        return TT_OK;
-    }
-    for (size_t i = 0; r == TT_OK && run->bindings.wave_count > 1 && i < begin % count; i++) {
+    for (size_t i = 0; r == TT_OK && i < skipped; i++) {
         r = visit_at(run, i, only_compare, err);
     }
     for (size_t i = 0; r == TT_OK && i < count; i++) {

@@ -79,6 +79,16 @@ static bool is_true(yyjson_mut_val *object, const char *dotted)
 
 /* ---- checks for both pods and containers ---- */
 
+/* Reports whether the name of a Localhost AppArmor profile disables confinement. containerd removes
+ * a "localhost/" prefix from the name, and the kernel ignores surrounding white space. */
+static bool is_unconfined(struct tt_str profile)
+{
+    while (tt_str_starts(profile, TT_STR("localhost/"))) {
+        profile = tt_str_skip(profile, sizeof "localhost/" - 1);
+    }
+    return tt_str_eq_c(tt_str_trim(profile), "unconfined");
+}
+
 static void check_context(const struct checker *checker, yyjson_mut_val *context)
 {
     static const char *const types[] = {
@@ -99,6 +109,9 @@ static void check_context(const struct checker *checker, yyjson_mut_val *context
     forbid(checker, tt_str_eq_c(tt_json_mut_get_str(context, "appArmorProfile.type"), "Unconfined"),
            "forbidden AppArmor profile",
            "must not set securityContext.appArmorProfile.type to \"Unconfined\"");
+    forbid(checker, is_unconfined(tt_json_mut_get_str(context, "appArmorProfile.localhostProfile")),
+           "forbidden AppArmor profile",
+           "must not set securityContext.appArmorProfile.localhostProfile to \"unconfined\"");
     forbid(checker, checker->is_restricted && tt_json_mut_get_i64(context, "runAsUser", -1) == 0,
            "runAsUser=0", "must not set runAsUser=0");
 }
@@ -237,7 +250,7 @@ static void check_pod(const struct checker *checker, yyjson_mut_val *metadata, y
         struct tt_str profile = tt_json_mut_str_of(value);
         if (tt_str_starts(tt_json_mut_str_of(key), TT_STR(APPARMOR)) &&
             !tt_str_eq_c(profile, "runtime/default") &&
-            !tt_str_starts(profile, TT_STR("localhost/"))) {
+            (!tt_str_starts(profile, TT_STR("localhost/")) || is_unconfined(profile))) {
             add_violation(checker, "forbidden AppArmor profile", "must not name ", profile);
         }
     }

@@ -62,6 +62,11 @@ static void validate_volume(struct rule_check *ctx, yyjson_mut_val *val,
         struct tt_field_path here = {.parent = path, .name = tt_str_c(named[i][0])};
         if (source != NULL && tt_json_mut_get_str(source, named[i][1]).len == 0) {
             rule_cause(ctx, TT_ISSUE_REQUIRED, &here, named[i][1], "Required value");
+        } else if (source != NULL &&
+                   tt_str_find(tt_json_mut_get_str(source, named[i][1]), '/') >= 0) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, named[i][1],
+                       "Invalid value: \"%.*s\": must not contain '/'",
+                       TT_STR_ARG(tt_str_head(tt_json_mut_get_str(source, named[i][1]), 128)));
         }
     }
     check_host_path(ctx, yyjson_mut_obj_get(val, "hostPath"), path);

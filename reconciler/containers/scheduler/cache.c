@@ -11,6 +11,7 @@
 
 enum { NODES_MAX = 1 << 16, PODS_MAX = 1 << 22, NODE_SIZE_MAX = 8 << 20 };
 enum { MISSING_NODES_MAX = 256 };
+enum { FAILURES_MAX = 1024 }; /* failed attempts that start a deferral of retries */
 
 static void free_pod(void *value)
 {
@@ -85,6 +86,10 @@ static void retry_list(struct sched_cache *cache, struct tt_list *waiting)
     if (tt_list_empty(waiting)) {
         return;
     }
+    if (cache->deferral > 0) {
+        cache->has_deferred_retry = true;
+        return;
+    }
     if (!tt_list_empty(&cache->retry) &&
         pod_at(cache->retry.prev)->priority < pod_at(first)->priority) {
         struct tt_list *link;
@@ -116,9 +121,34 @@ static void retry_dependents(struct sched_cache *cache, const struct pod_info *p
     }
 }
 
-static bool has_work(const struct sched_cache *cache)
+static bool has_queued(const struct sched_cache *cache)
 {
     return !tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry);
+}
+
+static bool has_work(const struct sched_cache *cache)
+{
+    return has_queued(cache) || cache->has_deferred_retry;
+}
+
+static size_t length_of(const struct tt_list *list)
+{
+    size_t length = 0;
+    for (const struct tt_list *at = list->next; at != list; at = at->next) {
+        length++;
+    }
+    return length;
+}
+
+static void end_deferral(struct sched_cache *cache)
+{
+    cache->failures = 0;
+    cache->deferral = 0;
+    if (cache->has_deferred_retry) {
+        cache->has_deferred_retry = false;
+        retry_all(cache);
+        retry_list(cache, &cache->waiting_for_counts);
+    }
 }
 
 /* ---- nodes ---- */
@@ -462,6 +492,9 @@ void sched_cache_begin(struct sched_cache *cache, size_t run)
 struct pod_info *sched_cache_pop(struct sched_cache *cache)
 {
     struct tt_list *active = &cache->active, *retry = &cache->retry;
+    if (!has_queued(cache) || (cache->deferral > 0 && --cache->deferral == 0)) {
+        end_deferral(cache);
+    }
     bool is_active =
         !tt_list_empty(active) &&
         (tt_list_empty(retry) || pod_at(active->next)->priority >= pod_at(retry->next)->priority);
@@ -491,6 +524,9 @@ void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *
 void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
 {
     TT_ASSERT(pod->node == NULL);
+    if (++cache->failures >= FAILURES_MAX && cache->deferral == 0) {
+        cache->deferral = length_of(&cache->active) + length_of(&cache->retry) + 1;
+    }
     if (!pod->is_counted) {
         push(&cache->waiting_for_counts, pod);
     } else {

@@ -9,7 +9,8 @@
  *
  * Pods are scheduled in priority order; at equal priority, new pods precede retried ones. Several
  * runs schedule concurrently, each with one commit in flight. A pod assumed by one run immediately
- * counts for the others.
+ * counts for the others. After many failed attempts, retries are deferred until the queued pods
+ * have been attempted, so that unschedulable pods cannot starve those of lower priority.
  *
  * Ownership: copies what it keeps.
  * Thread: one.
@@ -69,6 +70,9 @@ struct sched_cache {
     uint32_t *free_slots;              /* owned; unused node slots */
     size_t free_slot_count;
     struct tt_list assumed[SCHED_RUNS]; /* pods that a run wrote, not observed yet */
+    size_t failures;         /* pods parked since the queues were empty or a deferral ended */
+    size_t deferral;         /* attempts left before waiting pods may be queued again */
+    bool has_deferred_retry; /* a change during the deferral may have unblocked them */
 };
 
 struct sched_cache *sched_cache_new(void);

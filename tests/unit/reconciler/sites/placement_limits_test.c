@@ -51,10 +51,67 @@ static void account_deletion_enqueues_only_its_namespace(void **state)
     }
 }
 
+/* Puts or deletes `count` Deliveries of the namespace "other", unseen by the controllers. */
+static void write_others(struct world *world, enum tt_txn_op_kind kind, size_t count)
+{
+    while (count > 0) {
+        static char keys[TT_TXN_OPS_MAX][80];
+        struct tt_txn_op ops[TT_TXN_OPS_MAX];
+        struct tt_txn txn = {.ops = ops, .actor = TT_STR("test")};
+        struct tt_bytes *command = NULL;
+        struct tt_apply_result result;
+        for (; count > 0 && txn.op_count < TT_TXN_OPS_MAX; txn.op_count++) {
+            size_t i = txn.op_count;
+            (void)snprintf(keys[i], sizeof keys[i],
+                           "o/site.tutti.dev/deliveries/site-north/other.%zu", count--);
+            ops[i] = (struct tt_txn_op){.kind = kind, .key = tt_str_c(keys[i])};
+            if (kind == TT_OP_PUT) {
+                ops[i].value = (struct tt_value){.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")};
+            }
+        }
+        assert_int_equal(tt_txn_encode(&txn, &command, NULL), 0);
+        assert_int_equal(tt_store_apply(world->store, ++world->index,
+                                        tt_str((const char *)command->ptr, command->size), &result,
+                                        NULL),
+                         0);
+        assert_int_equal(result.code, 0);
+        tt_bytes_unref(command);
+    }
+    tt_store_publish(world->store);
+}
+
+static void reconcile_shop(struct world *world)
+{
+    struct tt_controller *controller = world->controllers[1];
+    for (int i = 0; i < 3; i++) {
+        struct tt_pass *pass = world_pass(world);
+        int r = controller->reconcile(controller, pass, TT_STR("shop"), NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        world_commit(world, pass);
+    }
+}
+
+/* The namespace's third Delivery needs one more to remain free. */
+static void deliveries_of_a_site_are_divided_among_namespaces(void **state)
+{
+    struct world *world = *state;
+    write_others(world, TT_OP_PUT, 100000 - 3);
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"next\"}}");
+    world_edit(world, world_ref("apps", "deployments", "shop", "web"), replace_reference);
+    reconcile_shop(world);
+    check(world, delivery("shop.configmaps.next"), "spec.object.metadata.name", "-");
+    check(world, delivery("shop.configmaps.conf"), "spec.remove", "true");
+    assert_true(world_has_event(world, "used its share of the Deliveries in site-north"));
+    write_others(world, TT_OP_DELETE, 3);
+    reconcile_shop(world);
+    check(world, delivery("shop.configmaps.next"), "spec.object.metadata.name", "\"next\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_withdrawals_are_exempt_from_store_limits),
+        TEST(deliveries_of_a_site_are_divided_among_namespaces),
         TEST(account_deletion_enqueues_only_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,6 +114,22 @@ static void long_value_does_not_hide_findings(void **state)
                     "securityContext.seLinuxOptions.type to ...)");
 }
 
+static void localhost_profile_must_confine(void **state)
+{
+    (void)state;
+    assert_findings(
+        "{\"metadata\":{\"annotations\":{\"container.apparmor.security.beta.kubernetes.io/a\":"
+        "\"localhost/unconfined\"}},\"spec\":{\"securityContext\":{\"appArmorProfile\":{"
+        "\"type\":\"Localhost\",\"localhostProfile\":\"unconfined\"}}}}",
+        TT_POD_BASELINE,
+        "forbidden AppArmor profile (pod must not name localhost/unconfined), forbidden "
+        "AppArmor profile (pod must not set "
+        "securityContext.appArmorProfile.localhostProfile to \"unconfined\")");
+    assert_findings(POD("", "\"securityContext\":{\"appArmorProfile\":{\"type\":\"Localhost\","
+                            "\"localhostProfile\":\"web\"}}"),
+                    TT_POD_BASELINE, NULL);
+}
+
 static void unknown_level_is_restricted(void **state)
 {
     (void)state;
@@ -128,6 +144,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_level_forbids_what_it_should),
         cmocka_unit_test(long_value_does_not_hide_findings),
+        cmocka_unit_test(localhost_profile_must_confine),
         cmocka_unit_test(unknown_level_is_restricted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 
 #include "base/rng.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/containers/scheduler/cache.h"
 #include "reconciler/containers/scheduler/resources.h"
 #include "reconciler/engine/condition.h"
 #include "tests/unit/reconciler/large.h"
@@ -645,11 +646,37 @@ static void pods_of_missing_nodes_cannot_fill_the_cache(void **state)
     assert_string_equal(node_of(world, "second"), "");
 }
 
+static void retried_pods_do_not_starve_lower_priorities(void **state)
+{
+    enum { COUNT = 2000 };
+    static struct pod_info pods[COUNT];
+    struct sched_cache *cache = sched_cache_new();
+    struct pod_info *pod;
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++) {
+        pods[i] = (struct pod_info){.priority = i > 0 ? 10 : 0, .is_counted = true};
+        tt_list_init(&pods[i].link);
+        sched_cache_retry(cache, &pods[i]);
+    }
+    for (int attempts = 0; (pod = sched_cache_pop(cache)) != &pods[0]; attempts++) {
+        assert_true(attempts < 2 * COUNT);
+        sched_cache_park(cache, pod);
+        assert_true(sched_cache_update_claim(cache));
+    }
+    size_t retried = 0; /* the deferred retry is not lost */
+    while (sched_cache_pop(cache) != NULL) {
+        retried++;
+    }
+    assert_int_equal(retried, COUNT - 1);
+    sched_cache_free(cache);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(pods_of_missing_nodes_cannot_fill_the_cache, setup,
                                         teardown),
+        cmocka_unit_test(retried_pods_do_not_starve_lower_priorities),
         cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_waits_for_a_missing_device, setup, teardown),
         cmocka_unit_test_setup_teardown(binding_to_a_healthy_node_causes_no_reconcile, setup,
