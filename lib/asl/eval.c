@@ -23,6 +23,9 @@ yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt,
 
 bool asl_spend(struct asl_eval *e, size_t amount)
 {
+    if (e->spent != NULL) {
+        *e->spent += amount < e->budget ? amount : e->budget;
+    }
     if (amount > e->budget) {
         e->budget = 0;
         (void)asl_fail(e, ASL_RUNTIME, "The state's expressions exceed the evaluation limit");

@@ -35,6 +35,7 @@ struct asl_eval {
     const struct asl_scope *scope; /* "$name" */
     struct tt_rng *rng;            /* borrowed; for random numbers and UUIDs */
     size_t budget;                 /* values and characters that may still be visited */
+    size_t *spent;                 /* borrowed; the step's total of such visits; may be NULL */
     struct tt_str field;           /* field being evaluated, for messages */
     struct tt_str error;           /* ptr NULL: no error */
     struct tt_str cause;           /* human-readable */

@@ -250,6 +250,7 @@ void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eva
         .scope = &t->scope,
         .rng = &x->rng,
         .budget = x->run->limits->budget,
+        .spent = &x->spent,
     };
 }
 

@@ -113,6 +113,7 @@ struct asl_execution {
     size_t held;                       /* sum of `held` over all item threads */
     struct asl_list events;            /* this step's struct tt_asl_event */
     size_t events_size;                /* estimated bytes of events */
+    size_t spent;                      /* evaluation budget that this step has used */
     bool is_deferred;                  /* a step limit deferred work to the next step */
     struct asl_list tasks;             /* this step's struct tt_asl_task */
     struct asl_list cancelled;         /* this step's task numbers (uint64_t) */

@@ -302,7 +302,10 @@ static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *
     struct tt_json_found found = {.count = 0};
     struct tt_err err;
     tt_err_init(&err);
-    if (tt_json_path_find(e->arena, x->path, root, &e->budget, &found, &err) != TT_OK) {
+    size_t left = e->budget;
+    int r = tt_json_path_find(e->arena, x->path, root, &left, &found, &err);
+    (void)asl_spend(e, e->budget - left);
+    if (r != TT_OK) {
         return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&err));
     }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));

@@ -9,6 +9,7 @@ enum {
     ENCODED_MAX = 10000,     /* input characters for base64 and hashes */
     FORMATTED_MAX = 1 << 20, /* bytes of output per States.Format */
     LIST_DEPTH_MAX = 64,
+    SCANNED_PER_UNIT = 16, /* bytes or member names scanned per unit of the evaluation budget */
 };
 
 struct arguments {
@@ -206,6 +207,9 @@ static yyjson_mut_val *hash(struct asl_eval *e, const struct arguments *args)
     unsigned char digest[EVP_MAX_MD_SIZE];
     char out[2 * EVP_MAX_MD_SIZE + 1];
     unsigned size = 0;
+    if (!asl_spend(e, text.len / SCANNED_PER_UNIT)) {
+        return NULL;
+    }
     for (size_t i = 0; i < sizeof algorithms / sizeof algorithms[0]; i++) {
         if (tt_str_eq_c(tt_json_mut_str_of(args->items[1]), algorithms[i].name) &&
             EVP_Digest(text.ptr, text.len, digest, &size, algorithms[i].get(), NULL) == 1) {
@@ -224,7 +228,7 @@ static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *
     struct tt_str separators = tt_json_mut_str_of(args->items[1]);
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     size_t begin = 0;
-    if (separators.len > 0 && !asl_spend(e, text.len)) {
+    if (separators.len > 0 && !asl_spend(e, text.len * (1 + separators.len / SCANNED_PER_UNIT))) {
         return NULL;
     }
     for (size_t i = 0, size; i <= text.len && out != NULL; i += size) {
@@ -313,6 +317,9 @@ static yyjson_mut_val *string_to_json(struct asl_eval *e, const struct arguments
     struct tt_err err;
     tt_err_init(&err);
     tt_issues_init(&duplicates, e->arena);
+    if (!asl_spend(e, yyjson_mut_get_len(args->items[0]) / SCANNED_PER_UNIT)) {
+        return NULL;
+    }
     if (text.len == 0) {
         return asl_checked(e, yyjson_mut_null(e->doc));
     }
@@ -339,6 +346,10 @@ static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *ar
     if (yyjson_mut_is_true(args->items[2])) {
         return asl_fail(e, ASL_INTRINSIC,
                         "States.JsonMerge: only shallow merging (false) is supported");
+    }
+    size_t pairs = yyjson_mut_obj_size(args->items[0]) * yyjson_mut_obj_size(args->items[1]);
+    if (!asl_spend(e, pairs / SCANNED_PER_UNIT)) {
+        return NULL;
     }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_obj(e->doc));
     for (size_t from = 0; from < 2 && out != NULL; from++) {

@@ -244,8 +244,9 @@ static void drop_threads(struct asl_execution *x, struct asl_thread *t)
  * beyond the step's event limit are deferred. */
 static bool may_start(struct asl_execution *x, const struct asl_fanout *fanout)
 {
-    bool is_over =
-        x->events_size >= x->run->limits->events_size_max && fanout->started > fanout->done;
+    const struct tt_asl_limits *limits = x->run->limits;
+    bool is_over = (x->events_size >= limits->events_size_max || x->spent >= limits->budget) &&
+                   fanout->started > fanout->done;
     bool is_allowed = has_capacity(x, fanout);
     x->is_deferred = x->is_deferred || (is_allowed && is_over);
     return is_allowed && !is_over;

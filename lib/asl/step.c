@@ -40,8 +40,8 @@ static void run_state(struct asl_execution *x, struct asl_thread *t)
 static bool is_over_budget(const struct asl_execution *x, size_t entered)
 {
     const struct tt_asl_limits *limits = x->run->limits;
-    return entered > 0 &&
-           (entered >= limits->transitions_max || x->events_size >= limits->events_size_max);
+    return entered > 0 && (entered >= limits->transitions_max ||
+                           x->events_size >= limits->events_size_max || x->spent >= limits->budget);
 }
 
 static void run_ready_threads(struct asl_execution *x)

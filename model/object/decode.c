@@ -70,7 +70,9 @@ static int mismatch(struct decode *ctx, const struct tt_type *type, yyjson_mut_v
     struct tt_str at = tt_field_path_format(path, ctx->arena);
     struct tt_str text = tt_json_mut_str_of(val);
     const char *found = json_name(val);
-    if (text.ptr != NULL && type->kind != TT_TYPE_OBJECT && type->kind != TT_TYPE_LIST) {
+    /* Bytes and maps are not quoted, because they may be a Secret's data. */
+    if (text.ptr != NULL && type->kind != TT_TYPE_OBJECT && type->kind != TT_TYPE_LIST &&
+        type->kind != TT_TYPE_BYTES && type->kind != TT_TYPE_MAP) {
         return TT_FAIL(ctx->err, TT_EBADREQUEST,
                        "json: cannot unmarshal string \"%.*s\" into field "
                        "%.*s of type %s",

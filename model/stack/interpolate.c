@@ -303,14 +303,17 @@ static bool check_text(struct tt_interpolate *interp, struct tt_str text,
 
 /* ---- values ---- */
 
-static yyjson_mut_val *unknown(struct tt_interpolate *interp, struct tt_str text)
+/* Returns the unknown value for `text`. Records only `reference`, which is reported in the status,
+ * because the text around it may be a Secret's value. */
+static yyjson_mut_val *unknown(struct tt_interpolate *interp, struct tt_str text,
+                               struct tt_str reference)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TEXT_SIZE_MAX);
     tt_buf_c(&buf, TT_UNKNOWN);
     tt_buf_str(&buf, text);
     if (interp->unknown_count++ == 0) {
-        interp->unknown = text;
+        interp->unknown = reference;
     }
     return tt_buf_ok(&buf) ? yyjson_mut_strncpy(interp->doc, buf.ptr, buf.len) : NULL;
 }
@@ -341,7 +344,7 @@ static int interpolate_whole(struct tt_interpolate *interp, struct tt_str refere
         return r;
     }
     if (value == NULL) {
-        *ret_val = unknown(interp, reference);
+        *ret_val = unknown(interp, reference, reference);
     } else if (target->type != NULL && target->type->kind == TT_TYPE_STRING &&
                !yyjson_is_str(value) && !yyjson_is_ctn(value)) {
         TT_AUTO_BUF struct tt_buf buf;
@@ -367,7 +370,7 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
         if (r == TT_OK && segment_type == TT_SEGMENT_TEXT) {
             tt_buf_str(&buf, segment);
         } else if (r == TT_OK && value == NULL) {
-            *ret_val = unknown(interp, text);
+            *ret_val = unknown(interp, text, segment);
             return TT_OK;
         } else if (r == TT_OK) {
             r = append(&buf, value, segment, err);

@@ -244,6 +244,32 @@ class Deputies(unittest.TestCase):
         self.assertEqual(self.finish(execution)["output"]["status"]["progress"], "1/1")
         self.assertNotIn("hunter2", self.send("GET", f"{execution}/history").text)
 
+    def test_status_omits_secret_values(self):
+        self.call("POST", self.maps, named("db", data={"port": "!"}))
+        for name, field, key, reason, text in (
+            ("waits", "stringData", "host", "Waiting", "data.host"),
+            ("fails", "data", "port", "Failed", "data[url]"),
+        ):
+            secret = {"apiVersion": "v1", "kind": "Secret",
+                      field: {"url": f"hunter2@${{configmap/db:data.{key}}}"}}  # fmt: skip
+            self.call("POST", self.stacks, stack(name, {"name": name, "object": secret}))
+            self.assertIn(text, self.wait_reason(f"{self.stacks}/{name}", reason))
+            self.assertNotIn("hunter2", json.dumps(self.status(f"{self.stacks}/{name}")))
+
+    def test_success_policy_is_bounded(self):
+        def create(*indexes):
+            pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}
+            rules = [{"succeededIndexes": text} for text in indexes]
+            spec = {"completionMode": "Indexed", "completions": 9, "template": {"spec": pod},
+                    "successPolicy": {"rules": rules}}  # fmt: skip
+            path = self.path("batch", "jobs?dryRun=All")
+            return self.send("POST", path, named("job", spec=spec)).code
+
+        self.assertEqual(create(*["0,2-5,6"] * 20), 201)
+        self.assertEqual(create(*["0"] * 21), 422)
+        for text in ("0-8,0-8", "3-1", "1-", "x", "0-18446744073709551615"):
+            self.assertEqual(create(text), 422, text)
+
     def test_placement_pauses_and_resumes(self):
         self.call("POST", f"/apis/{SITE}/v1/sites", named("shop", spec={}))
         self.grant("own", rule(SITE, "placements"), rule(INFRA, "stacks"),

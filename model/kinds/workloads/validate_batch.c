@@ -3,7 +3,7 @@
 #include "model/kinds/workloads/hooks.h"
 #include "model/schema/validation.h"
 
-enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000 };
+enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000, SUCCESS_RULES_MAX = 20 };
 
 static bool put_default(struct rule_default *ctx, yyjson_mut_val *spec, const char *name,
                         yyjson_mut_val *value)
@@ -73,6 +73,48 @@ static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+/* Reports whether text lists indexes and ranges in increasing order, such as "0,2-5". */
+static bool is_index_list(struct tt_str text)
+{
+    struct tt_str part;
+    uint64_t next = 0, first, last;
+    while (text.len > 0 && tt_str_cut(&text, ',', &part)) {
+        ptrdiff_t dash = tt_str_find(part, '-');
+        if (!tt_str_to_u64(dash < 0 ? part : tt_str_head(part, (size_t)dash), &first) ||
+            !tt_str_to_u64(tt_str_skip(part, (size_t)(dash + 1)), &last) || first < next ||
+            last < first || last >= INDEXES_MAX) {
+            return false;
+        }
+        next = last + 1;
+    }
+    return true;
+}
+
+/* Validates the success policy. The limits bound the work of each reconcile pass. */
+static void check_success_policy(struct rule_check *ctx, yyjson_mut_val *spec,
+                                 const struct tt_field_path *path)
+{
+    struct tt_field_path policy = {.parent = path, .name = TT_STR("successPolicy")};
+    struct tt_field_path list = {.parent = &policy, .name = TT_STR("rules")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *rule, *rules = tt_json_mut_get(spec, "successPolicy.rules");
+    size_t count = yyjson_mut_arr_size(rules);
+    if (count > SUCCESS_RULES_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &policy, "rules",
+                   "Too many: %zu: must have at most %d items", count, (int)SUCCESS_RULES_MAX);
+        return;
+    }
+    yyjson_mut_arr_foreach(rules, here.index, count, rule)
+    {
+        if (!is_index_list(tt_json_mut_get_str(rule, "succeededIndexes"))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "succeededIndexes",
+                       "Invalid value: must list indexes below %d in increasing order, for "
+                       "example 0,2-5",
+                       (int)INDEXES_MAX);
+        }
+    }
+}
+
 /* Validates the selector, which is generated unless manualSelector is set. */
 static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
                            const struct tt_field_path *path)
@@ -92,6 +134,7 @@ static void validate_job(struct rule_check *ctx, yyjson_mut_val *val,
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     check_restart(ctx, spec, &here);
     check_indexed(ctx, spec, &here);
+    check_success_policy(ctx, spec, &here);
     check_selector(ctx, spec, &here);
     if (yyjson_mut_obj_get(spec, "podFailurePolicy") != NULL &&
         !tt_str_eq_c(tt_json_mut_get_str(spec, "template.spec.restartPolicy"), "Never")) {

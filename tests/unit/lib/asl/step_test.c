@@ -359,6 +359,53 @@ static void expressions_have_a_budget(void **state)
     end(&t);
 }
 
+static void expensive_states_yield(void **state)
+{
+    (void)state;
+    struct harness t;
+    begin(&t,
+          "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Pass\",\"Next\":\"B\",\"Parameters\":{"
+          "\"x.$\":\"States.ArrayLength(States.ArrayUnique(States.ArrayRange(1,1000,1)))\","
+          "\"y.$\":\"States.ArrayLength(States.ArrayUnique(States.ArrayRange(1,500,1)))\"}},"
+          "\"B\":{\"Type\":\"Pass\",\"Next\":\"C\",\"Parameters\":{"
+          "\"x.$\":\"States.ArrayLength(States.ArrayUnique(States.ArrayRange(1,1000,1)))\"}},"
+          "\"C\":{\"Type\":\"Succeed\"}}}",
+          "{}");
+    assert_int_equal(t.now.status, TT_ASL_RUNNING);
+    wait_until_due(&t, 0);
+    assert_int_equal(t.now.status, TT_ASL_SUCCEEDED);
+    end(&t);
+}
+
+static void intrinsics_are_charged_for_their_input(void **state)
+{
+    (void)state;
+    static const char *const calls[] = {"Hash($.s,'MD5')", "StringToJson($.s)",
+                                        "StringSplit($.t,$.s)", "JsonMerge($.o,$.o,false)"};
+    TT_AUTO_BUF struct tt_buf input;
+    tt_buf_init(&input, 1 << 20);
+    tt_buf_printf(&input, "{\"s\":\"[%4000s]\",\"t\":\"abc\",\"o\":{\"a\":0", "");
+    for (int i = 0; i < 60; i++) {
+        tt_buf_printf(&input, ",\"%d\":0", i);
+    }
+    tt_buf_c(&input, "}}");
+    tt_buf_char(&input, '\0');
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
+        struct harness t;
+        char definition[256];
+        (void)snprintf(definition, sizeof definition,
+                       "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Pass\",\"End\":true,"
+                       "\"Parameters\":{\"x.$\":\"States.%s\"}}}}",
+                       calls[i]);
+        begin(&t, definition, input.ptr);
+        assert_int_equal(t.now.status, TT_ASL_SUCCEEDED);
+        t.limits.budget = 100;
+        assert_int_equal(tt_asl_start(&t.run, &t.now, NULL), TT_OK);
+        assert_failed(&t, "States.Runtime");
+        end(&t);
+    }
+}
+
 static void corrupt_state_is_rejected(void **state)
 {
     (void)state;
@@ -490,6 +537,8 @@ int main(void)
         cmocka_unit_test(endless_loop_yields_at_transition_limit),
         cmocka_unit_test(exponential_value_exceeds_data_limit),
         cmocka_unit_test(expressions_have_a_budget),
+        cmocka_unit_test(expensive_states_yield),
+        cmocka_unit_test(intrinsics_are_charged_for_their_input),
         cmocka_unit_test(corrupt_state_is_rejected),
         cmocka_unit_test(redrive_skips_succeeded_work),
         cmocka_unit_test(redrive_resumes_after_completed_branches),
