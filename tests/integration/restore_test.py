@@ -50,6 +50,15 @@ def restore(cluster):
     server.start(wait=True)
 
 
+def rejected_reads(cluster):
+    """Returns the number of lists and watches that ended with a 5xx status."""
+    with cluster.client() as client:
+        lines = client.call("GET", "/metrics").text.lower().splitlines()
+    return sum(float(line.split()[-1]) for line in lines
+               if line.startswith("tutti_api_requests_total") and '"5xx"' in line
+               and ('"watch"' in line or '"list"' in line))  # fmt: skip
+
+
 def is_paused(cluster):
     with cluster.client() as client:
         return "tutti_cluster_paused 1" in client.call("GET", "/metrics").text
@@ -150,7 +159,7 @@ class Restore(unittest.TestCase):
         wait_for("the site has v2", lambda: images() == ["v2"])
 
         restore(hub)
-        wait_for("the hub rejects the agent", lambda: "paused after a restore" in link.log())
+        wait_for("the hub rejects the agent", lambda: rejected_reads(hub) >= 2)
         self.assertEqual(link.call("GET", DELIVERIES).code, 503)
         self.assertEqual(images(), ["v2"])
         plan = hub.ctl("cluster", "plan", code=2)
