@@ -9,6 +9,7 @@ import glob
 import os
 import re
 import subprocess
+import time
 import unittest
 
 from aws import Aws
@@ -102,10 +103,11 @@ class Backups(unittest.TestCase):
                 body = {"metadata": {"name": f"c{i}"}, "data": data}
                 cluster.call("POST", CONFIG_MAPS, body, codes=(201, 409))
             write(credentials, b"[default]\naws_access_key_id = a\naws_secret_access_key = hush\n")
+            daily = f"0 {(time.gmtime().tm_hour + 2) % 24} * * *"  # not due during the test
             server.options = ["--backup-s3", "s3://bucket/prod/a/", "--backup-retention", "1",
                               "--backup-s3-endpoint", f"https://127.0.0.1:{aws.port}",
                               "--backup-s3-credentials", credentials, "--backup-s3-ca",
-                              f"{aws.dir}/ca.crt", "--backup-schedule", "@daily"]  # fmt: skip
+                              f"{aws.dir}/ca.crt", "--backup-schedule", daily]  # fmt: skip
             restart(server)
             wait_for("the error", lambda: "NoSuchBucket" in server.log(), 30)
             wait_for("the finding", lambda: "backup of s1" in doctor(cluster), 30, 0.3)
@@ -122,11 +124,11 @@ class Backups(unittest.TestCase):
                 return forward(method, path, body and body[:-1] + b"?", headers)
 
             aws.forward = corrupt
-            restart(server, "+1d")
+            restart(server, "+3h")
             wait_for("the mismatch", lambda: "differs from the uploaded" in server.log(), 30)
             self.assertIn(first, keys())
             aws.forward = forward
-            second = next_backup(server, "+1d")
+            second = next_backup(server, "+27h")  # due even if a retry left an object behind
             wait_for("the retention", lambda: first not in keys())
             self.assertLessEqual({"notes", second}, keys())
             wait_for("the cleanup", lambda: not glob.glob(f"{server.data_dir}/*.part"))

@@ -261,7 +261,8 @@ class Capacity(unittest.TestCase):
             response = self.fill("default")
             self.assertEqual((response["code"], response["reason"]), (507, "InsufficientStorage"))
             self.assertIn("the store uses", self.cluster.ctl("doctor", code=2))
-            self.cluster.call("DELETE", f"{NAMESPACES}/default/configmaps/m500000-0")
+            self.cluster.call("DELETE", f"{NAMESPACES}/default/configmaps/m500000-0",
+                              codes=(200, 404))  # an election may repeat the request
             self.cluster.wait_equal()
             self.create(f"{NAMESPACES}/default/configmaps", "fits")
 

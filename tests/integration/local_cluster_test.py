@@ -182,6 +182,8 @@ class LocalCluster(unittest.TestCase):
 
 if __name__ == "__main__":
     reason = skip_reason() or lan.skip_reason()
+    if not reason and not os.path.exists("/dev/net/tun"):
+        reason = "the kernel has no /dev/net/tun"
     if reason:
         print(f"skipped: {reason}", flush=True)
         sys.exit(SKIP)

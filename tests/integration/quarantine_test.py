@@ -5,6 +5,7 @@ tests/support/crash.c crashes the pass of the object default/poison.
 
 Usage: quarantine_test.py [unittest arguments]
 """
+import contextlib
 import os
 import signal
 import unittest
@@ -80,18 +81,31 @@ class Quarantine(unittest.TestCase):
         self.assertFalse(cluster.is_reconciled("poison"))
         return quarantine["metadata"]["name"]
 
+    @contextlib.contextmanager
+    def after_leader_crash(self):
+        """Yields three servers, of which one has committed a Quarantine and crashed.
+
+        An election during the crash can prevent the commit, so this tries several clusters.
+        """
+        for _ in range(4):
+            with CrashingCluster(3) as cluster:
+                crashed, code = cluster.crash("s")
+                self.assertEqual(code, -signal.SIGSEGV)
+                if not os.path.exists(f"{crashed.data_dir}/crash"):
+                    yield cluster
+                    return
+        self.fail("no crashing leader committed its Quarantine")
+
     def test_next_leader_skips_reports_and_releases_the_object(self):
-        with CrashingCluster(3) as cluster:
-            crashed, code = cluster.crash("s")
-            self.assertEqual(code, -signal.SIGSEGV)
-            if os.path.exists(f"{crashed.data_dir}/crash") and "libstall" in cluster.enter[1]:
-                self.skipTest("stalls prevented the commit of the Quarantine")
+        with self.after_leader_crash() as cluster:
             name = self.check_quarantined(cluster, "SIGSEGV")
-            self.assertIn("skipping a quarantined object", cluster.leader().log())
+            wait_for("the leader logs the Quarantine",
+                     lambda: "skipping a quarantined object" in cluster.leader().log())
             wait_for("an Event", lambda: cluster.items(
                 "/api/v1/namespaces/default/events?fieldSelector=reason%3DQuarantined"))
             with cluster.client() as client:
-                self.assertIn("tutti_quarantines 1\n", client.call("GET", "/metrics").text)
+                wait_for("the metric",
+                         lambda: "tutti_quarantines 1\n" in client.call("GET", "/metrics").text)
             findings = cluster.ctl("doctor", code=2)
             self.assertIn("deployments default/poison is quarantined", findings)
             self.assertIn(f"delete quarantine {name}", cluster.ctl("why", "deployment", "poison"))

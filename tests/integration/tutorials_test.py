@@ -20,6 +20,9 @@ from nodes import mounts_below, processes_below, skip_reason
 TUTORIALS = [f"docs/tutorials/first-{name}.md" for name in ("cluster", "stack", "workflow")]
 STACK = "docs/examples/hello/hello.yaml"
 MARK = "=== step"
+# A script can outrun the creation of an Approval or the update of a Service, unlike a reader.
+TOO_EARLY = r"(?m)^(?=tuttictl workflow approve |curl -fsS http)"
+RETRY = 'retry() { for _ in {1..30}; do "$@" && return; sleep 1; done; return 1; }\n'
 
 
 def text_of(path):
@@ -62,6 +65,7 @@ class Tutorials(unittest.TestCase):
         steps = all_steps()
         script = "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n"
         script += "".join(f"echo {MARK}\n{commands}" for commands, _ in steps)
+        script = RETRY + re.sub(TOO_EARLY, "retry ", script)
         with open(f"{home}/output", "a+", encoding="utf-8") as log:
             done = subprocess.run(["timeout", str(5 * HANG_S), "bash", "-eo", "pipefail", "-c",
                                    script], stdout=log, stderr=log, **options)  # fmt: skip
