@@ -1,7 +1,8 @@
 /* Crashes a server inside a reconcile pass. Tests preload this library, so the shipped programs
  * contain no such code.
  *
- * A pass splits its key "NAMESPACE/NAME" with memchr. If the key is "default/poison" and the file
+ * A pass splits its key "NAMESPACE/NAME" and searches the name for a slash with memchr when it
+ * reads the object; the work queue never does. If the key is "default/poison" and the file
  * $TT_CRASH_FILE exists, the file's first character selects the crash:
  *   a  abort, as a failed assertion does
  *   s  a write to an invalid address
@@ -15,7 +16,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define KEY "default/poison"
+#define PREFIX "default/"
+#define NAME   "poison"
 
 static _Thread_local bool kills_on_close;
 
@@ -53,9 +55,12 @@ static void crash(void)
 void *memchr(const void *bytes, int wanted, size_t size)
 {
     const unsigned char *at = bytes;
-    /* In a store key, the same text follows a slash. */
-    if (wanted == '/' && size == sizeof KEY - 1 && memcmp(at, KEY, size) == 0 && at[-1] != '/') {
-        crash();
+    if (wanted == '/' && size == sizeof NAME - 1 && memcmp(at, NAME, size) == 0) {
+        const unsigned char *key = at - (sizeof PREFIX - 1);
+        /* In a store key, the same text follows a slash. */
+        if (at[-1] == '/' && memcmp(key, PREFIX, sizeof PREFIX - 1) == 0 && key[-1] != '/') {
+            crash();
+        }
     }
     for (size_t i = 0; i < size; i++) {
         if (at[i] == (unsigned char)wanted) {
