@@ -27,7 +27,6 @@
 #include "raft/replica.h"
 #include "server/backup/schedule.h"
 #include "server/ca.h"
-#include "server/census.h"
 #include "server/clock_skew.h"
 #include "server/crash.h"
 #include "server/introduce.h"
@@ -38,6 +37,7 @@
 #include "server/reconcilers.h"
 #include "server/renew.h"
 #include "server/share.h"
+#include "server/state_metrics.h"
 #include "store/pause.h"
 
 enum {
@@ -79,19 +79,19 @@ struct server {
     size_t threads_closed;                         /* main loop only; it ends at thread_count */
     struct tt_cell *ca_bundle; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
-    struct server_crashes *crashes; /* owned */
-    struct server_census *census;   /* owned */
-    struct server_backups *backups; /* owned */
-    struct server_skew *skew;       /* owned */
-    char actor[256];                /* this server's SPIFFE URI; author of its own writes */
-    char cluster[64];               /* SPIFFE trust domain, from the certificate */
-    char cluster_id[40];            /* derived from the CA; used at the first start */
-    struct tt_loop *loop;           /* the main loop */
-    uv_signal_t signals[3];         /* SIGTERM, SIGINT, SIGHUP */
-    struct tt_timer tick;           /* periodic checks; every second, faster at startup */
-    struct tt_propose_op seed;      /* proposal of the bootstrap objects */
-    bool is_seeding;                /* `seed` is in flight */
-    bool keys_checked;              /* the root key was checked against the store */
+    struct server_crashes *crashes;             /* owned */
+    struct server_state_metrics *state_metrics; /* owned */
+    struct server_backups *backups;             /* owned */
+    struct server_skew *skew;                   /* owned */
+    char actor[256];           /* this server's SPIFFE URI; author of its own writes */
+    char cluster[64];          /* SPIFFE trust domain, from the certificate */
+    char cluster_id[40];       /* derived from the CA; used at the first start */
+    struct tt_loop *loop;      /* the main loop */
+    uv_signal_t signals[3];    /* SIGTERM, SIGINT, SIGHUP */
+    struct tt_timer tick;      /* periodic checks; every second, faster at startup */
+    struct tt_propose_op seed; /* proposal of the bootstrap objects */
+    bool is_seeding;           /* `seed` is in flight */
+    bool keys_checked;         /* the root key was checked against the store */
 };
 
 static void fatal(void *ctx, const struct tt_err *err)
@@ -281,7 +281,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     }
     server_crashes_write_metrics(server->crashes, buf);
     server_reconcilers_write_metrics(&server->reconcilers, buf);
-    server_census_write_metrics(server->census, buf);
+    server_state_metrics_write(server->state_metrics, buf);
     tt_replica_write_metrics(server->replica, buf);
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     tt_buf_printf(buf,
@@ -415,7 +415,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .egress_hosts = server->options.egress};
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};
-    server->census = server_census_new(&common);
+    server->state_metrics = server_state_metrics_new(&common);
     server->crashes = server_crashes_new(&crashes);
     common.crash_guard = server_crashes_guard(server->crashes);
     server->reconcilers.selection = server->options.controllers;
@@ -549,7 +549,7 @@ static void tick_fired(struct tt_timer *timer)
     server_skew_tick(server->skew);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
-    server_census_tick(server->census);
+    server_state_metrics_tick(server->state_metrics);
     server_reclaimer_tick(&server->reclaimer);
 }
 
@@ -723,7 +723,7 @@ void server_free(struct server *server)
         tt_loop_free(server->threads[i].loop);
     }
     tt_api_free(server->api);
-    server_census_free(server->census);
+    server_state_metrics_free(server->state_metrics);
     tt_webhook_caller_free(server->webhooks);
     tt_replica_free(server->replica);
     tt_cell_free(server->ca_bundle);

@@ -3,7 +3,7 @@
  * revision, which is unique, and only if their state is not STATE_READY.
  *
  * The pause between counts keeps their cost near 1% of a core. */
-#include "server/census.h"
+#include "server/state_metrics.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,7 +58,7 @@ struct object_states {
     size_t count, capacity;
 };
 
-struct server_census {
+struct server_state_metrics {
     struct tt_engine_config config;
     struct tt_pool *pool;   /* owned */
     struct tt_cell *counts; /* owned; struct counts */
@@ -72,7 +72,7 @@ struct server_census {
 
 /* A count in progress. */
 struct count {
-    struct server_census *census;
+    struct server_state_metrics *collector;
     struct tt_version *version;
     struct tt_arena *arena; /* holds one object */
     struct counts counts;
@@ -143,19 +143,20 @@ static int by_revision(const void *a, const void *b)
 static struct object_state read_state(struct count *count, const struct tt_kind *kind,
                                       struct tt_str label, const struct tt_item *item)
 {
-    const struct server_census *census = count->census;
+    const struct server_state_metrics *collector = count->collector;
     struct object_state object = {.revision = item->mod_revision, .state = STATE_READY};
-    if (item->mod_revision <= census->revision) {
+    if (item->mod_revision <= collector->revision) {
         const struct object_state *known =
-            census->known.count == 0 ? NULL
-                                     : bsearch(&object, census->known.items, census->known.count,
-                                               sizeof object, by_revision);
+            collector->known.count == 0
+                ? NULL
+                : bsearch(&object, collector->known.items, collector->known.count, sizeof object,
+                          by_revision);
         return known != NULL ? *known : object;
     }
     struct tt_str text;
     yyjson_doc *doc;
     object.state = STATE_NOT_READY;
-    if (tt_item_json(census->config.seal, item, count->arena, &text) &&
+    if (tt_item_json(collector->config.seal, item, count->arena, &text) &&
         tt_renames_read(count->arena, text, &doc, NULL) == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
         yyjson_val *ready = tt_condition_find(root, "Ready");
@@ -218,24 +219,25 @@ static void count_kind(struct count *count, const struct tt_kind *kind)
     struct kind_count *row = row_of(&count->counts, label);
     const struct tt_item *item;
     int r = tt_scan_new(count->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
-    while (r == TT_OK && !count->census->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
+    while (r == TT_OK && !count->collector->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
         add_object(count, row, read_state(count, kind, label, item));
     }
 }
 
 static void count_all(struct tt_work *work)
 {
-    struct server_census *census = TT_CONTAINER_OF(work, struct server_census, work);
+    struct server_state_metrics *collector =
+        TT_CONTAINER_OF(work, struct server_state_metrics, work);
     uint64_t began_ns = tt_clock_thread_ns();
-    TT_AUTO(tt_version) version = tt_store_version(census->config.store);
-    TT_AUTO(tt_kinds) kinds = tt_registry_get(census->config.registry);
-    struct count count = {.census = census,
+    TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(collector->config.registry);
+    struct count count = {.collector = collector,
                           .version = version,
                           .arena = tt_arena_new(16 << 10, ARENA_MAX),
-                          .counts.term = census->term};
-    if (census->kinds_generation != tt_kinds_generation(kinds)) {
-        census->kinds_generation = tt_kinds_generation(kinds);
-        census->revision = 0; /* the last count may have skipped a kind */
+                          .counts.term = collector->term};
+    if (collector->kinds_generation != tt_kinds_generation(kinds)) {
+        collector->kinds_generation = tt_kinds_generation(kinds);
+        collector->revision = 0; /* the last count may have skipped a kind */
     }
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
         count_kind(&count, tt_kinds_at(kinds, i));
@@ -243,40 +245,40 @@ static void count_all(struct tt_work *work)
     if (count.found.count > 0) {
         qsort(count.found.items, count.found.count, sizeof count.found.items[0], by_revision);
     }
-    tt_cell_write(census->counts, &count.counts);
+    tt_cell_write(collector->counts, &count.counts);
     tt_arena_free(count.arena);
-    tt_free(census->known.items);
-    census->known = count.found;
-    census->revision = tt_version_revision(version);
+    tt_free(collector->known.items);
+    collector->known = count.found;
+    collector->revision = tt_version_revision(version);
     uint64_t pause_ms = (tt_clock_thread_ns() - began_ns) * PAUSE_FACTOR / 1000000;
-    census->next_ms = tt_clock_ms(census->config.clock) + tt_u64_max(pause_ms, PAUSE_MS_MIN);
-    atomic_store(&census->is_counting, false);
+    collector->next_ms = tt_clock_ms(collector->config.clock) + tt_u64_max(pause_ms, PAUSE_MS_MIN);
+    atomic_store(&collector->is_counting, false);
 }
 
 /* Returns the term in which this server leads, or 0. */
-static uint64_t leading_term(const struct server_census *census)
+static uint64_t leading_term(const struct server_state_metrics *collector)
 {
     struct tt_cluster_status status;
-    census->config.cluster->status(census->config.cluster, &status);
+    collector->config.cluster->status(collector->config.cluster, &status);
     return status.state == TT_STATE_LEADER ? status.term : 0;
 }
 
-void server_census_tick(struct server_census *census)
+void server_state_metrics_tick(struct server_state_metrics *collector)
 {
-    uint64_t term = leading_term(census);
-    if (term == 0 || atomic_load(&census->is_counting)) {
+    uint64_t term = leading_term(collector);
+    if (term == 0 || atomic_load(&collector->is_counting)) {
         return;
     }
-    TT_AUTO(tt_version) version = tt_store_version(census->config.store);
-    if (term == census->term && (tt_version_revision(version) == census->revision ||
-                                 tt_clock_ms(census->config.clock) < census->next_ms)) {
+    TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
+    if (term == collector->term && (tt_version_revision(version) == collector->revision ||
+                                    tt_clock_ms(collector->config.clock) < collector->next_ms)) {
         return;
     }
-    census->term = term;
-    census->work = (struct tt_work){.work = count_all};
-    atomic_store(&census->is_counting, true);
-    if (tt_pool_submit(census->pool, &census->work) != TT_OK) {
-        atomic_store(&census->is_counting, false);
+    collector->term = term;
+    collector->work = (struct tt_work){.work = count_all};
+    atomic_store(&collector->is_counting, true);
+    if (tt_pool_submit(collector->pool, &collector->work) != TT_OK) {
+        atomic_store(&collector->is_counting, false);
     }
 }
 
@@ -293,7 +295,7 @@ static void write_states(struct tt_buf *buf, const struct tt_metric *metric,
     }
 }
 
-void server_census_write_metrics(struct server_census *census, struct tt_buf *buf)
+void server_state_metrics_write(struct server_state_metrics *collector, struct tt_buf *buf)
 {
     static const struct tt_metric by_kind[] = {
         {"tutti_objects", "gauge", "Objects of the kinds that have a readiness.", "kind"},
@@ -305,11 +307,11 @@ void server_census_write_metrics(struct server_census *census, struct tt_buf *bu
                                                 "Stored workflow executions.", "phase"};
     static const struct tt_metric sites = {"tutti_sites", "gauge", "Sites of this hub.", "status"};
     struct counts counts;
-    tt_cell_read(census->counts, &counts);
-    if (counts.term == 0 || counts.term != leading_term(census)) {
+    tt_cell_read(collector->counts, &counts);
+    if (counts.term == 0 || counts.term != leading_term(collector)) {
         return;
     }
-    uint64_t now_ms = tt_clock_wall_ms(census->config.clock);
+    uint64_t now_ms = tt_clock_wall_ms(collector->config.clock);
     for (size_t f = 0; f < sizeof by_kind / sizeof by_kind[0]; f++) {
         tt_metric_begin(buf, &by_kind[f]);
         for (size_t i = 0; i < counts.kind_count; i++) {
@@ -326,23 +328,23 @@ void server_census_write_metrics(struct server_census *census, struct tt_buf *bu
 
 /* ---- lifecycle ---- */
 
-struct server_census *server_census_new(const struct tt_engine_config *config)
+struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config)
 {
-    struct server_census *census = TT_NEW(struct server_census);
-    census->config = *config;
-    census->pool = tt_pool_new(1, NICE, 2);
-    census->counts = tt_cell_new(sizeof(struct counts));
-    return census;
+    struct server_state_metrics *collector = TT_NEW(struct server_state_metrics);
+    collector->config = *config;
+    collector->pool = tt_pool_new(1, NICE, 2);
+    collector->counts = tt_cell_new(sizeof(struct counts));
+    return collector;
 }
 
-void server_census_free(struct server_census *census)
+void server_state_metrics_free(struct server_state_metrics *collector)
 {
-    if (census == NULL) {
+    if (collector == NULL) {
         return;
     }
-    atomic_store(&census->is_cancelled, true);
-    tt_pool_free(census->pool);
-    tt_cell_free(census->counts);
-    tt_free(census->known.items);
-    tt_free(census);
+    atomic_store(&collector->is_cancelled, true);
+    tt_pool_free(collector->pool);
+    tt_cell_free(collector->counts);
+    tt_free(collector->known.items);
+    tt_free(collector);
 }

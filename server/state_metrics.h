@@ -1,0 +1,22 @@
+/* Counts stored objects by kind and state for /metrics, like kube-state-metrics. The leader counts
+ * in the background, so a scrape costs the same for any number of objects.
+ *
+ * Ownership: borrows everything in the config; owns one low-priority thread.
+ * Thread: the main loop; any for server_state_metrics_write.
+ * Errors: an object that cannot be read counts as not ready. */
+#ifndef SERVER_STATE_METRICS_H
+#define SERVER_STATE_METRICS_H
+
+#include "reconciler/engine/engine.h"
+
+struct server_state_metrics;
+/* Creates the collector. Uses the store, cluster, registry, clock and seal of `config`. */
+struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config);
+/* Cancels a count in progress and frees the collector. Accepts NULL. */
+void server_state_metrics_free(struct server_state_metrics *collector);
+/* Starts a count if this server leads, the store has changed and the last count is old enough. */
+void server_state_metrics_tick(struct server_state_metrics *collector);
+/* Appends the result of the last count. Appends nothing unless this server leads. */
+void server_state_metrics_write(struct server_state_metrics *collector, struct tt_buf *buf);
+
+#endif
