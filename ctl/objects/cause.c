@@ -1,10 +1,11 @@
 /* For most kinds, the cause is the result of the readiness check (model/object/ready.h). A kind
  * that consists of other objects also points to a dependent that is not ready. A Pod reports what
  * the scheduler or its containers are waiting for, and otherwise points to a volume or its node.
- * cause_cluster.c and cause_workflow.c have the kinds that are not workloads or infrastructure. */
+ * The cause_*.c files have the kinds that are not workloads, Stacks or ServerPools. */
 #include "ctl/objects/cause.h"
 
 #include "ctl/describe/describe.h"
+#include "ctl/describe/events.h"
 #include "ctl/objects/finders.h"
 #include "lib/http/uri.h"
 #include "model/object/ready.h"
@@ -71,6 +72,15 @@ bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
     ctl_cause_fini(&own);
     cause->next = is_blocked ? id : cause->next;
     return is_blocked;
+}
+
+bool finder_is_missing(const struct ctl_lookup *lookup, struct ctl_object_id id,
+                       struct ctl_cause *cause)
+{
+    yyjson_val *object = NULL;
+    bool is_missing = id.name.len > 0 && lookup->get(lookup->ctx, &id, &object) && object == NULL;
+    cause->next = is_missing ? id : cause->next;
+    return is_missing;
 }
 
 bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct finder_list *list,
@@ -318,35 +328,6 @@ static void pick_dependent(yyjson_val *owner, const struct ctl_lookup *lookup, c
     }
 }
 
-/* Fields through which an object of tutti's own kinds depends on another object. */
-static const struct {
-    const char *kind; /* NULL: any */
-    const char *field, *api_version, *target;
-    bool is_global;
-} references[] = {
-    {"Software", "spec.server", "infra.tutti.dev/v1", "Server", false},
-    {"LoadBalancerBackend", "spec.loadBalancer", "infra.tutti.dev/v1", "LoadBalancer", true},
-    {NULL, "spec.credentialsSecretRef.name", "v1", "Secret", false},
-    {NULL, "spec.aws.credentialsSecretRef.name", "v1", "Secret", false},
-    {NULL, "spec.tsigSecretRef.name", "v1", "Secret", false},
-    {NULL, "spec.sshKeySecretRef.name", "v1", "Secret", false},
-};
-
-static void find_reference(yyjson_val *object, const struct ctl_lookup *lookup,
-                           struct ctl_cause *cause)
-{
-    for (size_t i = 0; i < sizeof references / sizeof references[0]; i++) {
-        const char *kind = references[i].kind;
-        const struct ctl_object_id id =
-            finder_sibling(references[i].is_global ? NULL : object, references[i].api_version,
-                           references[i].target, tt_json_get_str(object, references[i].field));
-        if ((kind == NULL || tt_str_eq_c(tt_json_get_str(object, "kind"), kind)) &&
-            (references[i].is_global || id.ns.len > 0) && finder_blocked_by(lookup, id, cause)) {
-            return;
-        }
-    }
-}
-
 /* Finds the cause in a kind that has no finder of its own. */
 static void find_by_state(yyjson_val *object, const struct ctl_lookup *lookup,
                           struct ctl_cause *cause)
@@ -358,7 +339,7 @@ static void find_by_state(yyjson_val *object, const struct ctl_lookup *lookup,
         (!tt_str_ends(group, TT_STR(".k8s.io")) || tt_str_eq_c(group, "gateway.networking.k8s.io"));
     ctl_cause_readiness(object, &cause->text);
     if (cause->text.len > 0 && is_own) {
-        find_reference(object, lookup, cause);
+        finder_follow_reference(object, lookup, cause);
     }
     if (is_custom && tt_condition_find(object, "Ready") == NULL) {
         cause->state = "exists, but no controller has reported a Ready condition for it";
@@ -429,6 +410,21 @@ static void find_in_job(yyjson_val *job, const struct ctl_lookup *lookup, struct
     cause->state = "has completed";
 }
 
+/* Reports whether the CronJob has a warning that is newer than its latest Job, `last` or one that
+ * was already deleted. The controller reports a Job that it cannot create only as an Event. */
+static bool has_missed_job(yyjson_val *cron, yyjson_val *last, const struct ctl_lookup *lookup)
+{
+    TT_AUTO_FREE char *fields = tt_xasprintf("involvedObject.uid=%.*s,type=Warning",
+                                             TT_STR_ARG(tt_json_get_str(cron, "metadata.uid")));
+    const struct finder_list list = {"v1", "events", "fieldSelector", tt_str_c(fields)};
+    yyjson_val *events = NULL;
+    (void)finder_list(lookup, cron, &list, &events);
+    struct tt_str warned = tt_json_get_str(ctl_events_last(events), "lastTimestamp");
+    return tt_str_cmp(warned, tt_json_get_str(last, "metadata.creationTimestamp")) > 0 &&
+           tt_str_cmp(warned, tt_json_get_str(cron, "status.lastScheduleTime")) > 0 &&
+           tt_str_cmp(warned, tt_json_get_str(cron, "status.lastSuccessfulTime")) > 0;
+}
+
 /* Reports on the newest Job, because older ones no longer show the CronJob's state. */
 static void find_in_cron_job(yyjson_val *cron, const struct ctl_lookup *lookup,
                              struct ctl_cause *cause)
@@ -450,7 +446,9 @@ static void find_in_cron_job(yyjson_val *cron, const struct ctl_lookup *lookup,
         }
     }
     cause->state = "is waiting for its next scheduled time";
-    if (last != NULL && !tt_condition_is_true(last, "Complete")) {
+    if (has_missed_job(cron, last, lookup)) {
+        tt_buf_c(&cause->text, "has not created its latest Job");
+    } else if (last != NULL && !tt_condition_is_true(last, "Complete")) {
         tt_buf_c(&cause->text, "its latest Job has not succeeded");
         cause->next =
             finder_sibling(cron, "batch/v1", "Job", tt_json_get_str(last, "metadata.name"));
@@ -634,51 +632,6 @@ static void find_in_pool(yyjson_val *pool, const struct ctl_lookup *lookup, stru
     }
 }
 
-/* ---- sites ---- */
-
-static void find_in_placement(yyjson_val *placement, const struct ctl_lookup *lookup,
-                              struct ctl_cause *cause)
-{
-    yyjson_val *sites = tt_json_get(placement, "status.unreachableSites");
-    (void)lookup;
-    ctl_cause_readiness(placement, &cause->text);
-    if (cause->text.len > 0 && yyjson_arr_size(sites) > 0) {
-        cause->next = finder_global("site.tutti.dev/v1", "Site",
-                                    tt_json_get_str(yyjson_arr_get_first(sites), "name"));
-        cause->more = yyjson_arr_size(sites) - 1;
-    }
-}
-
-static void find_in_delivery(yyjson_val *delivery, const struct ctl_lookup *lookup,
-                             struct ctl_cause *cause)
-{
-    int64_t desired = tt_json_get_i64(delivery, "status.replicas", 0);
-    int64_t ready = tt_json_get_i64(delivery, "status.readyReplicas", 0);
-    (void)lookup;
-    if (tt_json_get_i64(delivery, "status.observedGeneration", 0) <
-        tt_json_get_i64(delivery, "metadata.generation", 1)) {
-        tt_buf_c(&cause->text,
-                 "the site has not reported on the latest change; run \"tuttictl get sites\"");
-    } else if (tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused")) {
-        tt_buf_c(&cause->text, "was rejected by the site");
-        finder_write_reason(&cause->text, ": ", yyjson_obj_get(delivery, "status"));
-    } else if (ready < desired) {
-        tt_buf_printf(&cause->text, "%lld of %lld pods are ready at the site", (long long)ready,
-                      (long long)desired);
-    }
-}
-
-static void find_in_terraform_state(yyjson_val *state, const struct ctl_lookup *lookup,
-                                    struct ctl_cause *cause)
-{
-    (void)lookup;
-    if (tt_json_get_str(state, "status.lock.id").len > 0) {
-        tt_buf_printf(&cause->text, "has been locked by %.*s since %.*s",
-                      TT_STR_ARG(tt_json_get_str(state, "status.lock.who")),
-                      TT_STR_ARG(tt_json_get_str(state, "status.lock.created")));
-    }
-}
-
 /* ---- dispatch ---- */
 
 static const struct finder finders[] = {
@@ -692,15 +645,13 @@ static const struct finder finders[] = {
     {"apps", "Deployment", find_in_deployment, NULL},
     {"infra.tutti.dev", "Stack", find_in_stack, NULL},
     {"infra.tutti.dev", "ServerPool", find_in_pool, NULL},
-    {"infra.tutti.dev", "TerraformState", find_in_terraform_state, NULL},
-    {"site.tutti.dev", "Placement", find_in_placement, NULL},
-    {"site.tutti.dev", "Delivery", find_in_delivery, NULL},
     {.kind = NULL},
 };
 
 static const struct finder *finder_of(yyjson_val *object)
 {
-    static const struct finder *const tables[] = {finders, finders_cluster, finders_workflow};
+    static const struct finder *const tables[] = {finders, finders_cluster, finders_infrastructure,
+                                                  finders_workflow};
     static const struct finder other = {.find = find_by_state};
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
         for (const struct finder *row = tables[i]; row->kind != NULL; row++) {

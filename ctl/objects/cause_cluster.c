@@ -4,6 +4,7 @@
 
 #include "ctl/common/selector.h"
 #include "model/kinds/storage/volume.h"
+#include "model/schema/quantity.h"
 
 enum { SELECTOR_SIZE_MAX = 16 << 10 };
 
@@ -157,6 +158,14 @@ static void find_in_ingress(yyjson_val *ingress, const struct ctl_lookup *lookup
         }
     }
     tt_buf_c(&cause->text, is_blocked ? "has a backend that is not ready" : "");
+    yyjson_arr_foreach(tt_json_get(ingress, "spec.tls"), i, n, rule)
+    {
+        struct tt_str secret = tt_json_get_str(rule, "secretName");
+        if (cause->text.len == 0 &&
+            finder_is_missing(lookup, finder_sibling(ingress, "v1", "Secret", secret), cause)) {
+            tt_buf_c(&cause->text, "has no TLS certificate");
+        }
+    }
 }
 
 static void find_in_ingress_class(yyjson_val *class, const struct ctl_lookup *lookup,
@@ -222,7 +231,7 @@ static void find_in_storage_class(yyjson_val *class, const struct ctl_lookup *lo
     }
 }
 
-/* ---- nodes and disruptions ---- */
+/* ---- nodes, disruptions and quotas ---- */
 
 static void find_in_node(yyjson_val *node, const struct ctl_lookup *lookup, struct ctl_cause *cause)
 {
@@ -251,11 +260,33 @@ static void find_in_node(yyjson_val *node, const struct ctl_lookup *lookup, stru
 static void find_in_budget(yyjson_val *budget, const struct ctl_lookup *lookup,
                            struct ctl_cause *cause)
 {
-    if (tt_json_get_i64(budget, "status.disruptionsAllowed", 0) == 0) {
+    if (tt_json_get(budget, "spec.selector") == NULL) {
+        tt_buf_c(&cause->text, "protects no pods: it has no selector");
+    } else if (tt_json_get_i64(budget, "status.disruptionsAllowed", 0) == 0) {
         tt_buf_printf(&cause->text, "allows no disruptions (%lld healthy pods, %lld required)",
                       (long long)tt_json_get_i64(budget, "status.currentHealthy", 0),
                       (long long)tt_json_get_i64(budget, "status.desiredHealthy", 0));
         find_in_selected(budget, tt_json_get(budget, "spec.selector"), lookup, cause);
+    }
+}
+
+static void find_in_quota(yyjson_val *quota, const struct ctl_lookup *lookup,
+                          struct ctl_cause *cause)
+{
+    yyjson_val *key, *limit;
+    size_t i, n;
+    (void)lookup;
+    yyjson_obj_foreach(tt_json_get(quota, "status.hard"), i, n, key, limit)
+    {
+        struct tt_str usage =
+            tt_json_str_of(yyjson_obj_get(tt_json_get(quota, "status.used"), yyjson_get_str(key)));
+        struct tt_quantity used, hard;
+        if (tt_quantity_parse(usage, &used) && tt_quantity_parse(tt_json_str_of(limit), &hard) &&
+            tt_quantity_cmp(&used, &hard) >= 0) {
+            tt_buf_printf(&cause->text, "%s%s (%.*s of %.*s used)",
+                          cause->text.len > 0 ? ", " : "is exhausted: ", yyjson_get_str(key),
+                          TT_STR_ARG(usage), TT_STR_ARG(tt_json_str_of(limit)));
+        }
     }
 }
 
@@ -268,7 +299,24 @@ static void find_in_role_binding(yyjson_val *binding, const struct ctl_lookup *l
     const struct ctl_object_id role =
         finder_sibling(is_role ? binding : NULL, RBAC "/v1", is_role ? "Role" : "ClusterRole",
                        tt_json_get_str(binding, "roleRef.name"));
-    tt_buf_c(&cause->text, finder_blocked_by(lookup, role, cause) ? "grants no permissions" : "");
+    yyjson_val *subjects = yyjson_obj_get(binding, "subjects"), *subject;
+    size_t i, n;
+    if (finder_is_missing(lookup, role, cause)) {
+        tt_buf_c(&cause->text, "grants no permissions");
+    } else if (yyjson_arr_size(subjects) == 0) {
+        tt_buf_c(&cause->text, "grants no permissions: it has no subjects");
+    }
+    yyjson_arr_foreach(subjects, i, n, subject)
+    {
+        struct tt_str ns = tt_json_get_str(subject, "namespace");
+        struct ctl_object_id account =
+            finder_sibling(binding, "v1", "ServiceAccount", tt_json_get_str(subject, "name"));
+        account.ns = ns.len > 0 ? ns : account.ns;
+        if (cause->text.len == 0 && tt_str_eq(tt_json_get_str(subject, "kind"), account.kind) &&
+            finder_is_missing(lookup, account, cause)) {
+            tt_buf_c(&cause->text, "has a subject that does not exist");
+        }
+    }
 }
 
 static void find_in_secret(yyjson_val *secret, const struct ctl_lookup *lookup,
@@ -292,30 +340,52 @@ static void find_in_signing_request(yyjson_val *request, const struct ctl_lookup
         finder_write_reason(&cause->text, ": ", denied != NULL ? denied : failed);
     } else if (tt_json_get_str(request, "status.certificate").len == 0) {
         tt_buf_printf(&cause->text,
-                      "is waiting for %san external signer; tutti has no built-in one",
-                      tt_condition_is_true(request, "Approved") ? "" : "approval and for ");
+                      "is waiting for %sthe external signer %.*s; tutti has no built-in one",
+                      tt_condition_is_true(request, "Approved") ? "" : "approval and for ",
+                      TT_STR_ARG(tt_json_get_str(request, "spec.signerName")));
     }
 }
 
 /* ---- API extensions ---- */
 
+/* Appends why the webhook `name` cannot be called through the Service of `config`, if it cannot. */
+static void find_in_client_config(struct tt_str name, yyjson_val *config,
+                                  const struct ctl_lookup *lookup, struct ctl_cause *cause)
+{
+    const struct ctl_object_id id = {TT_STR("v1"), TT_STR("Service"),
+                                     tt_json_get_str(config, "service.namespace"),
+                                     tt_json_get_str(config, "service.name")};
+    int64_t number = tt_json_get_i64(config, "service.port", 443);
+    yyjson_val *service = NULL, *port;
+    size_t i, n;
+    if (id.name.len == 0 || !lookup->get(lookup->ctx, &id, &service)) {
+        cause->state = "exists; whether its webhooks are reachable is unknown";
+        return;
+    }
+    bool has_port = service == NULL || tt_json_get_str(service, "spec.externalName").len > 0;
+    yyjson_arr_foreach(tt_json_get(service, "spec.ports"), i, n, port)
+    {
+        has_port = has_port || tt_json_get_i64(port, "port", 0) == number;
+    }
+    if (!has_port || finder_blocked_by(lookup, id, cause)) {
+        tt_buf_printf(&cause->text, "the webhook %.*s cannot be called", TT_STR_ARG(name));
+    }
+    if (!has_port) {
+        tt_buf_printf(&cause->text, ": Service %.*s/%.*s has no port %lld", TT_STR_ARG(id.ns),
+                      TT_STR_ARG(id.name), (long long)number);
+    }
+}
+
 static void find_in_definition(yyjson_val *definition, const struct ctl_lookup *lookup,
                                struct ctl_cause *cause)
 {
-    (void)lookup;
+    yyjson_val *config = tt_json_get(definition, "spec.conversion.webhook.clientConfig");
     if (!tt_condition_is_true(definition, "Established")) {
         tt_buf_c(&cause->text, "is not established");
         finder_write_reason(&cause->text, ": ",
                             tt_condition_with_status(definition, "NamesAccepted", "False"));
-    }
-}
-
-static void find_in_api_service(yyjson_val *service, const struct ctl_lookup *lookup,
-                                struct ctl_cause *cause)
-{
-    (void)lookup;
-    if (tt_json_get_str(service, "spec.service.name").len > 0) {
-        tt_buf_c(&cause->text, "is stored but has no effect: API aggregation is not supported");
+    } else if (config != NULL) {
+        find_in_client_config(TT_STR("for conversion"), config, lookup, cause);
     }
 }
 
@@ -326,17 +396,9 @@ static void find_in_webhooks(yyjson_val *configuration, const struct ctl_lookup 
     size_t i, n;
     yyjson_arr_foreach(yyjson_obj_get(configuration, "webhooks"), i, n, webhook)
     {
-        const struct ctl_object_id service = {
-            TT_STR("v1"), TT_STR("Service"),
-            tt_json_get_str(webhook, "clientConfig.service.namespace"),
-            tt_json_get_str(webhook, "clientConfig.service.name")};
-        if (finder_blocked_by(lookup, service, cause)) {
-            tt_buf_printf(&cause->text, "the webhook %.*s cannot be called",
-                          TT_STR_ARG(tt_json_get_str(webhook, "name")));
-            return;
-        }
-        if (service.name.len == 0) {
-            cause->state = "exists; whether its URLs are reachable is unknown";
+        if (cause->text.len == 0) {
+            find_in_client_config(tt_json_get_str(webhook, "name"),
+                                  yyjson_obj_get(webhook, "clientConfig"), lookup, cause);
         }
     }
 }
@@ -351,8 +413,18 @@ static void find_in_policy(yyjson_val *policy, const struct ctl_lookup *lookup,
     bool is_bound = !finder_list(lookup, policy, &list, &bindings);
     yyjson_arr_foreach(bindings, i, n, binding)
     {
-        is_bound = is_bound || tt_str_eq(tt_json_get_str(binding, "spec.policyName"),
-                                         tt_json_get_str(policy, "metadata.name"));
+        const struct ctl_object_id id =
+            finder_global(ADMISSION "/v1", "ValidatingAdmissionPolicyBinding",
+                          tt_json_get_str(binding, "metadata.name"));
+        if (!tt_str_eq(tt_json_get_str(binding, "spec.policyName"),
+                       tt_json_get_str(policy, "metadata.name"))) {
+            continue;
+        }
+        is_bound = true;
+        if (finder_blocked_by(lookup, id, cause)) {
+            tt_buf_c(&cause->text, "has a binding that cannot be evaluated");
+            return;
+        }
     }
     tt_buf_c(&cause->text, is_bound ? "" : "is not enforced: no binding refers to it");
 }
@@ -362,7 +434,24 @@ static void find_in_policy_binding(yyjson_val *binding, const struct ctl_lookup 
 {
     const struct ctl_object_id policy = finder_global(ADMISSION "/v1", "ValidatingAdmissionPolicy",
                                                       tt_json_get_str(binding, "spec.policyName"));
-    tt_buf_c(&cause->text, finder_blocked_by(lookup, policy, cause) ? "enforces nothing" : "");
+    yyjson_val *reference = tt_json_get(binding, "spec.paramRef"), *found = NULL;
+    if (finder_is_missing(lookup, policy, cause)) {
+        tt_buf_c(&cause->text, "enforces nothing");
+        return;
+    }
+    if (reference == NULL || !lookup->get(lookup->ctx, &policy, &found)) {
+        return;
+    }
+    const struct ctl_object_id parameters = {tt_json_get_str(found, "spec.paramKind.apiVersion"),
+                                             tt_json_get_str(found, "spec.paramKind.kind"),
+                                             tt_json_get_str(reference, "namespace"),
+                                             tt_json_get_str(reference, "name")};
+    if (parameters.kind.len > 0 && parameters.ns.len == 0) {
+        cause->state = "exists; its parameters are looked up for each request";
+    } else if (parameters.kind.len > 0 && finder_is_missing(lookup, parameters, cause)) {
+        tt_buf_printf(&cause->text, "has no parameters (parameterNotFoundAction: %.*s)",
+                      TT_STR_ARG(tt_json_get_str(reference, "parameterNotFoundAction")));
+    }
 }
 
 const struct finder finders_cluster[] = {
@@ -379,6 +468,7 @@ const struct finder finders_cluster[] = {
     {"storage.k8s.io", "CSIStorageCapacity", NULL, NO_CSI},
     {"storage.k8s.io", "VolumeAttachment", NULL, NO_CSI},
     {"", "Node", find_in_node, NULL},
+    {"", "ResourceQuota", find_in_quota, NULL},
     {"policy", "PodDisruptionBudget", find_in_budget, NULL},
     {"autoscaling", "HorizontalPodAutoscaler", NULL,
      "no metrics are collected, and replicas are not scaled"},
@@ -387,7 +477,7 @@ const struct finder finders_cluster[] = {
     {"", "Secret", find_in_secret, NULL},
     {"certificates.k8s.io", "CertificateSigningRequest", find_in_signing_request, NULL},
     {"apiextensions.k8s.io", "CustomResourceDefinition", find_in_definition, NULL},
-    {"apiregistration.k8s.io", "APIService", find_in_api_service, NULL},
+    {"apiregistration.k8s.io", "APIService", NULL, "API aggregation is not supported"},
     {ADMISSION, "MutatingWebhookConfiguration", find_in_webhooks, NULL},
     {ADMISSION, "ValidatingWebhookConfiguration", find_in_webhooks, NULL},
     {ADMISSION, "ValidatingAdmissionPolicy", find_in_policy, NULL},

@@ -132,6 +132,18 @@ static void find_in_task(yyjson_val *task, const struct ctl_lookup *lookup, stru
 
 /* ---- definitions ---- */
 
+static void find_in_machine(yyjson_val *machine, const struct ctl_lookup *lookup,
+                            struct ctl_cause *cause)
+{
+    struct tt_str account = tt_json_get_str(machine, "spec.serviceAccountName");
+    if (finder_is_missing(lookup, finder_sibling(machine, "v1", "ServiceAccount", account),
+                          cause)) {
+        tt_buf_c(&cause->text, "runs as a service account that does not exist");
+    } else {
+        ctl_cause_readiness(machine, &cause->text);
+    }
+}
+
 static void find_in_activity(yyjson_val *activity, const struct ctl_lookup *lookup,
                              struct ctl_cause *cause)
 {
@@ -166,6 +178,7 @@ const struct finder finders_workflow[] = {
     {TT_WORKFLOW_GROUP, "Execution", find_in_execution, NULL},
     {TT_WORKFLOW_GROUP, "Approval", find_in_approval, NULL},
     {TT_WORKFLOW_GROUP, "Task", find_in_task, NULL},
+    {TT_WORKFLOW_GROUP, "StateMachine", find_in_machine, NULL},
     {TT_WORKFLOW_GROUP, "Activity", find_in_activity, NULL},
     {TT_WORKFLOW_GROUP, "Function", find_in_function, NULL},
     {.kind = NULL},

@@ -50,8 +50,12 @@ static bool lookup_get(void *ctx, const struct ctl_object_id *id, yyjson_val **r
     struct tt_err cause;
     TT_AUTO_FREE char *what = tt_xasprintf("%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name));
     tt_err_init(&cause);
-    return record(chain, chain->reader->get(chain->reader->ctx, id, ret_object, &cause), &cause,
-                  what);
+    int r = chain->reader->get(chain->reader->ctx, id, ret_object, &cause);
+    if (r == TT_ENOTFOUND) { /* the kind is not served, so no such object exists */
+        *ret_object = NULL;
+        return true;
+    }
+    return record(chain, r, &cause, what);
 }
 
 static bool lookup_list(void *ctx, struct tt_str path, yyjson_val **ret_items)
@@ -282,7 +286,7 @@ static void write_owners(struct chain *chain, const struct ctl_object_id *id)
 }
 
 int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_object_id *id,
-                    struct tt_buf *text, struct tt_err *err)
+                    struct tt_buf *text, bool *ret_is_blocked, struct tt_err *err)
 {
     struct chain chain = {
         .reader = reader, .text = text, .lookup = {lookup_get, lookup_list, &chain}};
@@ -320,6 +324,7 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
         r = chain.failure.code;
         *err = chain.failure;
     }
+    *ret_is_blocked = chain.last.kind.len > 0;
     tt_buf_fini(&chain.forbidden);
     return r != TT_OK ? TT_WRAP(err, r, "%.*s %.*s", TT_STR_ARG(id->kind), TT_STR_ARG(id->name))
                       : r;

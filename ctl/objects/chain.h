@@ -13,7 +13,8 @@
 #include "ctl/objects/cause.h"
 
 struct ctl_chain_reader {
-    /* Reads an object. Sets *ret_object to NULL if it does not exist. */
+    /* Reads an object. Sets *ret_object to NULL if it does not exist. Returns TT_ENOTFOUND if
+     * its kind is not served. */
     int (*get)(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
                struct tt_err *err);
     /* Reads the items of the list at `path`. */
@@ -21,7 +22,8 @@ struct ctl_chain_reader {
     void *ctx;
     uint64_t now_ms; /* wall clock, for ages */
 };
+/* Appends the explanation. Sets *ret_is_blocked to whether the object has a problem. */
 int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_object_id *id,
-                    struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
+                    struct tt_buf *text, bool *ret_is_blocked, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -12,6 +12,7 @@
 #include "lib/json/json.h"
 
 enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 4096 };
+enum { EXIT_NOT_READY = 3 };
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define ACCOUNT "system:serviceaccount:"
 
@@ -221,6 +222,7 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO(ctl_resources) resources = NULL;
     TT_AUTO_BUF struct tt_buf text;
     struct ctl_targets targets = {.count = 0};
+    bool is_blocked = false, is_any_blocked = false;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     int r = ctl_resources_load(session, &resources, err);
     r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
@@ -239,10 +241,11 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                                          .ns = resource->namespaced ? ctl_session_namespace(session)
                                                                     : TT_STR(""),
                                          .name = targets.items[i].name};
-        r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, err)
+        r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, &is_blocked, err)
                             : TT_FAIL(err, TT_EBADREQUEST,
                                       "the name of a %.*s is required: tuttictl why %.*s NAME",
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
+        is_any_blocked = is_any_blocked || is_blocked;
     }
     if (r == TT_OK) {
         write_pause(session, &text);
@@ -252,7 +255,7 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
         ctl_response_fini(&state->responses[i]);
     }
     tt_free(state);
-    return r;
+    return r == TT_OK && is_any_blocked ? EXIT_NOT_READY : r;
 }
 
 /* ---- the command ---- */
@@ -320,7 +323,8 @@ const struct ctl_command ctl_why_commands[] = {
         .usage = "TYPE NAME | --can USER VERB KIND[/NAME] [OPTIONS]",
         .summary = "Explain why an object is not ready, or why a user has a permission.",
         .help = "Follows the object's dependencies to the root cause and shows its owners. An\n"
-                "object that does not exist yet is looked up in Stacks.\n"
+                "object that does not exist yet is looked up in Stacks. Exits with 3 if the\n"
+                "object is not ready.\n"
                 "With --can, prints the binding and role that grant the permission, or the\n"
                 "commands that would grant it. A KIND that starts with / is a non-resource URL.\n\n"
                 "Examples:\n"

@@ -17,7 +17,7 @@ struct finder {
     void (*find)(yyjson_val *object, const struct ctl_lookup *lookup, struct ctl_cause *cause);
     const char *unserved;
 };
-extern const struct finder finders_cluster[], finders_workflow[];
+extern const struct finder finders_cluster[], finders_infrastructure[], finders_workflow[];
 
 /* Returns the ID of the object `name` in the namespace of `from`. */
 struct ctl_object_id finder_sibling(yyjson_val *from, const char *api_version, const char *kind,
@@ -27,6 +27,9 @@ struct ctl_object_id finder_global(const char *api_version, const char *kind, st
 /* Sets cause->next to `id` and returns true if that object is missing or not ready. Returns false
  * if `id` has no name. */
 bool finder_blocked_by(const struct ctl_lookup *lookup, struct ctl_object_id id,
+                       struct ctl_cause *cause);
+/* Sets cause->next to `id` and returns true if that object is known not to exist. */
+bool finder_is_missing(const struct ctl_lookup *lookup, struct ctl_object_id id,
                        struct ctl_cause *cause);
 /* Lists the resource `plural` of `api_version` in the namespace of `from`. `query` is
  * "labelSelector" or "fieldSelector", and an empty `selector` selects all. Returns false if the
@@ -40,6 +43,9 @@ bool finder_list(const struct ctl_lookup *lookup, yyjson_val *from, const struct
 bool finder_is_owned_by(yyjson_val *object, yyjson_val *owner);
 /* Sets cause->next to a Pod of `pods` that is not ready, if there is one. */
 void finder_pick_pod(yyjson_val *pods, struct ctl_cause *cause);
+/* Points to a missing or unready object that a field of one of tutti's own kinds refers to. */
+void finder_follow_reference(yyjson_val *object, const struct ctl_lookup *lookup,
+                             struct ctl_cause *cause);
 /* Appends `before` and "REASON: message" of a condition or status, omitting an empty part. Appends
  * nothing if `of` has neither. */
 void finder_write_reason(struct tt_buf *text, const char *before, yyjson_val *of);

@@ -87,7 +87,8 @@ class InNamespace(unittest.TestCase):
 
     def explains(self, expected, *args):
         wait_for(f"why {args} prints {expected}",
-                 lambda: re.search(expected, self.ok("why", *args), re.S))  # fmt: skip
+                 lambda: re.search(expected, ctl.run("-n", self.ns, "why", *args).stdout,
+                                   re.S))  # fmt: skip
 
 
 class Misuse(InNamespace):

@@ -121,7 +121,7 @@ class Deputies(unittest.TestCase):
         return self.status(execution)
 
     def why(self, kind, name):
-        return self.cluster.ctl("why", kind, name, "-n", self.ns)
+        return self.cluster.ctl("why", kind, name, "-n", self.ns, code=3)
 
     def test_stack_pauses_and_resumes(self):
         self.grant("stacks", rule(INFRA, "stacks"))

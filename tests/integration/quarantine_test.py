@@ -108,7 +108,8 @@ class Quarantine(unittest.TestCase):
                          lambda: "tutti_quarantines 1\n" in client.call("GET", "/metrics").text)
             findings = cluster.ctl("doctor", code=2)
             self.assertIn("deployments default/poison is quarantined", findings)
-            self.assertIn(f"delete quarantine {name}", cluster.ctl("why", "deployment", "poison"))
+            self.assertIn(f"delete quarantine {name}",
+                          cluster.ctl("why", "deployment", "poison", code=3))  # fmt: skip
 
             os.remove(cluster.trigger)
             cluster.call("PATCH", f"{DEPLOYMENTS}/poison", {"spec": {"minReadySeconds": 1}}, MERGE)

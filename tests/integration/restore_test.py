@@ -108,7 +108,8 @@ class Restore(unittest.TestCase):
         self.assertRegex(plan, r"default +execution\S*/first +order")
         self.assertIn("paused after a restore", cluster.ctl("doctor", code=2))
         self.assertIn("paused after a restore", cluster.ctl("cluster", "status"))
-        self.assertIn("paused after a restore", cluster.ctl("why", "execution/first"))
+        self.assertIn("paused after a restore",
+                      cluster.ctl("why", "execution/first", code=None))  # fmt: skip
         task = cluster.call("GET", f"{FLOW}/tasks")["items"][0]["metadata"]["name"]
         cluster.issue("user", "alice")
         with cluster.client() as admin, cluster.client(user="alice") as alice:

@@ -355,14 +355,14 @@ class Stacks(unittest.TestCase):
         causes = ("Deployment default/wide: 0 of 1 pods are available",
                   "is not scheduled: 0/0 nodes are available")  # fmt: skip
         for cause in causes:
-            wait_for(cause, lambda c=cause: c in self.ctl("why", "stack", "why"))
-        lines = self.ctl("why", "configmap", "after").splitlines()
+            wait_for(cause, lambda c=cause: c in self.ctl("why", "stack", "why", code=3))
+        lines = self.ctl("why", "configmap", "after", code=3).splitlines()
         self.assertIn("Waiting for wide", lines[0])
         self.assertIn("└ Deployment default/wide: 0 of 1 pods are available", lines[1])
         self.assertIn("0/0 nodes are available", lines[-1])
         pod = lines[-1].split("/")[1].split(":")[0]
         self.assertIn("for Deployment default/wide, for Stack default/why.",
-                      self.ctl("why", f"pod/{pod}"))  # fmt: skip
+                      self.ctl("why", f"pod/{pod}", code=3))  # fmt: skip
         self.assertIn("no Stack is about to create it", self.ctl("why", "pod", "nothing", code=5))
         self.call("DELETE", f"{STACKS}/why")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"], 60)

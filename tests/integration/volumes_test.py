@@ -106,7 +106,8 @@ class VolumesTest(unittest.TestCase):
                    {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "early"},
                     "spec": pod_spec("exit 0", volumes=used, nodeName="n1")})  # fmt: skip
         wait_for("its Event", lambda: "has no volume yet" in self.ctl.ok("events", "pod/early"), 30)
-        wait_for("its status", lambda: "has no volume yet" in self.ctl.ok("why", "pod/early"))
+        wait_for("its status",
+                 lambda: "has no volume yet" in self.ctl.run("why", "pod/early").stdout)
         self.ctl.ok("delete", "pod/early", "pvc/early")
 
 

@@ -42,7 +42,8 @@ static int explain(const char *name, struct tt_buf *text)
     assert_true(tt_time_parse(TT_STR("2026-12-23T12:00:00Z"), &reader.now_ms));
     tt_err_init(&err);
     tt_buf_init(text, GOLDEN_SIZE_MAX);
-    int r = ctl_chain_write(&reader, &id, text, &err);
+    bool is_blocked;
+    int r = ctl_chain_write(&reader, &id, text, &is_blocked, &err);
     yyjson_doc_free(doc);
     return r;
 }
