@@ -4,9 +4,11 @@
  * which the input's checksum determines: it changes a field or the status of any stored object,
  * creates an object of any kind, deletes one, completes effects, advances the clock or changes the
  * leader. New values follow the kind's schema and prefer extremes. Only writes that pass validation
- * are stored. Controllers may return errors, but must not crash. */
+ * are stored. A stored CustomResourceDefinition takes effect at once, so that later manifests and
+ * steps can use its kinds. Controllers may return errors, but must not crash. */
 #include <stdlib.h>
 
+#include "api/admission/definitions.h"
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "reconciler/containers/containers.h"
@@ -256,6 +258,8 @@ static bool commit(struct fuzz *fuzz, struct tt_pass *pass, int r)
         }
         tt_store_publish(world->store);
         tt_bytes_unref(command);
+        TT_AUTO(tt_version) version = tt_store_version(world->store);
+        tt_definitions_load(world->registry, version);
     }
     tt_pass_free(pass);
     return result.code == TT_OK;
@@ -475,6 +479,7 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
     if (registry == NULL && tt_registry_new(&registry, NULL) != TT_OK) {
         abort();
     }
+    tt_registry_define(registry, NULL, 0, 0); /* revisions restart with each run */
     tt_log_setup(-1, TT_LOG_ERROR, "fuzz");
     struct world *world = fuzz->world = world_new_with(registry);
     struct tt_direct *direct = tt_direct_new(world->store, &world->clock);
