@@ -160,7 +160,7 @@ static int code_of_errno(int errno_value)
 int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value, const char *fmt,
                  ...)
 {
-    TT_ASSERT(errno_value > 0);
+    errno_value = errno_value > 0 ? errno_value : EIO; /* not every failure sets errno */
     int code = code_of_errno(errno_value);
     if (!err) {
         return code;

@@ -78,6 +78,7 @@ static bool open_log(struct stream *stream)
     if (stream->fd >= 0 && (fstat(stream->fd, &st) != 0 || !S_ISREG(st.st_mode))) {
         (void)close(stream->fd);
         stream->fd = -1;
+        errno = EINVAL; /* for example a FIFO */
     }
     return stream->fd >= 0;
 }

@@ -428,7 +428,9 @@ static int run_version(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&text, 64 << 10);
     write_version_json(&text, &response);
     yyjson_doc *doc = yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW);
-    TT_ASSERT(doc != NULL);
+    if (doc == NULL) {
+        return TT_FAIL(err, TT_EPROTO, "the server's version is not JSON of at most 64 KiB");
+    }
     ctl_print_value(format, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
     return result;

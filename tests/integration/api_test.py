@@ -204,6 +204,19 @@ class Writes(ApiTest):
             self.assertEqual(response.code, 200, response.text)
         self.rejected(self.call("DELETE", CONFIGMAPS + "/" + name), 404, "NotFound")
 
+    def test_key_of_a_write_to_another_resource_is_rejected(self):
+        earlier = {"/tutti/v1/token-keys": {},
+                   "/tutti/v1/certificates/revoked": {"serial": "abc1"},
+                   "/api/v1/namespaces": {"metadata": {"name": "keyed"}}}  # fmt: skip
+        for i, (path, body) in enumerate(earlier.items()):
+            headers = {"Tutti-Request-Id": f"reused-{i}"}
+            response = self.call("POST", path, body, headers=headers)
+            self.assertIn(response.code, (200, 201), response.text)
+            response = self.call("POST", CONFIGMAPS, configmap("reused"), headers=headers)
+            self.rejected(response, 422, "Invalid")
+            self.assertIn("Tutti-Request-Id", response.text)
+        self.rejected(self.call("GET", CONFIGMAPS + "/reused"), 404, "NotFound")
+
 
 CONFLICT, TIMEOUT, UNAVAILABLE, NO_SPACE = -9, -15, -16, -19
 

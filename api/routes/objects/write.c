@@ -164,6 +164,14 @@ static int respond_result(struct api_request *rq, struct api_write *op, uint64_t
     return respond(rq, op, &view, err);
 }
 
+static bool is_key_of_kind(struct tt_str key, const struct tt_kind *kind)
+{
+    const struct tt_kind *stored = kind->stored != NULL ? kind->stored : kind;
+    struct tt_object_ref ref;
+    return tt_key_parse(key, &ref) && tt_str_eq(ref.group, stored->group) &&
+           tt_str_eq(ref.resource, stored->plural);
+}
+
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
 static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
@@ -175,7 +183,11 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
     int r = TT_OK;
     bool found = revision > 0 && tt_history_seek(version, revision - 1, &cursor, NULL) == TT_OK &&
                  tt_history_next(version, &cursor, &change) && change.revision == revision;
-    if (op->response_text.len > 0) {
+    if (found && !is_key_of_kind((change.item ? change.item : change.prev)->key, rq->kind)) {
+        r = TT_FAIL(err, TT_EINVALID,
+                    "nothing was written: this Tutti-Request-Id was already used for a write to "
+                    "another resource; use a new key for each request");
+    } else if (op->response_text.len > 0) {
         r = respond_result(rq, op, revision, err);
     } else if (found && !change.item) {
         api_respond_success(rq, op->http_status, op->name.len > 0 ? op->name : rq->path.name,

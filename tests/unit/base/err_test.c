@@ -106,6 +106,9 @@ static void errno_values_become_codes_with_their_text(void **state)
     assert_int_equal(TT_FAIL_ERRNO(&err, ENOENT, "open %s", "a"), TT_ENOTFOUND);
     assert_string_equal(tt_err_cause(&err), "open a: No such file or directory");
     assert_int_equal(TT_FAIL_ERRNO(&err, EIO, "read"), TT_EIO);
+    tt_err_init(&err);
+    assert_int_equal(TT_FAIL_ERRNO(&err, 0, "read"), TT_EIO);
+    assert_string_equal(tt_err_cause(&err), "read: Input/output error");
 }
 
 static void error_table_has_every_column(void **state)
