@@ -1,24 +1,44 @@
 #include "base/err.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/clock.h"
+#include "base/elide.h"
 #include "base/str.h"
 
 /* Happy path: the root cause writes frame 0, and each caller that adds context appends a frame. The
  * code that finally logs or responds joins the frames, outermost first.
- * A message longer than a frame continues in the next frames, which have no file.
- * Failure modes: a message longer than MESSAGE_FRAMES_MAX frames is truncated and ends in "...".
- * Frames beyond the limit are dropped, because the cause and its nearest callers are more useful
- * than the outermost ones. Nothing here allocates, so errors can be reported when memory is
- * exhausted. */
+ * A frame holds a short message itself. A long message goes to a ring buffer that all errors share,
+ * and the frame holds an elided copy and, in the last bytes of `msg`, its position in the ring.
+ * Failure modes: a message that exceeds TT_MESSAGE_SIZE is elided. If the ring has overwritten a
+ * message, the elided copy is reported. Frames beyond the limit are dropped, because the cause and
+ * its nearest callers are more useful than the outermost ones. Short messages never allocate, so
+ * errors can be reported when memory is exhausted. */
 
-enum { FRAME_TEXT_SIZE = TT_ERR_MSG_SIZE - 1, MESSAGE_FRAMES_MAX = TT_ERR_FRAME_MAX - 1 };
+struct span {
+    uint64_t at;   /* the value of ring.end before the message was added */
+    uint32_t size; /* 0: the frame holds the whole message */
+} __attribute__((packed));
+
+enum {
+    INLINE_SIZE = TT_ERR_MSG_SIZE - sizeof(struct span),
+    RING_SIZE = 2 << 20,
+    FORMATTED_SIZE_MAX = 64 << 20,
+    CAUSE_SLOTS = 4,
+};
+
+static struct {
+    pthread_mutex_t lock;
+    uint64_t end; /* bytes ever used; a message never wraps around */
+} ring = {.lock = PTHREAD_MUTEX_INITIALIZER};
+static char ring_text[RING_SIZE];
 
 struct err_code_info {
     int code;         /* TT_OK or negative; never reused */
@@ -49,7 +69,41 @@ static const struct err_code_info *find_code(int code)
     return &err_unknown;
 }
 
-TT_PRINTF(4, 0)
+static struct span ring_add(struct tt_str text)
+{
+    size_t size = text.len < TT_MESSAGE_SIZE ? text.len + 1 : TT_MESSAGE_SIZE;
+    pthread_mutex_lock(&ring.lock);
+    size_t left = RING_SIZE - ring.end % RING_SIZE;
+    struct span span = {.at = ring.end + (left < size ? left : 0)};
+    span.size = (uint32_t)tt_elide(text, ring_text + span.at % RING_SIZE, size);
+    ring.end = span.at + size;
+    pthread_mutex_unlock(&ring.lock);
+    return span;
+}
+
+static struct span span_of(const struct tt_err_frame *frame)
+{
+    struct span span;
+    memcpy(&span, frame->msg + INLINE_SIZE, sizeof span);
+    return span;
+}
+
+/* Copies the message of `frame` to `out`, elided to fit, and returns its length. */
+static size_t read_frame(const struct tt_err_frame *frame, char *out, size_t out_size)
+{
+    struct span span = span_of(frame);
+    if (span.size == 0) {
+        return tt_elide(tt_str_c(frame->msg), out, out_size);
+    }
+    pthread_mutex_lock(&ring.lock);
+    bool is_intact = ring.end - span.at <= RING_SIZE;
+    size_t len = tt_elide(is_intact ? tt_str(ring_text + span.at % RING_SIZE, span.size)
+                                    : tt_str_c(frame->msg),
+                          out, out_size);
+    pthread_mutex_unlock(&ring.lock);
+    return len;
+}
+
 static void add_frame(struct tt_err *err, const char *file, int line, const char *fmt, va_list args)
     TT_PRINTF(4, 0);
 static void add_frame(struct tt_err *err, const char *file, int line, const char *fmt, va_list args)
@@ -57,25 +111,25 @@ static void add_frame(struct tt_err *err, const char *file, int line, const char
     if (err->frame_count >= TT_ERR_FRAME_MAX) {
         return;
     }
-    char text[MESSAGE_FRAMES_MAX * FRAME_TEXT_SIZE + 1];
-    size_t frames = TT_ERR_FRAME_MAX - err->frame_count;
-    size_t size_max = (frames < MESSAGE_FRAMES_MAX ? frames : MESSAGE_FRAMES_MAX) * FRAME_TEXT_SIZE;
-    int result = vsnprintf(text, size_max + 1, fmt, args);
-    size_t size = result > 0 ? (size_t)result : 0, at = 0;
-    if (size > size_max) {
-        size = tt_utf8_head(tt_str(text, size_max), size_max - 3).len;
-        memcpy(text + size, "...", 3);
-        size += 3;
+    char text[INLINE_SIZE] = ""; /* the arguments may point into the frame */
+    struct span span = {0};
+    va_list again;
+    va_copy(again, args);
+    if (vsnprintf(text, sizeof text, fmt, args) >= INLINE_SIZE) {
+        TT_AUTO_BUF struct tt_buf whole;
+        tt_buf_init(&whole, FORMATTED_SIZE_MAX);
+        tt_buf_vprintf(&whole, fmt, again);
+        if (tt_buf_ok(&whole)) {
+            (void)tt_elide(tt_buf_view(&whole), text, sizeof text);
+            span = ring_add(tt_buf_view(&whole));
+        }
     }
-    do {
-        struct tt_err_frame *frame = &err->frame[err->frame_count++];
-        size_t part = size - at < FRAME_TEXT_SIZE ? size - at : FRAME_TEXT_SIZE;
-        frame->file = at == 0 ? file : NULL;
-        frame->line = line;
-        memcpy(frame->msg, text + at, part);
-        frame->msg[part] = '\0';
-        at += part;
-    } while (at < size);
+    va_end(again);
+    struct tt_err_frame *frame = &err->frame[err->frame_count++];
+    frame->file = file;
+    frame->line = line;
+    memcpy(frame->msg, text, sizeof text);
+    memcpy(frame->msg + INLINE_SIZE, &span, sizeof span);
 }
 
 int tt_err_fail(struct tt_err *err, const char *file, int line, int code, const char *fmt, ...)
@@ -165,48 +219,68 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
     if (!err) {
         return code;
     }
-    char what[(MESSAGE_FRAMES_MAX - 1) * FRAME_TEXT_SIZE];
+    TT_AUTO_BUF struct tt_buf what;
+    tt_buf_init(&what, FORMATTED_SIZE_MAX);
     va_list args;
     va_start(args, fmt);
-    if (vsnprintf(what, sizeof what, fmt, args) < 0) {
-        what[0] = '\0';
-    }
+    tt_buf_vprintf(&what, fmt, args);
     va_end(args);
     char text[64];
     const char *reason = strerror_r(errno_value, text, sizeof text);
-    return tt_err_fail(err, file, line, code, "%s: %s", what, reason);
+    return tt_err_fail(err, file, line, code, "%s: %s", what.len > 0 ? what.ptr : "", reason);
 }
 
-/* Appends as much of `text` as fits after the first `len` bytes. Returns the new length. */
-static size_t append(char *out, size_t out_size, size_t len, const char *text)
+/* Returns a buffer size that holds the whole chain of messages. */
+static size_t chain_size(const struct tt_err *err)
 {
-    for (; *text && len + 1 < out_size; text++) {
-        out[len++] = *text;
+    size_t size = 1;
+    for (uint32_t i = 0; i < err->frame_count; i++) {
+        size_t spilled = span_of(&err->frame[i]).size;
+        size += (spilled > 0 ? spilled : strlen(err->frame[i].msg)) + (i > 0 ? 2 : 0);
+    }
+    return size;
+}
+
+/* Writes the chain of messages to `out`, whose size is at least chain_size(err). */
+static size_t write_chain(const struct tt_err *err, char *out, size_t out_size)
+{
+    size_t len = 0;
+    out[0] = '\0';
+    for (uint32_t i = err->frame_count; i > 0; i--) {
+        len += tt_elide(len > 0 ? TT_STR(": ") : TT_STR(""), out + len, out_size - len);
+        len += read_frame(&err->frame[i - 1], out + len, out_size - len);
     }
     return len;
+}
+
+char *tt_err_text(const struct tt_err *err)
+{
+    size_t size = chain_size(err);
+    char *text = tt_xcalloc(size, 1);
+    (void)write_chain(err, text, size);
+    return text;
 }
 
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size)
 {
-    TT_ASSERT(out_size > 0);
-    size_t len = 0;
-    for (uint32_t end = err->frame_count, first; end > 0; end = first) {
-        first = end - 1;
-        while (first > 0 && err->frame[first].file == NULL) {
-            first--;
-        }
-        len = append(out, out_size, len, len > 0 ? ": " : "");
-        for (uint32_t i = first; i < end; i++) {
-            len = append(out, out_size, len, err->frame[i].msg);
-        }
+    if (chain_size(err) <= out_size) {
+        return write_chain(err, out, out_size);
     }
-    out[len] = '\0';
-    return len;
+    TT_AUTO_FREE char *text = tt_err_text(err);
+    return tt_elide(tt_str_c(text), out, out_size);
 }
 
 const char *tt_err_cause(const struct tt_err *err)
 {
-    return err->frame_count > 0 ? err->frame[0].msg : "";
+    /* Another thread can overwrite the ring at any time, so the caller receives a copy. */
+    static _Thread_local char slots[CAUSE_SLOTS][TT_MESSAGE_SIZE];
+    static _Thread_local unsigned next;
+    if (err->frame_count == 0 || span_of(&err->frame[0]).size == 0) {
+        return err->frame_count > 0 ? err->frame[0].msg : "";
+    }
+    char *slot = slots[next++ % CAUSE_SLOTS];
+    (void)read_frame(&err->frame[0], slot, TT_MESSAGE_SIZE);
+    return slot;
 }
 
 const char *tt_err_name(int code)

@@ -4,9 +4,9 @@
  * as its last parameter, which may be NULL. TT_FAIL records the root cause. A caller adds context
  * with TT_WRAP, which preserves the code.
  *
- * Ownership: frames are stored inline; nothing is allocated or needs freeing.
+ * Ownership: frames are inline and long messages are in a shared ring; nothing needs freeing.
  * Thread: one at a time per tt_err.
- * Errors: reporting never fails; long text is truncated. */
+ * Errors: reporting never fails; text beyond 32 KiB loses its middle (base/elide.h). */
 #ifndef BASE_ERR_H
 #define BASE_ERR_H
 
@@ -31,7 +31,7 @@ enum { TT_ERR_FRAME_MAX = 6, TT_ERR_MSG_SIZE = 232 };
 struct tt_err_frame {
     const char *file; /* static; __FILE__ of the reporting code */
     int line;
-    char msg[TT_ERR_MSG_SIZE]; /* NUL-terminated; may be truncated */
+    char msg[TT_ERR_MSG_SIZE]; /* private to err.c; use tt_err_cause or tt_err_format */
 };
 
 struct tt_err {
@@ -76,12 +76,12 @@ int tt_err_errno(struct tt_err *err, const char *file, int line, int errno_value
 #define TT_FAIL_ERRNO(err, errno_value, ...)                                                       \
     tt_err_errno((err), __FILE__, __LINE__, (errno_value), __VA_ARGS__)
 
-/* Writes the error's chain of messages to `out` as "outer: inner: cause", truncated to fit and
+/* Writes the error's chain of messages to `out` as "outer: inner: cause", elided to fit and
  * always NUL-terminated. Returns the length written, without the NUL. `err` must not be NULL, and
  * `out_size` must be positive. */
 size_t tt_err_format(const struct tt_err *err, char *out, size_t out_size);
-/* Returns the error's root cause (its innermost message), borrowed from `err`, or "" if there is
- * none. */
+/* Returns the error's root cause (its innermost message), or "". Copy it to keep it: it is valid
+ * until `err` changes or this thread has called the function four more times. */
 const char *tt_err_cause(const struct tt_err *err);
 
 /* Returns the name of a code, such as "TT_ENOTFOUND" or "TT_OK", or "TT_E?" if it is unknown. */

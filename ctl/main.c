@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/elide.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
@@ -89,8 +90,7 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
     int r = run_command(command, leading_count + rest, words, err);
     tt_free(words);
     if (r < 0) {
-        char text[2048];
-        (void)tt_err_format(err, text, sizeof text);
+        TT_AUTO_FREE char *text = tt_err_text(err);
         ctl_program_print(stderr, "tuttictl %s: %s\n", command->name, text);
         err->code = TT_OK; /* already reported */
     }

@@ -8,13 +8,14 @@
 
 #include "agent/request.h"
 #include "agent/site/deliver_decide.h"
+#include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
 
-enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 1024 };
+enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 4096 };
 
 const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
 
@@ -141,7 +142,7 @@ static void report_status(struct run *run, const char *state)
 
 static void reject(struct run *run, const char *why)
 {
-    (void)snprintf(run->message, sizeof run->message, "%s", why); /* truncation is acceptable */
+    (void)tt_elide(tt_str_c(why), run->message, sizeof run->message);
     run->is_settled = false;
     report_status(run, "Refused");
 }
@@ -332,8 +333,7 @@ static void read_status(struct run *run, struct tt_str live)
     /* Report ReplicaFailure (e.g. a quota); otherwise the hub would only see missing pods. */
     struct tt_str failure =
         tt_json_get_str(tt_condition_with_status(root, "ReplicaFailure", "True"), "message");
-    (void)snprintf(run->message, sizeof run->message, "%.*s",
-                   TT_STR_ARG(tt_utf8_head(failure, sizeof run->message - 1)));
+    (void)tt_elide(failure, run->message, sizeof run->message);
 }
 
 /* Computes and executes the action. `live` is the local object, or empty if it does not exist. */

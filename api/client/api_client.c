@@ -25,8 +25,8 @@ enum {
     BACKOFF_MS_MIN = 50,
     BACKOFF_MS_MAX = 2000,
     RETRY_AFTER_MS_MAX = 60000,
-    ERROR_BODY_MAX = 64 << 10,
-    STATUS_ARENA_MAX = 1 << 20
+    ERROR_BODY_MAX = 4 << 20,
+    STATUS_ARENA_MAX = 64 << 20
 };
 
 struct tt_api_client {

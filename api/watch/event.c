@@ -9,6 +9,7 @@
 
 #include "api/auth/pod_node.h"
 #include "api/watch/undecryptable.h"
+#include "base/elide.h"
 #include "base/log.h"
 #include "lib/json/find.h"
 #include "lib/json/stored.h"
@@ -352,7 +353,7 @@ struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_f
                                      uint64_t revision, bool initial_end)
 {
     TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, 4096);
+    tt_buf_init(&buf, (size_t)8 * TT_MESSAGE_SIZE); /* JSON escapes take up to six bytes */
     tt_buf_c(&buf, "{\"type\":\"BOOKMARK\",\"object\":{");
     if (form == TT_WATCH_TABLE) {
         tt_buf_c(&buf, "\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/v1\","
@@ -377,7 +378,7 @@ struct tt_bytes *watch_line_bookmark(const struct tt_kind *kind, enum tt_watch_f
 static struct tt_bytes *status_line(const struct tt_status *status)
 {
     TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, 4096);
+    tt_buf_init(&buf, (size_t)8 * TT_MESSAGE_SIZE); /* JSON escapes take up to six bytes */
     tt_buf_c(&buf, "{\"type\":\"ERROR\",\"object\":");
     tt_status_write(&buf, status);
     tt_buf_c(&buf, "}\n");

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/elide.h"
 #include "base/mem.h"
 
 enum { VALUE_SIZE_MAX = 1 << 30 };
@@ -103,8 +104,7 @@ bool ctl_is_interactive(void)
 
 void ctl_print_error(const char *prefix, const struct tt_err *err)
 {
-    char text[2 * TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
-    (void)tt_err_format(err, text, sizeof text);
+    TT_AUTO_FREE char *text = tt_err_text(err);
     (void)fflush(stdout); /* keeps the order if both streams go to one file */
     (void)fprintf(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
                   text);

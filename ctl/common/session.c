@@ -8,6 +8,7 @@
 #include "api/client/credentials.h"
 #include "base/clock.h"
 #include "base/version.h"
+#include "ctl/common/proxy_env.h"
 #include "lib/http/uri.h"
 #include "lib/tls/pki.h"
 
@@ -52,6 +53,10 @@ static int load(const struct ctl_common *common, struct ctl_session *session, st
         return TT_WRAP(err, r,
                        "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with "
                        "\"tuttictl kubeconfig\")");
+    }
+    r = ctl_proxy_from_env(session->kubeconfig, err);
+    if (r != TT_OK) {
+        return r;
     }
     if (common->credentials != NULL && *common->credentials == NULL) {
         *common->credentials = tt_credentials_ref(session->kubeconfig->credentials);

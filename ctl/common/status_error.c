@@ -3,6 +3,8 @@
  * (unknown field "spec.x"). */
 #include "ctl/common/status_error.h"
 
+#include "base/elide.h"
+
 enum { ARENA_MAX = 16 << 20, CAUSES_MAX = 100, FORMAT_SIZE = 4096 };
 
 static void begin_line(struct tt_buf *buf, const struct ctl_object *object, unsigned line,
@@ -180,8 +182,7 @@ void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, 
         count = count > 0 ? count : add_parts(buf, object, label, TT_STR(""), message);
     }
     if (count == 0) {
-        char text[FORMAT_SIZE];
-        (void)tt_err_format(err, text, sizeof text);
+        TT_AUTO_FREE char *text = tt_err_text(err);
         begin_line(buf, object,
                    err->code == TT_ENOTFOUND ? ctl_object_line(object, TT_STR("kind"))
                                              : object->line,

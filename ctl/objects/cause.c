@@ -9,6 +9,7 @@
 #include "ctl/objects/finders.h"
 #include "lib/http/uri.h"
 #include "model/object/ready.h"
+#include "model/object/ready_text.h"
 #include "model/schema/format.h"
 
 enum { CAUSE_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 16 << 10 };
@@ -106,21 +107,8 @@ void ctl_cause_readiness(yyjson_val *object, struct tt_buf *text)
     if (tt_object_is_ready(group_of(object), tt_json_get_str(object, "kind"), object, missing)) {
         return;
     }
-    struct tt_str shown = tt_str_c(missing);
-    yyjson_val *condition;
-    size_t i, n;
-    tt_buf_str(text, shown);
-    if (tt_str_starts(shown, TT_STR("has failed: "))) {
-        shown = tt_str_skip(shown, strlen("has failed: "));
-    }
-    yyjson_arr_foreach(tt_json_get(object, "status.conditions"), i, n, condition)
-    {
-        struct tt_str message = tt_json_get_str(condition, "message");
-        if (strlen(missing) == TT_MISSING_SIZE - 1 && tt_str_starts(message, shown)) {
-            tt_buf_str(text, tt_str_skip(message, shown.len));
-            return;
-        }
-    }
+    tt_buf_c(text, missing);
+    tt_buf_str(text, tt_missing_rest(object, missing));
 }
 
 /* ---- pods ---- */

@@ -10,6 +10,7 @@
  * Whatever the user may not read is listed at the end, and the rest is still explained. */
 #include "ctl/objects/chain.h"
 
+#include "base/elide.h"
 #include "ctl/common/output.h"
 #include "ctl/describe/events.h"
 #include "lib/http/uri.h"
@@ -302,9 +303,8 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
         tt_err_init(&read_err);
         r = follow(&chain, &at, more, &cause, is_first ? err : &read_err);
         if (r != TT_OK && !is_first) {
-            char message[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
-            write_link(&chain, &at, more,
-                       tt_str(message, tt_err_format(&read_err, message, sizeof message)));
+            TT_AUTO_FREE char *message = tt_err_text(&read_err);
+            write_link(&chain, &at, more, tt_str_c(message));
             at.kind = TT_STR("");
             r = TT_OK;
         } else {

@@ -29,7 +29,7 @@ enum {
     ARENA_MAX = 256 << 20,
     BODY_SIZE_MAX = 8 << 20,
     PATH_SIZE_MAX = 8192,
-    REPORT_SIZE_MAX = 1 << 20,
+    REPORT_SIZE_MAX = 64 << 20,
     TIMEOUT_S_DEFAULT = 600,
 };
 

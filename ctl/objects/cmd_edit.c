@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/elide.h"
 #include "base/file.h"
 #include "ctl/common/manifest.h"
 #include "ctl/common/output.h"
@@ -24,7 +25,7 @@ extern char **environ;
 #define HEADER                                                                                     \
     "# Edit the object below. Saving an unchanged or empty file cancels the edit.\n"               \
     "# If the object is invalid, the editor reopens with the error on the next line.\n#"
-enum { ATTEMPTS_MAX = 5, TEXT_SIZE_MAX = 16 << 20, MESSAGE_SIZE = 4096 };
+enum { ATTEMPTS_MAX = 5, TEXT_SIZE_MAX = 16 << 20 };
 
 struct edit {
     struct ctl_session *session;
@@ -273,8 +274,7 @@ static int edit_until_stored(struct edit *edit, struct tt_err *err)
             return r;
         }
         if (edit->problem.len == 0) {
-            char message[MESSAGE_SIZE];
-            (void)tt_err_format(err, message, sizeof message);
+            TT_AUTO_FREE char *message = tt_err_text(err);
             (void)ctl_write_printable(&edit->problem, tt_str_c(message));
         }
         (void)fprintf(stderr, "%s\n", edit->problem.ptr);

@@ -1,5 +1,6 @@
 #include "ctl/stack/plan.h"
 
+#include "base/elide.h"
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "lib/json/json.h"
@@ -10,8 +11,8 @@ enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
 /* Replaces the "objects[N]" that starts an error message with that object's file and line. */
 static int locate_error(const struct ctl_manifest *manifest, int code, struct tt_err *err)
 {
-    char text[2 * TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
-    struct tt_str rest = tt_str(text, tt_err_format(err, text, sizeof text)), digits;
+    TT_AUTO_FREE char *text = tt_err_text(err);
+    struct tt_str rest = tt_str_c(text), digits;
     uint64_t index = 0;
     if (!tt_str_starts(rest, TT_STR("objects["))) {
         return code;

@@ -1,6 +1,9 @@
 /* tuttictl workflow publish, start, stop, redrive, approve, reject and complete-task: manage
  * executions and their pending tasks. Each is a shortcut for creating or patching an object
  * (docs/guides/workflows/workflows.md). */
+#include <time.h>
+
+#include "base/clock.h"
 #include "base/json.h"
 #include "ctl/common/output.h"
 #include "ctl/workflow/workflow.h"
@@ -8,7 +11,7 @@
 #include "lib/json/json.h"
 #include "model/kinds/workflow/workflow.h"
 
-enum { BODY_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 2048 };
+enum { BODY_SIZE_MAX = 1 << 20, PATH_SIZE_MAX = 2048, APPROVAL_WAIT_MS = 10000, POLL_MS = 100 };
 
 struct ctl_call ctl_call_of(const struct ctl_args *args)
 {
@@ -339,6 +342,42 @@ static int run_complete_task(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- approve, reject ---- */
 
+/* Returns whether call->name is an execution that has not finished and that the user may read. */
+static bool is_running(const struct ctl_call *call)
+{
+    TT_AUTO_BUF struct tt_buf path;
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    struct tt_err ignored;
+    tt_err_init(&ignored);
+    ctl_call_object_path(call, "executions", &path);
+    if (ctl_get(call->session, tt_buf_view(&path), &response, &ignored) != TT_OK) {
+        return false;
+    }
+    struct tt_str phase = tt_json_get_str(yyjson_doc_get_root(response.doc), "status.phase");
+    return phase.len == 0 || tt_str_eq_c(phase, "Running");
+}
+
+/* Waits until the list at `path` has an Approval, if call->name is a running execution. */
+static int wait_for_approval(const struct ctl_call *call, struct tt_str path, struct tt_err *err)
+{
+    uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + APPROVAL_WAIT_MS;
+    while (tt_clock_ms(tt_clock_real()) < deadline_ms) {
+        CTL_AUTO_RESPONSE struct ctl_response list = {.status = 0};
+        int r = ctl_get(call->session, path, &list, err);
+        if (r != TT_OK ||
+            yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(list.doc), "items")) > 0 ||
+            !is_running(call)) {
+            return r;
+        }
+        const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+        (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
+    }
+    return TT_FAIL(err, TT_ENOTFOUND,
+                   "execution %s is running but requested no approval within %d seconds (run "
+                   "\"tuttictl why execution/%s\")",
+                   call->name, APPROVAL_WAIT_MS / 1000, call->name);
+}
+
 /* Resolves call->name to an Approval. If an execution of that name has exactly one, uses it; if it
  * has none, the name is taken to be that of an Approval. */
 static int find_approval(struct ctl_call *call, struct ctl_response *ret, struct tt_err *err)
@@ -347,7 +386,8 @@ static int find_approval(struct ctl_call *call, struct ctl_response *ret, struct
     ctl_call_path(call, "approvals", &path);
     tt_buf_c(&path, "?fieldSelector=spec.execution%3D");
     tt_uri_encode(&path, tt_str_c(call->name));
-    int r = ctl_get(call->session, tt_buf_view(&path), ret, err);
+    int r = wait_for_approval(call, tt_buf_view(&path), err);
+    r = r == TT_OK ? ctl_get(call->session, tt_buf_view(&path), ret, err) : r;
     if (r != TT_OK) {
         return r;
     }
@@ -483,7 +523,8 @@ const struct ctl_command ctl_execution_commands[] = {
         .name = "workflow approve",
         .usage = "APPROVAL|EXECUTION [-m TEXT]",
         .summary = "Approve a pending approval request.",
-        .help = "Use \"tuttictl get approvals\" to list the requests.\n\n"
+        .help = "Use \"tuttictl get approvals\" to list the requests. If a running execution has\n"
+                "no request yet, the command waits up to 10 seconds for one.\n\n"
                 "Examples:\n"
                 "  tuttictl workflow approve order-x7k2p -m 'a good customer'",
         .options = decision_options,

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/elide.h"
 #include "base/intmath.h"
 #include "lib/http/uri.h"
 
@@ -14,9 +15,7 @@ enum {
     PREFIX = 5,
     MESSAGE_MAX = 16 << 20,
     REQUEST_MAX = 16 << 20,
-    TEXT_MIN = 64, /* minimum bytes of the peer's message to report */
 };
-#define DOTS "... "
 
 static const struct {
     const char *name; /* static; gRPC's spelling */
@@ -80,31 +79,12 @@ static void take_header(struct tt_http_call *http, struct tt_str name, struct tt
             call->status = (int)status;
         }
     } else if (tt_str_eq(name, TT_STR("grpc-message"))) {
-        struct tt_str cut = tt_str_head(value, sizeof call->text - 1);
-        ptrdiff_t size = tt_uri_decode(cut, false, call->text, sizeof call->text - 1);
-        if (size < 0) { /* invalid escapes: keep the raw text */
-            memcpy(call->text, cut.ptr, cut.len);
-            size = (ptrdiff_t)cut.len;
-        }
-        call->text[size] = '\0';
+        TT_AUTO_FREE char *decoded = tt_xcalloc(value.len + 1, 1);
+        ptrdiff_t size = tt_uri_decode(value, false, decoded, value.len);
+        /* If an escape is invalid, keep the raw text. */
+        (void)tt_elide(size < 0 ? value : tt_str(decoded, (size_t)size), call->text,
+                       sizeof call->text);
     }
-}
-
-/* Returns the suffix of `text` that fits in an error frame after `used` bytes. The start is dropped
- * because a chain of wrapped errors ends with its cause. */
-static const char *fitting_suffix(const char *text, size_t used)
-{
-    size_t length = strlen(text);
-    if (used + length < TT_ERR_MSG_SIZE) {
-        return text;
-    }
-    used += sizeof DOTS - 1;
-    size_t available = used + TEXT_MIN < TT_ERR_MSG_SIZE ? TT_ERR_MSG_SIZE - 1 - used : TEXT_MIN;
-    const char *end = text + (length > available ? length - available : 0);
-    while (((unsigned char)*end & 0xc0) == 0x80) {
-        end++; /* do not split a character */
-    }
-    return end;
 }
 
 static void fail_decoding(struct tt_grpc_call *call, int code)
@@ -215,9 +195,7 @@ static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, str
     if (call->status != TT_GRPC_OK) {
         int code = status_is_known(call->status) ? statuses[call->status].code : TT_EINTERNAL;
         const char *status = tt_grpc_status_name(call->status);
-        const char *text = fitting_suffix(call->text, strlen(call->path) + strlen(status) + 4);
-        return TT_FAIL(err, code, "%s: %s: %s%s", call->path, status,
-                       text == call->text ? "" : DOTS, text);
+        return TT_FAIL(err, code, "%s: %s: %s", call->path, status, call->text);
     }
     if (call->message) {
         return call->in.len == 0

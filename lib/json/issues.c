@@ -3,11 +3,13 @@
 #include "lib/json/issues.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 
 #include "base/buf.h"
+#include "base/elide.h"
 
-enum { PATH_DEPTH_MAX = 160, PATH_SIZE_MAX = 4096, MESSAGE_SIZE_MAX = 1024 };
+enum { PATH_DEPTH_MAX = 160, PATH_SIZE_MAX = 4096 };
+/* Only the first issues may be long, which bounds the size of a response. */
+enum { LONG_ISSUES_MAX = 8, LATER_MESSAGE_SIZE = 2048 };
 
 const char *tt_issue_reason(enum tt_issue_kind kind)
 {
@@ -61,22 +63,20 @@ void tt_issues_add(struct tt_issues *issues, enum tt_issue_kind kind, struct tt_
     if (issues->items == NULL) {
         issues->items = tt_arena_alloc(issues->arena, TT_ISSUES_MAX * sizeof *issues->items);
     }
-    char text[MESSAGE_SIZE_MAX];
+    size_t size = issues->count < LONG_ISSUES_MAX ? TT_MESSAGE_SIZE : LATER_MESSAGE_SIZE;
     va_list args;
     va_start(args, fmt);
-    int size = vsnprintf(text, sizeof text, fmt, args);
+    struct tt_str message = tt_elide_vprintf(issues->arena, size, fmt, args);
     va_end(args);
-    size_t len = size < 0 ? 0 : (size_t)size < sizeof text ? (size_t)size : sizeof text - 1;
-    char *message = tt_arena_strndup(issues->arena, text, len);
     char *path = tt_arena_strndup(issues->arena, field.len > 0 ? field.ptr : "", field.len);
-    if (issues->items == NULL || message == NULL || path == NULL) {
+    if (issues->items == NULL || path == NULL) {
         issues->dropped++;
         return;
     }
     issues->items[issues->count++] = (struct tt_issue){
         .kind = kind,
         .field = tt_str(path, field.len),
-        .message = tt_str(message, len),
+        .message = message,
     };
 }
 

@@ -1,5 +1,6 @@
 /* Validates whole objects (names, schema and immutable fields) and formats the message of a 422
  * response. */
+#include "base/elide.h"
 #include "model/crd/cel_rules.h"
 #include "model/crd/crd.h"
 #include "model/crd/validate.h"
@@ -8,7 +9,7 @@
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
-enum { MESSAGE_SIZE_MAX = 64 << 10, IMMUTABLE_VALUE_MAX = 128 };
+enum { MESSAGE_SIZE_MAX = 4 << 20, IMMUTABLE_VALUE_MAX = 128 };
 
 static const char *name_error(const struct tt_kind *kind, struct tt_str name)
 {
@@ -102,8 +103,8 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
         tt_buf_printf(&buf, ", and %zu more", causes->dropped);
     }
     tt_buf_c(&buf, causes->count > 1 ? "]" : "");
-    const char *copy = tt_arena_strndup(arena, buf.ptr, buf.len);
-    return copy != NULL ? tt_str(copy, buf.len) : TT_STR("the object is invalid");
+    struct tt_str message = tt_elide_copy(arena, tt_buf_view(&buf), (size_t)2 * TT_MESSAGE_SIZE);
+    return message.len > 0 ? message : TT_STR("the object is invalid");
 }
 
 static int finish_validation(const struct tt_object *object, struct tt_issues *causes,

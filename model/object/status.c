@@ -1,10 +1,9 @@
 /* Status bodies are small and have a fixed shape, so they are written directly. */
 #include "model/object/status.h"
 
+#include "base/elide.h"
 #include "base/json.h"
 #include "base/mem.h"
-
-enum { MESSAGE_MAX = 4096 };
 
 static void write_nonempty(struct tt_json_writer *w, const char *key, struct tt_str value)
 {
@@ -64,12 +63,12 @@ void tt_status_write(struct tt_buf *buf, const struct tt_status *status)
 void tt_status_from_err(struct tt_status *ret_status, const struct tt_err *err,
                         struct tt_arena *arena)
 {
-    char message[MESSAGE_MAX];
-    size_t len = tt_err_format(err, message, sizeof message);
-    const char *copy = tt_arena_strndup(arena, message, len);
+    TT_AUTO_FREE char *text = tt_err_text(err);
+    struct tt_str message = tt_elide_copy(arena, tt_str_c(text), TT_MESSAGE_SIZE);
     *ret_status = (struct tt_status){
         .http_code = tt_err_http_status(err->code),
         .reason = tt_str_c(tt_err_reason(err->code)),
-        .message = copy != NULL ? tt_str(copy, len) : TT_STR("out of memory for this request"),
+        .message =
+            message.len > 0 || text[0] == '\0' ? message : TT_STR("out of memory for this request"),
     };
 }

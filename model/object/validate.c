@@ -5,6 +5,7 @@
  * the depth of the tree. */
 #include <stdio.h>
 
+#include "base/elide.h"
 #include "model/kinds/area.h"
 #include "model/object/decode.h"
 #include "model/schema/format.h"
@@ -39,14 +40,15 @@ const struct tt_rule *kinds_rule(struct tt_str name)
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,
                 const char *name, const char *fmt, ...)
 {
-    char text[512];
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 16 << 20);
     va_list args;
     va_start(args, fmt);
-    int size = vsnprintf(text, sizeof text, fmt, args);
+    tt_buf_vprintf(&text, fmt, args);
     va_end(args);
     struct tt_field_path here = {.parent = path, .name = tt_str_c(name)};
     struct tt_str at = tt_field_path_format(name[0] != '\0' ? &here : path, ctx->arena);
-    tt_issues_add(ctx->causes, kind, at, "%s", size < 0 ? "invalid" : text);
+    tt_issues_add(ctx->causes, kind, at, "%s", text.len > 0 ? text.ptr : "invalid");
 }
 
 const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val)
@@ -54,9 +56,7 @@ const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val)
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 1 << 20);
     tt_json_mut_write(&buf, val);
-    size_t len = buf.len < SHOW_SIZE_MAX ? buf.len : SHOW_SIZE_MAX;
-    const char *copy = len > 0 ? tt_arena_strndup(ctx->arena, buf.ptr, len) : NULL;
-    return copy != NULL ? copy : "";
+    return tt_elide_copy(ctx->arena, tt_buf_view(&buf), SHOW_SIZE_MAX + 1).ptr;
 }
 
 static bool is_missing(yyjson_mut_val *val)

@@ -7,6 +7,7 @@
  * plan's arena. */
 #include "model/stack/plan.h"
 
+#include "base/elide.h"
 #include "model/stack/dependency_cache.h"
 #include "model/stack/plan_output.h"
 #include "model/stack/settled.h"
@@ -51,9 +52,9 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
 static void reject(struct planner *planner, struct tt_stack_change *change,
                    const struct tt_err *cause)
 {
-    char why[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+    TT_AUTO_FREE char *why = tt_err_text(cause);
     change->kind = TT_STACK_REJECTED;
-    change->why = tt_arena_strndup(planner->keep, why, tt_err_format(cause, why, sizeof why));
+    change->why = tt_arena_strndup(planner->keep, why, strlen(why));
 }
 
 /* Rejects the change and returns true if the user may not read the object. The rejection does not

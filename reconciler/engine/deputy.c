@@ -235,7 +235,7 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
                             const struct tt_err *cause)
 {
     struct tt_str user = identity->deputy != NULL ? identity->deputy->subject.user : TT_STR("");
-    struct tt_str why = tt_str_c(tt_err_cause(cause)); /* may be truncated within a character */
+    struct tt_str why = tt_str_c(tt_err_cause(cause));
     const char *message = tt_arena_printf(
         pass->arena,
         "paused because it runs as \"%.*s\", who is not authorized: %.*s; grant the permission, "

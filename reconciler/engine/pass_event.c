@@ -2,6 +2,8 @@
  * pass, because Events are recorded only after the commit. */
 #include "reconciler/engine/pass.h"
 
+#include "base/elide.h"
+
 enum { EVENT_ARENA_CHUNK = 4 << 10, EVENT_ARENA_MAX = 1 << 20 /* further events are dropped */ };
 
 /* Copies *text into the event arena. Returns false if the arena is full. */
@@ -19,11 +21,13 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
         return; /* Events are best effort */
     }
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, (size_t)4 * TT_EVENT_MESSAGE_MAX);
+    tt_buf_init(&text, (size_t)4 * TT_MESSAGE_SIZE);
     va_list args;
     va_start(args, fmt);
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
+    char message[TT_EVENT_MESSAGE_MAX + 1];
+    size_t size = tt_elide(tt_buf_view(&text), message, sizeof message);
     struct tt_event_occurrence note = {.api_version = kind->api_version,
                                        .kind = kind->kind,
                                        .ns = about->ref.ns,
@@ -33,7 +37,7 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
                                                                             : "tutti-server",
                                        .warning = type == TT_EVENT_WARNING,
                                        .reason = reason,
-                                       .message = tt_buf_view(&text)};
+                                       .message = tt_str(message, size)};
     if (pass->event_arena == NULL) {
         pass->event_arena = tt_arena_new(EVENT_ARENA_CHUNK, EVENT_ARENA_MAX);
     }

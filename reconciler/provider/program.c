@@ -17,7 +17,6 @@ enum {
     SHARE_MAX = 8,
     STARTS_PER_S = 50,
     RESPONSE_SIZE_MAX = 64 << 10,
-    REASON_SIZE_MAX = 400,
     FILES_MAX = 4,
 };
 
@@ -59,7 +58,7 @@ static struct tt_str last_line(struct tt_str text)
     while (text.len > 0 && tt_str_cut(&text, '\n', &line)) {
         last = tt_str_trim(line).len > 0 ? tt_str_trim(line) : last;
     }
-    return tt_utf8_head(last, REASON_SIZE_MAX);
+    return tt_utf8_head(last, last.len);
 }
 
 static bool is_response(const struct work *work, const struct tt_process_end *end)

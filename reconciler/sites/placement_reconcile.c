@@ -743,7 +743,7 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
 static int report_failure(struct placement_pass *run, struct tt_err *err)
 {
     struct tt_str name = run->rows.placements.views[run->bindings.processed].ref.name;
-    struct tt_str cause = tt_str_c(tt_err_cause(err)); /* may be truncated within a character */
+    struct tt_str cause = tt_str_c(tt_err_cause(err));
     const char *failure =
         tt_arena_printf(run->pass->arena,
                         "changes to this namespace are not propagated, because the Placement %.*s "

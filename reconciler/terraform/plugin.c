@@ -19,8 +19,7 @@
 enum {
     READ_SIZE = 1 << 20,
     OUTPUT_SIZE_MAX = 256 << 10, /* a panic message precedes a long stack trace */
-    REASON_SIZE_MAX = 400,
-    KEEPALIVE_MS = 600000, /* gRPC servers drop clients that ping more often */
+    KEEPALIVE_MS = 600000,       /* gRPC servers drop clients that ping more often */
     SHA256_SIZE = 32,
     HANDSHAKE_PARTS = 5,
 };
@@ -88,7 +87,7 @@ static struct tt_str crash_message(struct tt_str log)
         if (at >= 0) {
             struct tt_str rest = tt_str_skip(log, (size_t)at), line = TT_STR_NONE;
             (void)tt_str_cut(&rest, '\n', &line); /* known to be non-empty */
-            return tt_utf8_head(line, REASON_SIZE_MAX);
+            return tt_utf8_head(line, line.len);
         }
     }
     return TT_STR("");

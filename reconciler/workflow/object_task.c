@@ -11,6 +11,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
+#include "model/object/ready_text.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/workflow/step.h"
 
@@ -160,7 +161,8 @@ static bool is_settled(const struct execution_step *step, yyjson_mut_val *task,
     if (!tt_object_has_failed(kind->group, kind->kind, view->root)) {
         return false;
     }
-    const char *text = tt_arena_strndup(step->pass->arena, missing, strlen(missing));
+    struct tt_str rest = tt_missing_rest(view->root, missing);
+    const char *text = tt_arena_printf(step->pass->arena, "%s%.*s", missing, TT_STR_ARG(rest));
     *ret_failure = text != NULL ? tt_str_c(text) : TT_STR("the object has failed");
     return true;
 }

@@ -41,7 +41,7 @@ static int run_file(const char *path, struct tt_rng *rng, int mutation_count)
     tt_err_init(&err);
     tt_buf_init(&input, INPUT_SIZE_MAX);
     if (tt_file_read(path, INPUT_SIZE_MAX, &input, &err) != TT_OK) {
-        fprintf(stderr, "%s\n", err.frame[0].msg);
+        fprintf(stderr, "%s\n", tt_err_cause(&err));
         return 1;
     }
     run_input(tt_buf_view(&input), rng, 0);

@@ -441,6 +441,80 @@ class Case(unittest.TestCase):
         self.denied(ROBOT, through(f"socks5://u:p%40@localhost:{self.serve(socks)}"))
         self.fails("HTTP 407", through(f"http://127.0.0.1:{self.serve(http)}"), "get", "pods")
 
+    def test_proxy_variables(self):
+        def http(handler):
+            handler.request.recv(4096)
+            handler.request.sendall(b"HTTP/1.1 418 No\r\n\r\n")
+
+        proxy = f"127.0.0.1:{self.serve(http)}"
+        for host, no_proxy, is_proxied in (
+            ("api.example.invalid", "", True),
+            ("api.example.invalid", "ample.invalid,.api.example.invalid,example.invalid:8", True),
+            ("0.0.0.0", "0.0.1.0/24,0.0", True),
+            ("0.0.0.0", "other, 0.0.0.0/8", False),
+            ("0.0.0.0", "0.0.0.0:9", False),
+            ("0.0.0.0", "*", False),
+            ("api.localhost", "LOCALHOST", False),
+            ("127.0.0.1", "", False),
+        ):
+            config = self.config({"token": self.token}, server=f"https://{host}:9")
+            done = self.run_as(config, "get", "pods", "--request-timeout=1s",
+                               HTTPS_PROXY=proxy, NO_PROXY=no_proxy, no_proxy="")  # fmt: skip
+            self.assertEqual("HTTP 418" in done.stderr, is_proxied, (no_proxy, done.stderr))
+
+    def test_long_errors_are_complete(self):
+        for size in (5000, 30000):
+            name, message = f"long{size}", f"start {'x' * size} the advice"
+            version = "admissionregistration.k8s.io/v1"
+            self.create(version, "ValidatingAdmissionPolicy", name, spec={
+                "matchConstraints": {"resourceRules": [{
+                    "apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE", "DELETE"],
+                    "resources": ["configmaps"], "resourceNames": [name]}]},
+                "validations": [{"expression": "false", "message": message}]})  # fmt: skip
+            self.create(version, "ValidatingAdmissionPolicyBinding", name,
+                        spec={"policyName": name, "validationActions": ["Deny"]})  # fmt: skip
+            body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+            self.create("v1", "ConfigMap", name)
+            path = self.write("long.json", {**body, "data": {"a": "b"}})
+            wait_for("the policy applies", lambda path=path: self.admin.run(
+                "apply", "--dry-run=server", "-f", path).returncode)  # fmt: skip
+            for command in ("apply", "delete"):
+                done = self.admin.run(command, "-f", path)
+                self.assertIn(message, done.stderr, command)
+            done = self.admin.run("apply", "-f", f"/{'d/' * (size // 2)}x.yaml")
+            self.assertIn(f"/{'d/' * (size // 2)}x.yaml: File name too long", done.stderr)
+
+    def test_long_validation_causes_are_complete(self):
+        def errors(name, messages):
+            rules = [{"rule": "false", "message": message} for message in messages]
+            schema = {"type": "object", "properties": {
+                "spec": {"type": "object", "x-kubernetes-validations": rules}}}  # fmt: skip
+            self.create("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"{name}s.long.dev",
+                        spec={"group": "long.dev", "scope": "Namespaced",
+                              "names": {"plural": f"{name}s", "kind": name.title()},
+                              "versions": [{"name": "v1", "served": True, "storage": True,
+                                            "schema": {"openAPIV3Schema": schema}}]})  # fmt: skip
+            wait_for("it is served", lambda: self.admin.run("get", f"{name}s").returncode == 0)
+            body = {"apiVersion": "long.dev/v1", "kind": name.title(), "metadata": {"name": "a"}}
+            return self.admin.run("apply", "-f", self.write("a.json", {**body, "spec": {}})).stderr
+
+        few = [f"start {'x' * size} the advice" for size in (5000, 30000)]
+        many = [f"cause {i} {'x' * 1500} the advice" for i in range(60)]
+        for name, messages in (("few", few), ("lot", many)):
+            printed = errors(name, messages)
+            for message in messages:
+                self.assertIn(message, printed)
+
+    def test_approve_waits_for_the_request(self):
+        version = "workflow.tutti.dev/v1"
+        self.create(version, "StateMachine", "late", spec={"definition": json.dumps({
+            "StartAt": "Wait", "States": {
+                "Wait": {"Type": "Wait", "Seconds": 1, "Next": "Ask"},
+                "Ask": {"Type": "Task", "Resource": "approval", "End": True}}})})  # fmt: skip
+        self.create(version, "Execution", "late", spec={"stateMachine": "late"})
+        self.assertIn("approved", self.admin.ok("workflow", "approve", "late"))
+        self.assertIn("not found", self.admin.run("workflow", "approve", "absent").stderr)
+
     def test_in_cluster_credentials(self):
         if os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], check=False).returncode:
             self.skipTest("mount namespaces are not available")

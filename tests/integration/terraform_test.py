@@ -244,6 +244,25 @@ class Providers(ProvidersTest):
         self.remove(half)  # a partially created resource is tracked and deleted
         self.assertIsNone(self.read("half"))
 
+    def test_a_long_diagnostic_is_complete(self):
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        for size in (5000, 30000):
+            arguments = {"name": "n" * size, "content": "x"}
+            self.cluster.call("POST", stacks, {
+                "apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": "long"},
+                "spec": {"resources": [{"name": "file", "object": {
+                    "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+                    "spec": {"provider": "fixture", "arguments": arguments}}}]}},
+                codes=(201,))  # fmt: skip
+
+            def conditions():
+                return str(self.cluster.call("GET", f"{stacks}/long")["status"].get("conditions"))
+
+            wait_for("the error is reported", lambda: "Not written" in conditions())
+            self.assertRegex(conditions(), f"/n{{{size}}}[^ ]*: file name too long")
+            self.cluster.call("DELETE", f"{stacks}/long")
+            wait_for("the Stack is deleted", lambda: not self.cluster.call("GET", stacks)["items"])
+
     def test_partially_created_resource_is_not_ready(self):
         path = self.make("FixtureFile", "part", {"name": "part", "content": "half"})
         wait_for("the error is reported", lambda: "Half done" in str(self.status(path)))

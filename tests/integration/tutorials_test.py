@@ -20,8 +20,8 @@ from nodes import mounts_below, processes_below, skip_reason
 TUTORIALS = [f"docs/tutorials/first-{name}.md" for name in ("cluster", "stack", "workflow")]
 STACK = "docs/examples/hello/hello.yaml"
 MARK = "=== step"
-# A script can outrun the creation of an Approval or the update of a Service, unlike a reader.
-TOO_EARLY = r"(?m)^(?=tuttictl workflow approve |curl -fsS http)"
+# A script can outrun the update of a Service, unlike a reader.
+TOO_EARLY = r"(?m)^(?=curl -fsS http)"
 RETRY = 'retry() { for _ in {1..30}; do "$@" && return; sleep 1; done; return 1; }\n'
 
 

@@ -17,6 +17,7 @@
 
 #include <stdatomic.h>
 
+#include "base/elide.h"
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -38,7 +39,6 @@ enum {
     TICK_MS = 20,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
-    MESSAGE_SIZE_MAX = 2048,
     CANCEL_MS = 2000, /* a cancelled call that takes longer is logged */
 };
 
@@ -290,11 +290,10 @@ static void on_call_done(struct tt_effect_call *call, const struct tt_effect_end
     TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
     TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
     bool fits = outcome->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
-    struct tt_str message = fits ? tt_utf8_head(outcome->message, MESSAGE_SIZE_MAX)
-                                 : TT_STR("the result exceeds the size limit");
-    char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
+    struct tt_str message = fits ? outcome->message : TT_STR("the result exceeds the size limit");
     run->code = fits ? outcome->code : TT_ETOOLARGE;
-    run->message = copy != NULL ? tt_str(copy, message.len) : TT_STR("");
+    message = tt_elide_copy(run->arena, message, TT_MESSAGE_SIZE);
+    run->message = tt_utf8_head(message, message.len);
     if (fits) {
         tt_buf_str(&run->result, outcome->result);
     }

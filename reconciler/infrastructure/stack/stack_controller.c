@@ -12,14 +12,16 @@
  * remaining work, because each object commits together with its inventory row. */
 #include <stdarg.h>
 
+#include "base/elide.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
 
-enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, MESSAGE_MAX = 1024 };
+enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
+enum { LONG_MESSAGES_MAX = 128 };
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
@@ -34,15 +36,13 @@ struct stack_controller {
 
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 {
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, MESSAGE_MAX);
+    /* Every resource may have a message, so those of a large Stack are shorter. */
+    size_t size = stack->state_count <= LONG_MESSAGES_MAX ? TT_MESSAGE_SIZE : TT_MESSAGE_SIZE / 8;
     va_list args;
     va_start(args, fmt);
-    tt_buf_vprintf(&text, fmt, args);
+    struct tt_str text = tt_elide_vprintf(stack->pass->arena, size, fmt, args);
     va_end(args);
-    const char *copy =
-        text.len > 0 ? tt_arena_strndup(stack->pass->arena, text.ptr, text.len) : NULL;
-    return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
+    return text;
 }
 
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
@@ -200,7 +200,7 @@ static int record_settled(struct stack_pass *stack, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&json, MESSAGE_MAX);
+    tt_buf_init(&json, SETTLED_SIZE_MAX);
     if (stack->is_rollback || tt_drift_policy_of(stack->view.root) == TT_DRIFT_IGNORE ||
         stack_check_capacity(stack, NULL) != TT_OK ||
         !tt_settled_renew(&stack->world, stack->view.item, stack->view.root, &json)) {

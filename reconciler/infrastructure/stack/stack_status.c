@@ -1,10 +1,11 @@
 /* Writes a Stack's status: the Ready condition, a progress count, and each resource's step with its
  * start time. A large Stack lists only the resources that are not ready, so that the status always
  * fits. */
+#include "base/elide.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
-enum { LISTED_MAX = 256, MESSAGE_MAX = 512 };
+enum { LISTED_MAX = 256, MESSAGE_SIZE_MIN = 512, MESSAGES_SIZE = 128 << 10 };
 
 const char *const stack_step_names[] = {
     [STACK_WAITING] = "Waiting",         [STACK_CREATING] = "Creating",
@@ -55,7 +56,7 @@ uint64_t stack_start_time(const struct stack_pass *stack)
 }
 
 static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjson_mut_val *list,
-                      const struct stack_state *state)
+                      const struct stack_state *state, size_t message_size)
 {
     char text[TT_TIME_TEXT_SIZE];
     uint64_t since_ms = stack_since(stack, state);
@@ -77,19 +78,29 @@ static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
             tt_json_put_str(doc, item, TT_STR("waitsFor"), state->waits_for)) &&
            (state->message.len == 0 ||
             tt_json_put_str(doc, item, TT_STR("message"),
-                            tt_utf8_head(state->message, MESSAGE_MAX))) &&
+                            tt_elide_copy(stack->pass->arena, state->message, message_size))) &&
            yyjson_mut_arr_append(list, item);
+}
+
+/* Returns the size limit of one message in status.resources. Long messages share MESSAGES_SIZE. */
+static size_t message_share(const struct stack_pass *stack)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < stack->state_count && count < MESSAGES_SIZE / MESSAGE_SIZE_MIN; i++) {
+        count += stack->states[i].message.len >= MESSAGE_SIZE_MIN;
+    }
+    return MESSAGES_SIZE / (count > 0 ? count : 1);
 }
 
 static bool put_states(const struct stack_pass *stack, struct tt_object *object)
 {
     yyjson_mut_val *list = yyjson_mut_arr(object->doc);
     bool is_large = stack->state_count > LISTED_MAX, ok = list != NULL;
-    size_t listed = 0, resources = stack->graph.resource_count;
+    size_t listed = 0, resources = stack->graph.resource_count, message_size = message_share(stack);
     for (size_t i = 0; ok && i < stack->state_count && listed < LISTED_MAX; i++) {
         const struct stack_state *state = &stack->states[i < resources ? stack->graph.order[i] : i];
         if (!is_large || state->step != STACK_READY) {
-            ok = add_state(stack, object->doc, list, state);
+            ok = add_state(stack, object->doc, list, state, message_size);
             listed++;
         }
     }
@@ -126,7 +137,7 @@ static struct tt_condition summary(const struct stack_pass *stack)
                                                       tt_str_starts(first->message, TT_STR("for "))
                                                   ? "waiting "
                                                   : "",
-                                              TT_STR_ARG(tt_utf8_head(first->message, MESSAGE_MAX)))
+                                              TT_STR_ARG(first->message))
                                : first->name};
 }
 

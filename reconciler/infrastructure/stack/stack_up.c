@@ -8,6 +8,7 @@
  *
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/ready.h"
+#include "model/object/ready_text.h"
 #include "model/object/renames.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack.h"
@@ -465,11 +466,12 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     size_t writes = stack->pass->write_count;
     struct tt_str group = resource->kind->group, kind = resource->kind->kind;
     bool is_ready = tt_object_is_ready(group, kind, change->stored, missing);
+    struct tt_str rest = tt_missing_rest(change->stored, missing);
     set_step(state,
              is_ready                                            ? STACK_READY
              : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
                                                                  : STACK_PROGRESSING,
-             stack_printf(stack, "%s", missing));
+             stack_printf(stack, "%s%.*s", missing, TT_STR_ARG(rest)));
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
     if (is_ready && conflict.len > 0) { /* the other writer may be backing off too */
         mark_contested(stack, state, conflict);

@@ -11,6 +11,7 @@
 #include <openssl/evp.h>
 
 #include "base/egress.h"
+#include "base/elide.h"
 #include "base/sm.h"
 #include "lib/curl/client.h"
 #include "lib/curl/url.h"
@@ -140,7 +141,7 @@ void aws_fail(struct aws_work *work, int code, const char *why, ...)
 {
     va_list args;
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, 2 * REASON_MAX);
+    tt_buf_init(&text, (size_t)2 * TT_MESSAGE_SIZE);
     va_start(args, why);
     tt_buf_vprintf(&text, why, args);
     va_end(args);
@@ -262,7 +263,8 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
     if (is_bad) {
         struct tt_str code = xml_text(error_of(response.root), "Code");
         const char *status = tt_arena_printf(work->tree, "%u", end->status);
-        response.message = tt_utf8_head(xml_text(error_of(response.root), "Message"), REASON_MAX);
+        response.message =
+            tt_utf8_head(xml_text(error_of(response.root), "Message"), TT_MESSAGE_SIZE);
         response.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
     }
     if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) &&

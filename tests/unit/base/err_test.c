@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "base/elide.h"
+
 static int open_node(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ENOTFOUND, "node %s", "x1");
@@ -40,13 +42,44 @@ static void a_null_error_still_gives_the_code(void **state)
     assert_int_equal(TT_FAIL_ERRNO(NULL, ENOSPC, "write"), TT_ENOSPACE);
 }
 
-static void long_message_is_truncated(void **state)
+static void a_message_of_any_size_up_to_the_limit_is_whole(void **state)
 {
     (void)state; /* no fixture */
     struct tt_err err;
-    tt_err_init(&err);
-    assert_int_equal(TT_FAIL(&err, TT_EBADREQUEST, "%0500d", 1), TT_EBADREQUEST);
-    assert_int_equal(strlen(tt_err_cause(&err)), TT_ERR_MSG_SIZE - 1);
+    for (int size = 1; size < TT_MESSAGE_SIZE; size += size < 300 ? 1 : 97) { /* wraps the ring */
+        assert_int_equal(TT_FAIL(&err, TT_EBADREQUEST, "%0*d", size, 1), TT_EBADREQUEST);
+        TT_IGNORE(TT_FAIL(&err, TT_EBADREQUEST, "%s", tt_err_cause(&err)));
+        assert_int_equal(strlen(tt_err_cause(&err)), size);
+        assert_int_equal(tt_err_cause(&err)[size - 1], '1');
+    }
+}
+
+static void an_overwritten_message_keeps_its_start_and_end(void **state)
+{
+    (void)state; /* no fixture */
+    struct tt_err old, err;
+    TT_IGNORE(TT_FAIL(&old, TT_EBADREQUEST, "start %05000d end", 1));
+    for (int i = 0; i < 100; i++) {
+        TT_IGNORE(TT_FAIL(&err, TT_EBADREQUEST, "other %050000d advice", 2));
+    }
+    struct tt_str cause = tt_str_c(tt_err_cause(&old));
+    assert_true(tt_str_starts(cause, TT_STR("start 0")) && tt_str_ends(cause, TT_STR("1 end")));
+    assert_non_null(strstr(cause.ptr, "0 ... [4838 bytes omitted] ... 0"));
+    cause = tt_str_c(tt_err_cause(&err));
+    assert_true(cause.len > 32000 && tt_str_ends(cause, TT_STR("2 advice")));
+}
+
+static void elision_does_not_split_a_character(void **state)
+{
+    (void)state; /* no fixture */
+    char text[600], out[200];
+    for (size_t i = 0; i < sizeof text; i++) {
+        text[i] = "\xe2\x82\xac"[i % 3];
+    }
+    for (size_t size = 1; size <= sizeof out; size++) {
+        size_t len = tt_elide(tt_str(text, sizeof text), out, size);
+        assert_true(len < size && tt_utf8_valid(tt_str(out, len)));
+    }
 }
 
 static void long_message_is_formatted_whole(void **state)
@@ -62,7 +95,7 @@ static void long_message_is_formatted_whole(void **state)
     TT_IGNORE(TT_WRAP(&err, TT_FAIL(&err, TT_EBADREQUEST, "%05000d", 1), "outer"));
     size_t size = tt_err_format(&err, text, sizeof text);
     assert_memory_equal(text, "outer: 0", 8);
-    assert_string_equal(text + size - 4, "0...");
+    assert_string_equal(text + size - 4, "0001");
 }
 
 static void format_terminates_in_a_short_buffer(void **state)
@@ -130,7 +163,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_print_outermost_first_and_the_roots_code_stays),
         cmocka_unit_test(a_null_error_still_gives_the_code),
-        cmocka_unit_test(long_message_is_truncated),
+        cmocka_unit_test(a_message_of_any_size_up_to_the_limit_is_whole),
+        cmocka_unit_test(an_overwritten_message_keeps_its_start_and_end),
+        cmocka_unit_test(elision_does_not_split_a_character),
         cmocka_unit_test(long_message_is_formatted_whole),
         cmocka_unit_test(format_terminates_in_a_short_buffer),
         cmocka_unit_test(frames_beyond_the_maximum_are_dropped_the_cause_stays),

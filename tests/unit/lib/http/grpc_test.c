@@ -341,7 +341,7 @@ static void long_error_message_keeps_its_end(void **state)
 {
     struct outcome o;
     run_call(*state, &o, "/long", false, 0);
-    assert_non_null(strstr(o.text, "/long: NOT_FOUND: ... xxx"));
+    assert_non_null(strstr(o.text, "/long: NOT_FOUND: xxx"));
     assert_non_null(strstr(o.text, "xxx: the cause"));
 }
 

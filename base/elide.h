@@ -1,0 +1,31 @@
+/* Shortens a message by replacing its middle with " ... [N bytes omitted] ... ". The start of a
+ * message names the subject, and its end holds the root cause or the advice, so both are kept.
+ *
+ * Ownership: results are in the caller's buffer or arena.
+ * Thread: any.
+ * Errors: none. */
+#ifndef BASE_ELIDE_H
+#define BASE_ELIDE_H
+
+#include <stdarg.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+/* The size of the longest message, with its NUL. Kubernetes has the same limit for a condition. */
+enum { TT_MESSAGE_SIZE = 32 << 10 };
+
+/* Copies `text` to `out`, elided to fit and NUL-terminated, and returns the length. Keeps only the
+ * start if `out_size`, which must be positive, leaves no room for the marker. */
+size_t tt_elide(struct tt_str text, char *out, size_t out_size);
+/* Returns a NUL-terminated copy of `text` of less than `size` bytes, or "" if `arena` is full. */
+struct tt_str tt_elide_copy(struct tt_arena *arena, struct tt_str text, size_t size);
+/* Formats a message and returns it as tt_elide_copy does. */
+struct tt_str tt_elide_vprintf(struct tt_arena *arena, size_t size, const char *fmt, va_list args)
+    TT_PRINTF(3, 0);
+
+/* Returns the whole chain of messages of `err`, as tt_err_format joins it. The caller frees it. */
+char *tt_err_text(const struct tt_err *err);
+
+#endif
