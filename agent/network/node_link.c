@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -11,12 +12,14 @@
 #include <unistd.h>
 
 #include "agent/network/netlink.h"
+#include "agent/network/pod_link.h"
 
 enum { LOOPBACK_INDEX = 1, HOST_PREFIX_LEN = 32, VXLAN_OVERHEAD = 50, MTU_DEFAULT = 1500 };
 
-static int set_forwarding(struct tt_err *err)
+#define DISABLE_IPV6(link) "/proc/sys/net/ipv6/conf/" link "/disable_ipv6"
+
+static int enable_sysctl(const char *path, struct tt_err *err)
 {
-    static const char path[] = "/proc/sys/net/ipv4/ip_forward";
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open %s", path);
@@ -24,6 +27,24 @@ static int set_forwarding(struct tt_err *err)
     int r = write(fd, "1", 1) == 1 ? TT_OK : TT_FAIL_ERRNO(err, errno, "write %s", path);
     (void)close(fd); /* the write has taken effect */
     return r;
+}
+
+int node_link_disable_ipv6(const char *name, struct tt_err *err)
+{
+    char path[sizeof DISABLE_IPV6("") + IFNAMSIZ];
+    (void)snprintf(path, sizeof path, DISABLE_IPV6("%s"), name); /* always fits */
+    return access(path, F_OK) != 0 ? TT_OK : enable_sysctl(path, err);
+}
+
+/* Disables IPv6 on the interfaces of the pods that are already attached. */
+static void disable_ipv6_of_pods(void)
+{
+    glob_t found = {.gl_pathc = 0};
+    (void)glob(DISABLE_IPV6(POD_LINK_PREFIX "*"), GLOB_NOSORT, NULL, &found); /* may find none */
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        TT_IGNORE(enable_sysctl(found.gl_pathv[i], NULL)); /* the pod may have been removed */
+    }
+    globfree(&found);
 }
 
 static int change_address(uint32_t address, bool is_new, struct tt_err *err)
@@ -58,7 +79,8 @@ void node_link_remove_address(uint32_t address)
 
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
 {
-    int r = set_forwarding(err);
+    disable_ipv6_of_pods();
+    int r = enable_sysctl("/proc/sys/net/ipv4/ip_forward", err);
     r = r != TT_OK ? r : node_link_add_address(gateway, err);
     return r != TT_OK ? r : node_link_add_address(dns_address, err);
 }

@@ -21,5 +21,8 @@ void node_link_remove_address(uint32_t address);
  * NODE_LINK_MTU_MIN. The node's MTU is that of the non-loopback interface with the IPv4 address
  * `node_address`, in host byte order, or 1500 if there is none. */
 uint32_t node_link_mtu(uint32_t node_address);
+/* Disables IPv6 on the node's interface to a pod, if the kernel has IPv6. The nftables rules cover
+ * only IPv4, and the node would accept the pod's router advertisements. */
+int node_link_disable_ipv6(const char *name, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -14,6 +14,7 @@
 #include <sys/ioctl.h>
 
 #include "agent/network/netlink.h"
+#include "agent/network/node_link.h"
 
 enum { MAC_SIZE = 6, HOST_PREFIX_LEN = 32, LOOPBACK_INDEX = 1 };
 
@@ -166,7 +167,11 @@ static int configure(struct netlink *node, const struct pod_link *link, struct t
 {
     struct netlink pod;
     int index = (int)if_nametoindex(link->name);
-    int r = add_neighbour(node, index, link->address, err);
+    int r = node_link_disable_ipv6(link->name, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = add_neighbour(node, index, link->address, err);
     r = r != TT_OK ? r : enable_route_localnet(node, index, err);
     r = r != TT_OK ? r : add_route(node, index, link->address, link->gateway, err);
     r = r != TT_OK ? r : netlink_open_in(&pod, link->namespace_fd, err);

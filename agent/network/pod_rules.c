@@ -1,6 +1,7 @@
 /* Chains, in the order in which a packet traverses them:
  *   spoofed     drops pod packets with a forged source or a loopback destination
  *   wrapped     drops VXLAN packets that do not come from a cluster node
+ *   wrapping    drops VXLAN packets that pods send: after SNAT they would come from a node
  *   knowing     limits the DNS server to pods and the node itself
  *   arriving    applies DNAT for cluster IPs, node ports and host ports
  *   asking      applies DNAT for the node's own processes; 127.0.0.1 reaches host ports
@@ -62,6 +63,17 @@ static void add_loopback(const char *table, const char *node, struct tt_buf *out
                   table, node);
 }
 
+/* Ensures that only nodes send VXLAN packets. */
+static void add_overlay(const char *table, struct tt_buf *out)
+{
+    tt_buf_printf(out,
+                  "add rule ip %s wrapping iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK
+                  "\" } udp dport %d ip daddr != @pod_ranges drop\n",
+                  table, OVERLAY_PORT);
+    tt_buf_printf(out, "add rule ip %s wrapped udp dport %d ip saddr != @nodes drop\n", table,
+                  OVERLAY_PORT);
+}
+
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out)
 {
     static const char *const lines[] = {
@@ -75,6 +87,7 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
         "chain spoofed { type filter hook prerouting priority -300; }",
         SPOOFED,
         "chain wrapped { type filter hook input priority 0; }",
+        "chain wrapping { type filter hook forward priority 0; }",
         "chain knowing { type filter hook input priority 0; }",
         REJECT_EXTERNAL_DNS,
         "chain to_pod",
@@ -123,8 +136,7 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
                   "add rule ip %s departing ct status dnat ip saddr != @pod_ranges "
                   "oifname != \"" POD_LINK_PREFIX "*\" masquerade\n",
                   table);
-    tt_buf_printf(out, "add rule ip %s wrapped udp dport %d ip saddr != @nodes drop\n", table,
-                  OVERLAY_PORT);
+    add_overlay(table, out);
     tt_buf_printf(out, "add rule ip %s departing ip saddr %s ip daddr != @pod_ranges masquerade\n",
                   table, text);
     tt_buf_printf(out, "add element ip %s pod_ranges { %s }\n", table, text);

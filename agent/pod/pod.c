@@ -265,7 +265,7 @@ bool pod_ports_conflict(const struct pod *a, const struct pod *b)
         yyjson_arr_foreach(yyjson_obj_get(a->containers[i].spec, "ports"), index, count, port)
         {
             conflict =
-                conflict || (yyjson_obj_get(port, "hostPort") != NULL && uses_host_port(b, port));
+                conflict || (tt_json_get_i64(port, "hostPort", 0) > 0 && uses_host_port(b, port));
         }
     }
     return conflict;

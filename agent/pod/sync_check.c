@@ -231,6 +231,7 @@ static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *comma
     run->handler = BY_EXEC;
     run->call = (struct rt_call){.verb = RT_EXEC,
                                  .id = run->id,
+                                 .namespace = run->pod->namespace,
                                  .command = run->command,
                                  .command_count = yyjson_arr_size(command),
                                  .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,

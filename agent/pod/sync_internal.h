@@ -113,7 +113,7 @@ struct sync {
     struct tt_list checks;     /* running probes */
     struct tt_list hooks;      /* steps that are running a hook */
     size_t steps;              /* running steps */
-    size_t heavy_steps;        /* those that load the runtime; <= SYNC_HEAVY_MAX */
+    size_t heavy_steps;        /* those that load the runtime; see SYNC_HEAVY_MAX */
     size_t requests;           /* running API requests, probes and other file jobs */
     bool closing;              /* starts no steps; freed once all have finished */
     int timers_open;           /* timers not yet closed */

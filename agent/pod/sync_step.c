@@ -4,8 +4,8 @@
  *   start    image -> environment, volumes -> container -> postStart hook
  *   stop     preStop hook within the grace period -> stop with the remaining time
  *
- * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Hooks and
- * stops are not: they mostly wait, for as long as the pod's author chooses, and must not block
+ * Heavy steps (prepare, start until its hook, sandbox removal) are limited in number. Pulls, hooks
+ * and stops are not: they mostly wait, for as long as the pod's author chooses, and must not block
  * other pods. Deletion does not wait for a postStart hook either: the step releases its slot so
  * that the stop can be planned, and finishes when its hook does.
  *
@@ -150,6 +150,7 @@ static void start_call(struct step *step, const char *reason)
     const struct sync *sync = step->sp->sync;
     struct tt_err err;
     tt_err_init(&err);
+    step->call.namespace = step->pod != NULL ? step->pod->namespace : NULL;
     /* The driver may be closing too. */
     int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent is stopping")
                           : rt_start(sync->config.driver, &step->call, &err);
@@ -510,9 +511,18 @@ static void services_ready(struct network_request *request)
     start_container(step);
 }
 
+static void image_pulling(struct rt_call *call)
+{
+    release_heavy(call->ctx);
+}
+
 static void image_ready(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
+    if (!step->is_heavy) { /* may exceed the limit, by at most the concurrent pulls */
+        step->is_heavy = true;
+        step->sp->sync->heavy_steps++;
+    }
     record_image(step, call, err);
     if (err == NULL && !step->sp->sync->closing) {
         step->image = call->found;
@@ -550,6 +560,7 @@ static void begin_start(struct step *step)
                                   .auth = auth,
                                   .image = container->image,
                                   .policy = pull_policy(container),
+                                  .pulling = image_pulling,
                                   .done = image_ready,
                                   .ctx = step};
     start_call(step, "ErrImagePull");
@@ -728,7 +739,6 @@ static struct step *step_new(struct sync_pod *sp, const struct plan_action *acti
     sp->steps++;
     sp->sync->steps++;
     sp->sync->heavy_steps += step->is_heavy ? 1 : 0;
-    TT_ASSERT(sp->sync->heavy_steps <= SYNC_HEAVY_MAX);
     return step;
 }
 

@@ -49,13 +49,15 @@ static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
         hook->argv[index] = yyjson_get_str(word);
     }
     hook->state = HOOK_EXEC;
-    hook->call = (struct rt_call){.verb = RT_EXEC,
-                                  .id = hook->id,
-                                  .command = hook->argv,
-                                  .command_count = yyjson_arr_size(list),
-                                  .timeout_ms = hook->timeout_ms,
-                                  .done = command_done,
-                                  .ctx = hook};
+    hook->call = (struct rt_call){
+        .verb = RT_EXEC,
+        .id = hook->id,
+        .namespace = hook->subject.pod != NULL ? hook->subject.pod->namespace : NULL,
+        .command = hook->argv,
+        .command_count = yyjson_arr_size(list),
+        .timeout_ms = hook->timeout_ms,
+        .done = command_done,
+        .ctx = hook};
     return rt_start(hook->driver, &hook->call, err);
 }
 

@@ -21,6 +21,11 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 256 << 20,
     CONNECTIONS = 2,
+    EXECS_MAX = 1024, /* concurrent calls, divided among namespaces */
+    STOPS_MAX = 1024,
+    PULLS_MAX = 32,
+    STREAMS_MAX = 100, /* per connection */
+    LONG_CONNECTIONS = (EXECS_MAX + STOPS_MAX + PULLS_MAX) / STREAMS_MAX + 1,
     KEEPALIVE_MS = 600000, /* gRPC servers drop clients that ping more often */
 };
 
@@ -28,6 +33,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
 {
     struct rt_call *call = op->call;
     tt_unary_fini(&op->cri);
+    tt_share_release(op->share);
     tt_free(op);
     call->done(call, err);
 }
@@ -35,7 +41,20 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
 static void op_done(struct tt_unary *cri, const struct tt_err *err)
 {
     struct cri_op *op = cri->ctx;
+    tt_share_release(TT_TAKE(op->share));
     op->next(op, err);
+}
+
+/* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. */
+static int take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
+                      struct tt_err *err)
+{
+    const char *ns = op->call->namespace != NULL ? op->call->namespace : "";
+    op->share = tt_share_take(pool, tt_str_c(ns));
+    return op->share != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "namespace %s has used its share of this node's concurrent %s", ns, what);
 }
 
 int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
@@ -46,7 +65,9 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
-    return tt_unary_start(op->driver->client, &op->cri, path, request, timeout_ms, err);
+    struct tt_http_client *client =
+        op->share != NULL ? op->driver->long_client : op->driver->client;
+    return tt_unary_start(client, &op->cri, path, request, timeout_ms, err);
 }
 
 void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *request,
@@ -197,6 +218,10 @@ static void done_ignore_missing(struct cri_op *op, const struct tt_err *err)
 
 static int start_stop(struct cri_op *op, struct tt_err *err)
 {
+    int r = take_share(op, op->driver->stops, "container stops", err);
+    if (r != TT_OK) {
+        return r;
+    }
     Tutti__Cri__StopContainerRequest request;
     tutti__cri__stop_container_request__init(&request);
     request.container_id = op->id;
@@ -270,6 +295,10 @@ static void executed(struct cri_op *op, const struct tt_err *err)
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
+    int r = take_share(op, op->driver->execs, "exec probes and hooks", err);
+    if (r != TT_OK) {
+        return r;
+    }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_call *call = op->call;
     Tutti__Cri__ExecSyncRequest request;
@@ -340,6 +369,13 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
 
 static int send_pull(struct cri_op *op, struct tt_err *err)
 {
+    int r = take_share(op, op->driver->pulls, "image pulls", err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (op->call->pulling != NULL) {
+        op->call->pulling(op->call);
+    }
     Tutti__Cri__ImageSpec image;
     tutti__cri__image_spec__init(&image);
     image.image = cri_text(op->call->image);
@@ -424,6 +460,7 @@ static int driver_start(struct rt_driver *base, struct rt_call *call, struct tt_
     }
     int r = start_op(op, err);
     if (r != TT_OK) {
+        tt_share_release(op->share);
         tt_free(op);
     }
     return r;
@@ -442,6 +479,9 @@ static const struct rt_network_dirs *driver_network_dirs(const struct rt_driver 
 static void driver_free(struct cri_driver *driver)
 {
     tt_map_free(driver->details);
+    tt_share_pool_free(driver->execs);
+    tt_share_pool_free(driver->stops);
+    tt_share_pool_free(driver->pulls);
     tt_free(driver);
 }
 
@@ -466,9 +506,10 @@ static void driver_close(struct rt_driver *base, void (*closed)(void *ctx), void
     driver->closing = true;
     driver->closed = closed;
     driver->closed_ctx = ctx;
-    driver->parts_open = 2;
+    driver->parts_open = 3;
     cri_watch_close(driver);
     tt_http_client_close(driver->event_client, client_closed, driver);
+    tt_http_client_close(driver->long_client, client_closed, driver);
     tt_http_client_close(driver->client, client_closed, driver);
 }
 
@@ -483,6 +524,29 @@ static void ignore_closed(void *ctx)
     (void)ctx;
 }
 
+/* Creates the driver's HTTP clients. On failure, closes those that it has created. */
+static int create_clients(struct cri_driver *driver, const char *path, struct tt_err *err)
+{
+    struct tt_http_client **clients[] = {&driver->client, &driver->long_client,
+                                         &driver->event_client};
+    static const uint32_t connections[] = {CONNECTIONS, LONG_CONNECTIONS, 1};
+    for (size_t i = 0; i < sizeof clients / sizeof clients[0]; i++) {
+        const struct tt_http_client_config config = {.loop = driver->loop,
+                                                     .unix_path = path,
+                                                     .connections_max = connections[i],
+                                                     .streams_max = STREAMS_MAX,
+                                                     .keepalive_ms = KEEPALIVE_MS};
+        int r = tt_http_client_new(&config, clients[i], err);
+        if (r != TT_OK) {
+            while (i-- > 0) {
+                tt_http_client_close(*clients[i], ignore_closed, NULL);
+            }
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
 int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver **ret_driver,
                    struct tt_err *err)
 {
@@ -494,25 +558,17 @@ int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver 
         return TT_FAIL(err, TT_EBADREQUEST,
                        "--runtime-endpoint %s: expected unix:///path/to/runtime.sock", endpoint);
     }
-    struct tt_http_client_config config = {.loop = loop,
-                                           .unix_path = path.ptr,
-                                           .connections_max = CONNECTIONS,
-                                           .keepalive_ms = KEEPALIVE_MS};
     struct cri_driver *driver = TT_NEW(struct cri_driver);
     driver->base.ops = &ops;
     driver->loop = loop;
-    int r = tt_http_client_new(&config, &driver->client, err);
-    if (r == TT_OK) {
-        config.connections_max = 1;
-        r = tt_http_client_new(&config, &driver->event_client, err);
-        if (r != TT_OK) {
-            tt_http_client_close(driver->client, ignore_closed, NULL);
-        }
-    }
+    int r = create_clients(driver, path.ptr, err);
     if (r != TT_OK) {
         tt_free(driver);
         return r;
     }
+    driver->execs = tt_share_pool_new(EXECS_MAX);
+    driver->stops = tt_share_pool_new(STOPS_MAX);
+    driver->pulls = tt_share_pool_new(PULLS_MAX);
     driver->details = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_details_free);
     *ret_driver = &driver->base;
     return TT_OK;

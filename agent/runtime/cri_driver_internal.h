@@ -10,29 +10,32 @@
 #include "agent/runtime/cri_config.h"
 #include "agent/runtime/cri_driver.h"
 #include "base/map.h"
+#include "base/share.h"
 
 struct cri_driver {
-    struct rt_driver base;               /* the public handle */
-    struct tt_loop *loop;                /* borrowed */
-    struct tt_http_client *client;       /* owned; for all calls but the event stream */
-    struct tt_http_client *event_client; /* separate connection for the event stream */
-    struct tt_map *details;              /* cached statuses by ID (cri_recover.c) */
-    uint64_t round;                      /* recover counter, for evicting details */
-    struct rt_events events;             /* all NULL until watch is called */
-    struct tt_unary version_call;        /* health poll; one at a time */
-    struct tt_unary event_call;          /* event stream; only its grpc field is used */
-    struct tt_timer poll;                /* health poll timer */
-    char version[96];                    /* "NAME://VERSION"; "" until the first response */
-    struct rt_network_dirs network_dirs; /* as last reported by the runtime */
-    bool version_running;                /* version_call is in flight */
-    bool events_running;                 /* the event stream is open */
-    bool events_native;                  /* no GetContainerEvents; use containerd's stream */
-    bool ready;                          /* last reported; valid if has_reported */
-    bool has_reported;                   /* the condition callback has been called */
-    bool closing;                        /* no new calls are started */
-    bool poll_open;                      /* the poll timer is open */
-    int parts_open;                      /* clients and timer still closing */
-    void (*closed)(void *ctx);           /* called once closing is complete */
+    struct rt_driver base;                       /* the public handle */
+    struct tt_loop *loop;                        /* borrowed */
+    struct tt_http_client *client;               /* owned; for calls that pods cannot prolong */
+    struct tt_http_client *long_client;          /* owned; for calls that hold a share */
+    struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
+    struct tt_http_client *event_client;         /* separate connection for the event stream */
+    struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
+    uint64_t round;                              /* recover counter, for evicting details */
+    struct rt_events events;                     /* all NULL until watch is called */
+    struct tt_unary version_call;                /* health poll; one at a time */
+    struct tt_unary event_call;                  /* event stream; only its grpc field is used */
+    struct tt_timer poll;                        /* health poll timer */
+    char version[96];                            /* "NAME://VERSION"; "" until the first response */
+    struct rt_network_dirs network_dirs;         /* as last reported by the runtime */
+    bool version_running;                        /* version_call is in flight */
+    bool events_running;                         /* the event stream is open */
+    bool events_native;        /* no GetContainerEvents; use containerd's stream */
+    bool ready;                /* last reported; valid if has_reported */
+    bool has_reported;         /* the condition callback has been called */
+    bool closing;              /* no new calls are started */
+    bool poll_open;            /* the poll timer is open */
+    int parts_open;            /* clients and timer still closing */
+    void (*closed)(void *ctx); /* called once closing is complete */
     void *closed_ctx;
 };
 
@@ -40,6 +43,7 @@ struct cri_driver {
 struct cri_op {
     struct tt_unary cri;       /* the current CRI call */
     struct cri_driver *driver; /* borrowed; closing it ends the op */
+    struct tt_share *share;    /* held during a call on long_client, or NULL */
     struct rt_call *call;      /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */

@@ -103,6 +103,10 @@ struct rt_call {
     const char *image;           /* RT_IMAGE */
     enum rt_image_policy policy; /* RT_IMAGE */
     struct rt_auth auth;         /* RT_IMAGE */
+    /* RT_EXEC, RT_STOP, RT_IMAGE: the pod's namespace; NULL if unknown. Pods decide how long these
+     * calls take, so they fail with TT_EBUSY beyond the namespace's share (ADR 0346). */
+    const char *namespace;
+    void (*pulling)(struct rt_call *call); /* RT_IMAGE: called when a pull begins; may be NULL */
     /* Called exactly once, last; may free the call. `err` is NULL if the results are valid. */
     void (*done)(struct rt_call *call, const struct tt_err *err);
     void *ctx;

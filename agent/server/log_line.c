@@ -7,7 +7,11 @@
 #include "base/clock.h"
 #include "base/mem.h"
 
-enum { BLOCK = 64 << 10, HEAD = 64 };
+enum {
+    BLOCK = 64 << 10,
+    HEAD = 64,
+    TAIL_SIZE_MAX = 16 << 20 /* more than a log that is rotated in time */
+};
 
 bool log_line_parse(struct tt_str record, struct log_line *ret_line)
 {
@@ -77,13 +81,16 @@ void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limi
     }
 }
 
-/* Reports whether the record at `offset` completes a line. */
-static bool ends_line(int fd, int64_t offset)
+/* Reports whether the record at `offset` completes a line. `cached` is its part in memory. */
+static bool ends_line(int fd, int64_t offset, struct tt_str cached)
 {
     char head[HEAD];
     struct log_line line;
-    ssize_t size = pread(fd, head, sizeof head, offset);
-    struct tt_str record = tt_str(head, size > 0 ? (size_t)size : 0);
+    struct tt_str record = tt_str_head(cached, HEAD);
+    if (record.len < HEAD) {
+        ssize_t size = pread(fd, head, sizeof head, offset);
+        record = tt_str(head, size > 0 ? (size_t)size : 0);
+    }
     return !log_line_parse(record, &line) || line.is_full;
 }
 
@@ -97,6 +104,9 @@ int64_t log_tail_offset(int fd, uint64_t lines)
     uint64_t ends = 0;               /* complete lines after the position */
     int64_t record_end = st.st_size; /* end of the current record */
     for (int64_t end = st.st_size; end > 0;) {
+        if (st.st_size - end >= TAIL_SIZE_MAX) {
+            return record_end; /* the search blocks the loop */
+        }
         int64_t begin = end > BLOCK ? end - BLOCK : 0;
         ssize_t size = pread(fd, block, (size_t)(end - begin), begin);
         if (size != end - begin) {
@@ -106,7 +116,9 @@ int64_t log_tail_offset(int fd, uint64_t lines)
             if (block[i - begin] != '\n' || i == st.st_size - 1) {
                 continue; /* the final newline starts no record */
             }
-            ends += ends_line(fd, i + 1) ? 1 : 0;
+            ends += ends_line(fd, i + 1, tt_str(block + (i + 1 - begin), (size_t)(end - i - 1)))
+                        ? 1
+                        : 0;
             if (ends > lines) {
                 return record_end;
             }
@@ -114,6 +126,6 @@ int64_t log_tail_offset(int fd, uint64_t lines)
         }
         end = begin;
     }
-    ends += st.st_size > 0 && ends_line(fd, 0) ? 1 : 0;
+    ends += st.st_size > 0 && ends_line(fd, 0, TT_STR("")) ? 1 : 0;
     return ends > lines ? record_end : 0;
 }

@@ -40,7 +40,8 @@ void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limi
 bool log_filter_is_full(const struct log_filter *filter);
 
 /* Returns the offset at which the last `lines` lines of the CRI log `fd` start; partial records
- * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error. */
+ * count as part of their line. Returns 0 if the log has no more lines than that, or -1 on error.
+ * Searches only the last 16 MiB. */
 int64_t log_tail_offset(int fd, uint64_t lines);
 
 #endif

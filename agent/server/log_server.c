@@ -26,6 +26,7 @@ enum {
     STREAMS_MAX = 128,
     BLOCK = 32 << 10,
     FOLLOW_MS = 200,
+    SKIPPED_BLOCKS_MAX = 256, /* per FOLLOW_MS, divided among the streams */
 };
 
 struct log_server {
@@ -176,17 +177,31 @@ static enum at_end at_end(struct stream *stream, bool more)
     return open_log(stream) ? AT_END_READ : AT_END_STOP;
 }
 
+/* Returns the number of blocks without output after which a stream yields to the loop. A full
+ * connection cannot pause a stream whose filter drops everything. */
+static size_t skip_allowance(const struct log_server *server)
+{
+    size_t count = 0;
+    for (const struct tt_list *node = server->streams.next; node != &server->streams;
+         node = node->next) {
+        count++;
+    }
+    return SKIPPED_BLOCKS_MAX / (count > 0 ? count : 1);
+}
+
 static void pump(struct stream *stream)
 {
     if (!flush(stream)) {
         return;
     }
+    size_t skips_left = skip_allowance(stream->server);
     while (!log_filter_is_full(&stream->filter)) { /* until the connection is full */
         /* Check before reading, so that an exiting container's last output is not missed. */
         bool more = may_grow(stream);
         size_t size = fill(stream);
         filter(stream);
-        if (!flush(stream)) {
+        bool yields = size > 0 && stream->out.len == 0 && --skips_left == 0;
+        if (yields || !flush(stream)) {
             return;
         }
         enum at_end next = size > 0 ? AT_END_READ : at_end(stream, more);

@@ -29,6 +29,7 @@ enum {
     SHARED_MODE = 0777,
     FILE_MODE = 0644,
     PROJECTED_MODE = 0755,
+    NODE_MOUNTS_MAX = 512,      /* per pod; Linux allows 100,000 for the node */
     MOUNT_WORK = 8,             /* cost of checking one volume for a mount */
     SECRET_SIZE_MAX = 32 << 20, /* per volume; fits old and new content */
 };
@@ -232,6 +233,31 @@ static int plan_logs(struct volumes *plan, const char *root, const struct pod *p
     return r;
 }
 
+/* Fails if the pod needs too many mounts on the node: one for each tmpfs and each subPath. */
+static int check_mount_count(const struct volumes *plan, const struct pod *pod, struct tt_err *err)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < plan->item_count; i++) {
+        total += plan->items[i].in_memory;
+    }
+    for (size_t i = 0; i < pod->container_count; i++) {
+        size_t index, count;
+        yyjson_val *mount;
+        yyjson_arr_foreach(yyjson_obj_get(pod->containers[i].spec, "volumeMounts"), index, count,
+                           mount)
+        {
+            total += tt_json_get_str(mount, "subPath").len > 0 ||
+                     tt_json_get_str(mount, "subPathExpr").len > 0;
+        }
+    }
+    return total <= NODE_MOUNTS_MAX
+               ? TT_OK
+               : TT_FAIL(
+                     err, TT_ETOOLARGE,
+                     "the pod has %zu subPath mounts and in-memory volumes, but the limit is %d",
+                     total, NODE_MOUNTS_MAX);
+}
+
 static int plan_all(const char *root, const struct env_context *context, struct volumes **ret_plan,
                     struct tt_err *err)
 {
@@ -254,6 +280,9 @@ static int plan_all(const char *root, const struct env_context *context, struct 
         if (r == TT_OK) {
             r = plan_volume(plan, root, context, volume, err);
         }
+    }
+    if (r == TT_OK) {
+        r = check_mount_count(plan, pod, err);
     }
     if (r == TT_OK) {
         r = plan_logs(plan, root, pod, err);

@@ -66,6 +66,7 @@ tt_integration_test(local_cluster 15)
 tt_integration_test(network 60)
 tt_integration_test(sessions 40)
 tt_integration_test(shop 60)
+tt_integration_test(tenant_pods 15)
 tt_integration_test(tutorials 25 NEEDS example)
 tt_integration_test(volumes 40)
 

@@ -15,9 +15,10 @@
 
 enum {
     POLICIES_MAX = 1 << 20,
-    TEXT_MAX = 2 << 20,      /* total size of a namespace's policies */
-    RANGES_MAX = 1 << 20,    /* address ranges before merging */
-    WRITTEN_MAX = 900 << 10, /* the object must stay below 1 MiB */
+    TEXT_MAX = 2 << 20,       /* total size of a namespace's policies */
+    RANGES_MAX = 1 << 20,     /* address ranges before merging */
+    WRITTEN_MAX = 900 << 10,  /* the object must stay below 1 MiB */
+    RULES_SIZE_MAX = 2 << 20, /* what the object expands to on a node */
     INPUTS_MAX = 1 << 20,
     POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
 };
@@ -192,7 +193,8 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
 {
     static const char *const members[2] = {"pods", "policies"};
     yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
-    rec->writer = (struct policy_writer){.doc = doc, .left = WRITTEN_MAX};
+    rec->writer =
+        (struct policy_writer){.doc = doc, .left = WRITTEN_MAX, .rules_left = RULES_SIZE_MAX};
     rec->pods = doc != NULL ? yyjson_mut_arr(doc) : NULL;
     yyjson_mut_val *policies = doc != NULL ? yyjson_mut_arr(doc) : NULL;
     if (rec->pods == NULL || policies == NULL) {

@@ -5,7 +5,7 @@
 #include "lib/json/build.h"
 #include "reconciler/containers/pods.h"
 
-enum { NUMBERS_MAX = 8, ENTRY_SIZE = 64 };
+enum { NUMBERS_MAX = 8, ENTRY_SIZE = 64, RULE_SIZE = 1024 /* for its load time */ };
 
 struct port_number {
     int64_t number;          /* the resolved port */
@@ -305,12 +305,21 @@ static bool write_rule(yyjson_mut_val *list, struct policy_rule *rule, struct po
     }
     struct address_range any = {0, UINT32_MAX};
     struct address_set all = {.all = &any, .count = 1};
+    size_t left = writer->left;
     yyjson_mut_val *peers = write_addresses(rule->is_for_all ? &all : &rule->addresses, writer);
+    size_t peers_size = left - writer->left;
     yyjson_mut_val *ports = write_ports(rule, writer);
     if (peers != NULL && ports != NULL &&
         (yyjson_mut_arr_size(peers) == 0 || yyjson_mut_arr_size(ports) == 0)) {
         return true; /* the rule currently matches nothing */
     }
+    /* A node repeats the peers for each port, so a small policy could stall its agent. */
+    size_t rules_size = yyjson_mut_arr_size(ports) * (RULE_SIZE + peers_size);
+    if (rules_size > writer->rules_left) {
+        writer->is_truncated = true;
+        return true;
+    }
+    writer->rules_left -= rules_size;
     yyjson_mut_val *one =
         TT_JSON_BUILD(writer->doc, "{peers: %, ports: %}", TT_IN(peers), TT_IN(ports));
     return one != NULL && yyjson_mut_arr_append(list, one);

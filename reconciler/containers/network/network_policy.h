@@ -47,6 +47,7 @@ bool network_policy_add_pod(struct network_policy *policy, const struct policy_p
 struct policy_writer {
     yyjson_mut_doc *doc; /* borrowed */
     size_t left;         /* approximate remaining bytes */
+    size_t rules_left;   /* approximate remaining bytes of nftables rules */
     bool is_truncated;   /* an entry was dropped */
 };
 /* Subtracts `size` bytes from writer->left and returns true. If fewer are left, only sets

@@ -371,7 +371,22 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
     int r = tt_pass_get(rec->pass, &ref, &class, err);
     bool is_ours = r == TT_OK && class.item != NULL &&
                    tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER);
-    return is_ours ? provision(rec, claim, &class, err) : r;
+    if (!is_ours) {
+        return r;
+    }
+    /* The claim's author can set the node. Only an agent can release a provisioned volume, so one
+     * on an unknown node would outlive its claim and its namespace. */
+    const struct tt_object_ref selected = {.resource = TT_STR("nodes"),
+                                           .name = claim->request.node};
+    struct tt_view node;
+    r = tt_pass_get(rec->pass, &selected, &node, err);
+    if (r == TT_OK && node.item == NULL) {
+        return TT_FAIL(
+            err, TT_EINVALID,
+            "node \"%.*s\" does not exist: remove the annotation " TT_VOLUME_SELECTED_NODE,
+            TT_STR_ARG(tt_utf8_head(selected.name, 253)));
+    }
+    return r != TT_OK ? r : provision(rec, claim, &class, err);
 }
 
 /* ---- claims ---- */

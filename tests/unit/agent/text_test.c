@@ -248,9 +248,39 @@ static void runtime_response_allocation_is_bounded(void **state)
     tt_arena_free(arena);
 }
 
+static void tail_search_is_bounded(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/tutti-tail-XXXXXX";
+    int fd = mkstemp(path);
+    assert_int_equal(pwrite(fd, "\nlast\n", 6, 64 << 20), 6);
+    assert_int_equal(log_tail_offset(fd, 100), (64 << 20) + 1);
+    (void)close(fd);
+    (void)unlink(path);
+}
+
+static void unset_host_ports_are_not_compared(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf json;
+    struct pod *pod = NULL;
+    tt_buf_init(&json, 4 << 20);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"p\",\"namespace\":\"n\",\"uid\":\"u\"},\"spec\":{"
+                    "\"containers\":[{\"ports\":[{}");
+    for (int i = 0; i < 200000; i++) { /* comparing all pairs exceeds the test's timeout */
+        tt_buf_c(&json, ",{\"hostPort\":0}");
+    }
+    tt_buf_c(&json, "]}]}}");
+    assert_int_equal(pod_new(tt_buf_view(&json), &pod, NULL), TT_OK);
+    assert_false(pod_ports_conflict(pod, pod));
+    pod_unref(pod);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tail_search_is_bounded),
+        cmocka_unit_test(unset_host_ports_are_not_compared),
         cmocka_unit_test(partial_records_are_joined),
         cmocka_unit_test(timestamps_prefix_only_complete_lines),
         cmocka_unit_test(old_lines_are_dropped),

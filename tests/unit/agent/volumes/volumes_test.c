@@ -443,9 +443,34 @@ static void jobs_of_a_pod_keep_their_order(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void mounts_on_the_node_are_limited(void **state)
+{
+    struct fixture *f = *state;
+    for (int sub_paths = 511; sub_paths <= 512; sub_paths++) {
+        TT_AUTO_BUF struct tt_buf json;
+        TT_AUTO(volumes) plan = NULL;
+        tt_buf_init(&json, 1 << 20);
+        tt_buf_c(&json,
+                 "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
+                 "\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"Memory\"}}],"
+                 "\"containers\":[{\"name\":\"c\",\"volumeMounts\":[{\"name\":\"v\"}");
+        for (int i = 0; i < sub_paths; i++) {
+            tt_buf_printf(&json, ",{\"name\":\"v\",\"%s\":\"a\"}",
+                          i % 2 ? "subPath" : "subPathExpr");
+        }
+        tt_buf_c(&json, "]}]}}");
+        pod_unref(f->pod);
+        assert_int_equal(pod_new(tt_buf_view(&json), &f->pod, NULL), TT_OK);
+        const struct env_context context = {.pod = f->pod};
+        assert_int_equal(volumes_plan(f->root, &context, &plan, NULL),
+                         sub_paths == 511 ? TT_OK : TT_ETOOLARGE);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(mounts_on_the_node_are_limited),
         TEST(secrets_are_kept_in_memory),
         TEST(claimed_volume_outlives_pod),
         TEST(a_changed_secret_replaces_the_old_in_the_same_mount),

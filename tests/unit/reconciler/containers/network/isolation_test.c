@@ -292,9 +292,33 @@ static void unreadable_policy_fails_closed(void **state)
     assert_isolation(world, ""); /* the object exists but lists no pods */
 }
 
+static void rule_that_expands_too_much_fails_closed(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(
+        &json,
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"podSelector\":{},\"ingress\":[{\"from\":[");
+    for (int i = 0; i < 500; i++) {
+        tt_buf_printf(&json, "%s{\"ipBlock\":{\"cidr\":\"11.%d.%d.1/32\"}}", i > 0 ? "," : "",
+                      i / 256, i % 256);
+    }
+    tt_buf_c(&json, "],\"ports\":[");
+    for (int i = 1; i <= 500; i++) {
+        tt_buf_printf(&json, "%s{\"port\":%d}", i > 1 ? "," : "", i);
+    }
+    tt_buf_c(&json, "]},{\"ports\":[{\"port\":80}]}]}}");
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", json.ptr);
+    world_settle(world);
+    assert_isolation(world, "p ingress 0.0.0.0-255.255.255.255 TCP 80-80\n");
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rule_that_expands_too_much_fails_closed, setup, teardown),
         cmocka_unit_test(policies_resolve_to_addresses),
         cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),

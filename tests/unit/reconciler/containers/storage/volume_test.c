@@ -410,9 +410,25 @@ static void claim_rejected_by_quota_is_reported(void **state)
         world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
 }
 
+static void no_volume_is_provisioned_on_an_unknown_node(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS,
+                 "{\"metadata\":{\"name\":\"c\",\"annotations\":{\"" TT_VOLUME_SELECTED_NODE
+                 "\":\"nowhere\"}},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{"
+                 "\"requests\":{\"storage\":\"1Gi\"}}}}");
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "");
+    assert_true(world_has_event(
+        world, "PersistentVolumeClaim/c Warning ProvisioningFailed node \"nowhere\""));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(large_claims_do_not_block_other_namespaces, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(volume_is_provisioned_on_the_first_pods_node, setup,

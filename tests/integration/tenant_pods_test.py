@@ -1,0 +1,164 @@
+"""Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
+import hashlib
+import os
+import socket
+import socketserver
+import struct
+import sys
+import threading
+import unittest
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, HERE)
+
+import lan  # noqa: E402
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from network_test import pod  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
+
+TENANT = {"Impersonate-User": "tenant"}
+RBAC = "rbac.authorization.k8s.io"
+SLEEP = "exec sleep 1000"
+PULL_SHARE = 24
+OVERLAY = 8473  # the UDP port and the VXLAN network identifier
+
+
+def udp_packet(source, target, port, payload):
+    """Returns an IPv4 packet with a UDP datagram."""
+    header = struct.pack("!BBHIBBH4s4s", 0x45, 0, 28 + len(payload), 0, 64, 17, 0,
+                         socket.inet_aton(source), socket.inet_aton(target))  # fmt: skip
+    checksum = struct.pack("!H", -sum(struct.unpack("!10H", header)) % 0xFFFF)
+    udp = struct.pack("!4H", port, port, 8 + len(payload), 0)
+    return header[:10] + checksum + header[12:] + udp + payload
+
+
+class Registry(socketserver.BaseRequestHandler):
+    """Announces a manifest for every image, and never sends it."""
+
+    def handle(self):
+        while (request := self.request.recv(65536)).startswith((b"HEAD", b"GET")):
+            self.request.sendall(
+                b"HTTP/1.1 200 OK\r\nContent-Type: application/vnd.oci.image.manifest.v1+json\r\n"
+                b"Content-Length: 100\r\nDocker-Content-Digest: sha256:%s\r\n\r\n"
+                % hashlib.sha256(request).hexdigest().encode())  # fmt: skip
+        if request:  # a TLS handshake
+            self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+
+class TenantPodsTest(unittest.TestCase):
+    """The tenant has the namespace `tenant`. Other pods are in `default`."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.lan = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(address=lan.HUB))
+        cls.nodes = cls.enterClassContext(Nodes(cls.cluster, 2, cls.lan))
+        cls.call("POST", "/api/v1/namespaces", {"metadata": {"name": "tenant"}})
+        cls.call("POST", f"/apis/{RBAC}/v1/namespaces/tenant/rolebindings", {
+            "metadata": {"name": "edit"},
+            "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "edit"},
+            "subjects": [{"apiGroup": RBAC, "kind": "User", "name": "tenant"}]})  # fmt: skip
+        cls.create("default", pod("victim", "n2", SLEEP))
+        cls.victim = cls.wait_running("default", "victim")
+        cls.create("tenant", pod("attacker", "n1", SLEEP))
+        cls.attacker = cls.wait_running("tenant", "attacker")
+
+    @classmethod
+    def call(cls, method, path, body=None, headers=None):
+        with cls.cluster.client() as client:
+            response = client.call(method, path, body, headers)
+        assert response.code < 300, response.text
+        return response.json
+
+    @classmethod
+    def create(cls, namespace, manifest):
+        headers = TENANT if namespace == "tenant" else None
+        cls.call("POST", f"/api/v1/namespaces/{namespace}/pods", manifest, headers)
+
+    @classmethod
+    def wait_running(cls, namespace, name):
+        """Returns the pod's network namespace once its container runs."""
+
+        def running():
+            found = cls.call("GET", f"/api/v1/namespaces/{namespace}/pods/{name}")
+            return found["status"].get("phase") == "Running" and found
+
+        found = wait_for(f"pod {name} runs", running, HANG_S, 0.1)
+        container = found["status"]["containerStatuses"][0]["containerID"].split("//")[1]
+        pid = cls.nodes[found["spec"]["nodeName"]].tasks()[container]
+        return lan.Place(name, found["status"]["podIP"], ["nsenter", f"--net=/proc/{pid}/ns/net"])
+
+    def test_pod_cannot_inject_packets_into_the_overlay(self):
+        with self.victim.inside():
+            server = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        with self.attacker.inside():
+            client = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        server.bind(("", 9))
+        server.settimeout(HANG_S)
+        node, victim = self.nodes["n2"].address, self.victim.address
+        forged = udp_packet(self.attacker.address.rpartition(".")[0] + ".99", victim, 9, b"forged")
+        ethernet = b"\x0a\x59" + socket.inet_aton(node) + b"\2\0\0\0\0\1\x08\0"
+        for _ in range(3):
+            client.sendto(struct.pack("!II", 8 << 24, OVERLAY << 8) + ethernet + forged,
+                          (node, OVERLAY))  # fmt: skip
+            client.sendto(b"genuine", (victim, 9))
+            self.assertEqual(server.recv(100), b"genuine")
+
+    @unittest.skipUnless(os.path.exists("/proc/sys/net/ipv6"), "the kernel has no IPv6")
+    def test_pod_cannot_become_the_ipv6_router_of_its_node(self):
+        node = self.nodes["n1"]
+        wait_for("the pod has a link-local address",
+                 lambda: lan.sh("ip -6 addr show eth0 -tentative", self.attacker.enter))
+        with self.attacker.inside():  # containers have CAP_NET_RAW by default
+            with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as raw:
+                raw.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
+                advertisement = struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 1800, 0, 0)
+                raw.sendto(advertisement, ("ff02::1", 0, 0, socket.if_nametoindex("eth0")))
+        self.assertEqual(lan.sh("ip -6 route show default", node.enter), "")
+
+        # A restarted agent also protects the pods that an earlier version attached.
+        link = lan.sh(f"ip route get {self.attacker.address}", node.enter).split()[2]
+        setting = f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6"
+        node.agent.stop()
+        lan.sh(f"echo 0 > {setting}", node.enter)
+        node.agent.start()
+        wait_for("IPv6 is disabled", lambda: lan.sh(f"cat {setting}", node.enter) == "1\n")
+
+    def test_slow_registry_does_not_block_other_pods(self):
+        with self.nodes["n1"].place.inside():  # containerd accepts plain HTTP on loopback
+            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Registry)
+        self.enterContext(registry)
+        registry.daemon_threads = True
+        threading.Thread(target=registry.serve_forever, daemon=True).start()
+        self.addCleanup(registry.shutdown)
+        image = f"127.0.0.1:{registry.server_address[1]}/slow"
+        manifest = pod("slow", "n1", imagePullPolicy="Always")
+        main = manifest["spec"]["containers"][0]
+        manifest["spec"]["containers"] = [{**main, "name": f"c{i}", "image": f"{image}{i}"}
+                                          for i in range(PULL_SHARE + 1)]  # fmt: skip
+        self.create("tenant", manifest)
+        path = "/api/v1/namespaces/tenant/pods/slow"
+        wait_for("the last pull waits",
+                 lambda: "concurrent image pulls" in str(self.call("GET", path)), HANG_S, 0.2)
+        self.create("default", pod("beside-pulls", "n1", SLEEP))
+        self.wait_running("default", "beside-pulls")
+
+    def test_filtered_log_is_read_to_its_end_in_several_turns(self):
+        script = "yes $(printf %01000d 0) | head -n 9000; echo; echo last; exec sleep 1000"
+        self.create("tenant", pod("noisy", "n2", script))
+        self.wait_running("tenant", "noisy")
+        path = "/api/v1/namespaces/tenant/pods/noisy/log"
+        with self.cluster.client() as client:
+            wait_for("all is logged",
+                     lambda: client.call("GET", f"{path}?tailLines=1").text == "last\n")
+            response = client.call("GET", f"{path}?sinceTime=2200-01-01T00:00:00Z")
+        self.assertEqual((response.code, response.text), (200, ""))
+
+
+if __name__ == "__main__":
+    reason = skip_reason() or lan.skip_reason()
+    if reason:
+        print(f"skipped: {reason}")
+        sys.exit(SKIP)
+    lan.enter()
+    run_tests(__doc__)
