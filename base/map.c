@@ -1,45 +1,49 @@
 #include "base/map.h"
 
 #include "base/mem.h"
+#include "base/siphash.h"
 
-/* Uses open addressing with linear probing in a power-of-two table that is at most three quarters
- * full. A removal leaves a tombstone, which keeps probe chains intact and lets an iteration remove
- * its current entry. Tombstones are cleared when an insertion rebuilds the table.
+/* Entries are kept in an array in insertion order, and found through a power-of-two table of slots
+ * with linear probing. The hash is keyed per process, so clients cannot choose colliding keys.
+ * Iteration reads only the array, so its order is the same in every process.
+ * A removal leaves a gap in the array and a tombstone in the table, which keeps probe chains intact
+ * and lets an iteration remove its current entry. An insertion into a full array rebuilds both.
  * Failure modes: the map is full (count_max entries). */
 
 enum { MAP_FIRST_SLOTS = 16 };
+enum { SLOT_EMPTY, SLOT_TOMBSTONE, SLOT_FIRST_ENTRY }; /* a larger slot refers to a later entry */
 
-/* Kept at 24 bytes because large maps have millions of slots. */
-struct map_slot {
-    char *key;        /* owned copy; NULL: unused slot */
+/* Kept at 24 bytes because large maps have millions of entries. */
+struct map_entry {
+    char *key;        /* owned copy; NULL: removed */
     void *value;      /* never NULL when used */
-    uint32_t key_len; /* bytes; TOMBSTONE or 0 in an unused slot */
+    uint32_t key_len; /* bytes */
     uint32_t hash;    /* cached to avoid comparisons and rehashing */
 };
-enum { TOMBSTONE = 1 };
-
-static bool is_empty(const struct map_slot *slot)
-{
-    return slot->key == NULL && slot->key_len != TOMBSTONE;
-}
-
-static uint32_t hash_of(struct tt_str key)
-{
-    return (uint32_t)tt_str_hash(key);
-}
 
 struct tt_map {
-    struct map_slot *slots;          /* NULL before the first insertion */
+    uint32_t *slots;                 /* NULL before the first insertion */
     size_t slot_count;               /* a power of two */
-    size_t used;                     /* slots in use */
-    size_t tombstones;               /* slots of removed entries */
+    struct map_entry *entries;       /* has room for capacity_of(slot_count) */
+    size_t entry_count;              /* including removed entries */
+    size_t used;                     /* entries that are not removed */
     size_t count_max;                /* limit of used */
     void (*free_value)(void *value); /* may be NULL */
 };
 
+static uint32_t hash_of(struct tt_str key)
+{
+    return (uint32_t)tt_keyed_hash(key);
+}
+
+static size_t capacity_of(size_t slot_count)
+{
+    return slot_count / 8 * 5;
+}
+
 struct tt_map *tt_map_new(size_t count_max, void (*free_value)(void *value))
 {
-    TT_ASSERT(count_max <= SIZE_MAX / 8 / sizeof(struct map_slot));
+    TT_ASSERT(count_max <= SIZE_MAX / 8 / sizeof(struct map_entry));
     struct tt_map *map = TT_NEW(struct tt_map);
     map->count_max = count_max;
     map->free_value = free_value;
@@ -58,88 +62,97 @@ void tt_map_free(struct tt_map *map)
     if (!map) {
         return;
     }
-    for (size_t i = 0; i < map->slot_count; i++) {
-        if (map->slots[i].key != NULL) {
-            tt_free(map->slots[i].key);
-            drop_value(map, map->slots[i].value);
+    for (size_t i = 0; i < map->entry_count; i++) {
+        if (map->entries[i].key != NULL) {
+            tt_free(map->entries[i].key);
+            drop_value(map, map->entries[i].value);
         }
     }
+    tt_free(map->entries);
     tt_free(map->slots);
     tt_free(map);
 }
 
-static struct map_slot *find_slot(const struct tt_map *map, struct tt_str key, uint32_t hash)
+static struct map_entry *entry_of(const struct tt_map *map, const uint32_t *slot)
+{
+    return &map->entries[*slot - SLOT_FIRST_ENTRY];
+}
+
+static uint32_t *find_slot(const struct tt_map *map, struct tt_str key, uint32_t hash)
 {
     if (map->slot_count == 0) {
         return NULL;
     }
     size_t mask = map->slot_count - 1;
-    for (size_t i = hash & mask;; i = (i + 1) & mask) {
-        struct map_slot *slot = &map->slots[i];
-        if (is_empty(slot)) {
-            return NULL;
+    for (size_t i = hash & mask; map->slots[i] != SLOT_EMPTY; i = (i + 1) & mask) {
+        if (map->slots[i] == SLOT_TOMBSTONE) {
+            continue;
         }
-        if (slot->key != NULL && slot->hash == hash &&
-            tt_str_eq(tt_str(slot->key, slot->key_len), key)) {
-            return slot;
+        const struct map_entry *entry = entry_of(map, &map->slots[i]);
+        if (entry->hash == hash && tt_str_eq(tt_str(entry->key, entry->key_len), key)) {
+            return &map->slots[i];
         }
     }
+    return NULL;
 }
 
 void *tt_map_get(const struct tt_map *map, struct tt_str key)
 {
-    const struct map_slot *slot = find_slot(map, key, hash_of(key));
-    return slot ? slot->value : NULL;
+    const uint32_t *slot = find_slot(map, key, hash_of(key));
+    return slot ? entry_of(map, slot)->value : NULL;
 }
 
 struct tt_str tt_map_key(const struct tt_map *map, struct tt_str key)
 {
-    const struct map_slot *slot = find_slot(map, key, hash_of(key));
-    return slot ? tt_str(slot->key, slot->key_len) : TT_STR_NONE;
+    const uint32_t *slot = find_slot(map, key, hash_of(key));
+    return slot ? tt_str(entry_of(map, slot)->key, entry_of(map, slot)->key_len) : TT_STR_NONE;
 }
 
-/* Returns the slot for a new key: the first tombstone or empty slot in its probe sequence. */
-static struct map_slot *free_slot(struct map_slot *slots, size_t slot_count, uint32_t hash)
+/* Appends an entry, and gives it the first tombstone or empty slot in its probe sequence. */
+static void append(struct tt_map *map, struct map_entry entry)
 {
-    size_t mask = slot_count - 1;
-    size_t i = hash & mask;
-    while (slots[i].key != NULL) {
+    size_t mask = map->slot_count - 1;
+    size_t i = entry.hash & mask;
+    while (map->slots[i] >= SLOT_FIRST_ENTRY) {
         i = (i + 1) & mask;
     }
-    return &slots[i];
+    map->slots[i] = (uint32_t)(SLOT_FIRST_ENTRY + map->entry_count);
+    map->entries[map->entry_count++] = entry;
 }
 
-/* Rebuilds the table if one more entry would leave less than a quarter of it empty. */
-static void reserve_slot(struct tt_map *map)
+/* Rebuilds the map if its array is full. */
+static void reserve_entry(struct tt_map *map)
 {
-    if (map->slot_count > 0 && map->used + map->tombstones + 1 <= map->slot_count / 4 * 3) {
+    if (map->entry_count < capacity_of(map->slot_count)) {
         return;
     }
-    size_t slot_count = MAP_FIRST_SLOTS;
-    while (slot_count / 2 < map->used + 1) {
-        slot_count *= 2;
+    struct map_entry *old = map->entries;
+    size_t old_count = map->entry_count;
+    map->slot_count = MAP_FIRST_SLOTS;
+    while (map->slot_count / 2 < map->used + 1) {
+        map->slot_count *= 2;
     }
-    TT_ASSERT(slot_count <= UINT32_MAX); /* hashes have 32 bits */
-    struct map_slot *slots = tt_xcalloc(slot_count, sizeof *slots);
-    for (size_t i = 0; i < map->slot_count; i++) {
-        if (map->slots[i].key != NULL) {
-            *free_slot(slots, slot_count, map->slots[i].hash) = map->slots[i];
+    TT_ASSERT(map->slot_count <= UINT32_MAX); /* hashes and slots have 32 bits */
+    tt_free(map->slots);
+    map->slots = tt_xcalloc(map->slot_count, sizeof *map->slots);
+    map->entries = tt_xcalloc(capacity_of(map->slot_count), sizeof *map->entries);
+    map->entry_count = 0;
+    for (size_t i = 0; i < old_count; i++) {
+        if (old[i].key != NULL) {
+            append(map, old[i]);
         }
     }
-    tt_free(map->slots);
-    map->slots = slots;
-    map->slot_count = slot_count;
-    map->tombstones = 0;
+    tt_free(old);
 }
 
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err)
 {
     TT_ASSERT(value != NULL && key.len <= UINT32_MAX);
     uint32_t hash = hash_of(key);
-    struct map_slot *slot = find_slot(map, key, hash);
+    const uint32_t *slot = find_slot(map, key, hash);
     if (slot) {
-        void *old = slot->value;
-        slot->value = value;
+        void *old = entry_of(map, slot)->value;
+        entry_of(map, slot)->value = value;
         if (old != value) {
             drop_value(map, old);
         }
@@ -148,24 +161,22 @@ int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err
     if (map->used >= map->count_max) {
         return TT_FAIL(err, TT_EBUSY, "map is full: %zu entries", map->used);
     }
-    reserve_slot(map);
-    slot = free_slot(map->slots, map->slot_count, hash);
-    map->tombstones -= is_empty(slot) ? 0 : 1;
-    *slot = (struct map_slot){tt_str_xdup(key), value, (uint32_t)key.len, hash};
+    reserve_entry(map);
+    append(map, (struct map_entry){tt_str_xdup(key), value, (uint32_t)key.len, hash});
     map->used++;
     return TT_OK;
 }
 
 bool tt_map_remove(struct tt_map *map, struct tt_str key)
 {
-    struct map_slot *slot = find_slot(map, key, hash_of(key));
+    uint32_t *slot = find_slot(map, key, hash_of(key));
     if (!slot) {
         return false;
     }
-    struct map_slot old = *slot;
-    *slot = (struct map_slot){.key_len = TOMBSTONE};
+    struct map_entry old = *entry_of(map, slot);
+    *entry_of(map, slot) = (struct map_entry){.key = NULL};
+    *slot = SLOT_TOMBSTONE;
     map->used--;
-    map->tombstones++;
     tt_free(old.key);
     drop_value(map, old.value);
     return true;
@@ -178,15 +189,15 @@ size_t tt_map_count(const struct tt_map *map)
 
 bool tt_map_next(const struct tt_map *map, size_t *cursor, struct tt_str *ret_key, void **ret_value)
 {
-    for (size_t i = *cursor; i < map->slot_count; i++) {
-        const struct map_slot *slot = &map->slots[i];
-        if (slot->key != NULL) {
-            *ret_key = tt_str(slot->key, slot->key_len);
-            *ret_value = slot->value;
+    for (size_t i = *cursor; i < map->entry_count; i++) {
+        const struct map_entry *entry = &map->entries[i];
+        if (entry->key != NULL) {
+            *ret_key = tt_str(entry->key, entry->key_len);
+            *ret_value = entry->value;
             *cursor = i + 1;
             return true;
         }
     }
-    *cursor = map->slot_count;
+    *cursor = map->entry_count;
     return false;
 }

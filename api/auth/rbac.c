@@ -7,6 +7,8 @@
  * match only "*". */
 #include "api/auth/rbac_index.h"
 
+#include "base/siphash.h"
+
 #include <stdio.h>
 
 enum { RESOURCE_SIZE = 640 }; /* fits any "resource/subresource" from a valid path */
@@ -19,7 +21,7 @@ uint64_t rbac_mix(uint64_t key)
 
 uint64_t rbac_hash(enum rbac_space space, struct tt_str text)
 {
-    return rbac_mix(tt_str_hash(text) + space);
+    return rbac_mix(tt_keyed_hash(text) + space);
 }
 
 uint32_t rbac_string_find(const struct rbac_strings *strings, enum rbac_space space,

@@ -1,6 +1,8 @@
 /* Open addressing with linear probing. */
 #include "model/schema/name_set.h"
 
+#include "base/siphash.h"
+
 enum { SLOTS_MIN = 8 };
 
 void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_max)
@@ -20,7 +22,7 @@ void name_set_init(struct name_set *set, struct tt_arena *arena, size_t count_ma
 /* Returns the slot that holds name, or the free slot where it belongs. */
 static struct tt_str *slot_of(const struct name_set *set, struct tt_str name)
 {
-    size_t at = tt_str_hash(name) & set->mask;
+    size_t at = tt_keyed_hash(name) & set->mask;
     while (set->slots[at].ptr != NULL && !tt_str_eq(set->slots[at], name)) {
         at = (at + 1) & set->mask;
     }

@@ -3,6 +3,7 @@
  * or depend on one; the cycle is reported. */
 #include "model/stack/graph.h"
 
+#include "base/siphash.h"
 #include "model/kinds/area.h"
 
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
@@ -56,7 +57,7 @@ bool tt_kind_holds_secrets(const struct tt_kind *kind)
 
 static uint32_t *slot_of(const struct tt_graph *graph, struct tt_str name)
 {
-    uint32_t at = (uint32_t)tt_str_hash(name) & graph->slot_mask;
+    uint32_t at = (uint32_t)tt_keyed_hash(name) & graph->slot_mask;
     while (graph->slots[at] != 0 && !tt_str_eq(graph->resources[graph->slots[at] - 1].name, name)) {
         at = (at + 1) & graph->slot_mask;
     }
@@ -77,7 +78,8 @@ bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref
 
 static uint32_t *object_slot_of(const struct tt_graph *graph, const struct tt_object_ref *ref)
 {
-    uint64_t hash = tt_str_hash(ref->name) ^ (3 * tt_str_hash(ref->resource));
+    uint64_t hash = tt_keyed_hash(ref->name) ^ (3 * tt_keyed_hash(ref->resource)) ^
+                    (5 * tt_keyed_hash(ref->ns));
     uint32_t at = (uint32_t)hash & graph->slot_mask;
     while (graph->object_slots[at] != 0 &&
            !tt_is_same_object(&graph->resources[graph->object_slots[at] - 1].ref, ref)) {

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "base/siphash.h"
 
 static unsigned freed;
 
@@ -107,9 +108,48 @@ static void iteration_sees_each_entry_once_while_removing(void **state)
     tt_map_free(map);
 }
 
+static void iteration_follows_insertion_order(void **state)
+{
+    (void)state; /* no fixture */
+    char values[300];
+    struct tt_map *map = tt_map_new(300, NULL);
+    for (size_t i = 0; i < 300; i++) {
+        char key[8];
+        struct tt_str text = tt_str(key, (size_t)snprintf(key, sizeof key, "%zu", i));
+        assert_int_equal(tt_map_set(map, text, &values[i], NULL), TT_OK);
+        assert_true(i % 3 == 0 || tt_map_remove(map, text));
+    }
+    struct tt_str key;
+    void *value;
+    size_t count = 0;
+    for (size_t i = 0; tt_map_next(map, &i, &key, &value); count++) {
+        assert_ptr_equal(value, &values[3 * count]);
+    }
+    assert_int_equal(count, 100);
+    tt_map_free(map);
+}
+
+/* The expected values are from OpenSSL's SIPHASH with c-rounds:1 and d-rounds:3. */
+static void the_hash_is_siphash_with_a_random_key(void **state)
+{
+    (void)state; /* no fixture */
+    const uint64_t key[2] = {0x0706050403020100, 0x0f0e0d0c0b0a0908}, zero[2] = {0};
+    char bytes[21];
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        bytes[i] = (char)i;
+    }
+    assert_int_equal(tt_siphash(key, tt_str(bytes, 0)), 0xabac0158050fc4dc);
+    assert_int_equal(tt_siphash(key, tt_str(bytes, 7)), 0xd3927d989bb11140);
+    assert_int_equal(tt_siphash(key, tt_str(bytes, 8)), 0x369095118d299a8e);
+    assert_int_equal(tt_siphash(key, tt_str(bytes, 21)), 0xb992abfe2b45f844);
+    assert_int_not_equal(tt_keyed_hash(TT_STR("a")), tt_siphash(zero, TT_STR("a")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(iteration_follows_insertion_order),
+        cmocka_unit_test(the_hash_is_siphash_with_a_random_key),
         cmocka_unit_test(random_use_agrees_with_a_model),
         cmocka_unit_test(a_full_map_takes_replacements_only),
         cmocka_unit_test(values_are_freed_once_on_replace_remove_and_end),
