@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
+#include "model/object/placeholder.h"
 #include "model/object/renames.h"
 
 enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 4096 };
@@ -414,6 +415,13 @@ void deliver_run(const struct deliver_order *order)
         return;
     }
     run->delivery = yyjson_doc_get_root(doc);
+    if (tt_is_placeholder(run->delivery)) { /* the hub cannot store a status for it either */
+        TT_LOG(TT_LOG_WARN, "site",
+               "the hub cannot decrypt a Delivery; its object is left as it is",
+               TT_F_STR("name", tt_json_get_str(run->delivery, "metadata.name")));
+        end(run, DELIVER_REJECTED);
+        return;
+    }
     const char *why = check(run);
     if (why != NULL) {
         reject(run, why);

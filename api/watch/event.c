@@ -80,8 +80,8 @@ static struct tt_str side_text(struct watch_context *context, struct watch_side 
     struct tt_err err;
     tt_err_init(&err);
     if (tt_item_text(side->item, context->sealer, context->arena, &side->text, &err)) {
-        side->text = tt_item_placeholder(side->item, context->sealer, context->arena);
-        side->splice = TT_PLACEHOLDER_SPLICE;
+        side->text =
+            tt_item_placeholder(side->item, context->sealer, context->arena, &side->splice);
         side->is_placeholder = side->text.len > 0;
         TT_LOG(TT_LOG_WARN, "watch", "failed to read object", TT_F_STR("name", side->item->key),
                TT_F_ERR(&err));

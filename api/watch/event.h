@@ -6,7 +6,7 @@
  * Ownership: lines are shared bytes; everything else lives in the context's arena until the next
  * change.
  * Thread: the broadcaster's.
- * Errors: an unreadable value is logged and produces no event, except that an undecryptable Secret
+ * Errors: an unreadable value is logged and produces no event, except that an undecryptable object
  * is sent as a placeholder (api/watch/undecryptable.h). */
 #ifndef API_WATCH_EVENT_H
 #define API_WATCH_EVENT_H
@@ -22,7 +22,7 @@ struct watch_side {
     struct tt_str text;         /* "" if unreadable */
     yyjson_val *root;           /* NULL if unreadable */
     uint32_t splice;            /* of text */
-    bool is_placeholder;        /* text stands for an undecryptable Secret */
+    bool is_placeholder;        /* text stands for an undecryptable object */
 };
 struct watch_context {
     struct tt_arena *arena;           /* reset for each change */

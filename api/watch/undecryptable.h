@@ -1,5 +1,5 @@
-/* Represents a Secret that the server cannot decrypt. A list that omitted it would make clients
- * take it for deleted, and a list that failed would hide all other Secrets.
+/* Represents an object that the server cannot decrypt. A list that omitted it would make clients
+ * take it for deleted, and a list that failed would hide all other objects.
  *
  * Ownership: the text is in the arena.
  * Thread: any.
@@ -9,13 +9,11 @@
 
 #include "api/admission/seal.h"
 
-#define TT_PLACEHOLDER_HEAD "{\"kind\":\"Secret\",\"apiVersion\":\"v1\",\"metadata\":{"
-enum { TT_PLACEHOLDER_SPLICE = sizeof TT_PLACEHOLDER_HEAD - 1 };
-
-/* Returns the stored form of a placeholder for `item`, which tt_item_text failed to decrypt: a
- * Secret with only a name, a namespace and the type tutti.dev/undecryptable. Returns "" if the item
- * is not a Secret, if the server has no encryption key at all, or if the arena is full. */
+/* Returns the stored form of a placeholder for `item`, which tt_item_text failed to decrypt, and
+ * sets its splice offset. It has only a name, a namespace and the annotation TT_UNDECRYPTABLE.
+ * Returns "" if the kind is not encrypted, if the server has no encryption key at all, or if the
+ * arena is full. */
 struct tt_str tt_item_placeholder(const struct tt_item *item, const struct tt_sealer *sealer,
-                                  struct tt_arena *arena);
+                                  struct tt_arena *arena, uint32_t *ret_splice);
 
 #endif

@@ -11,6 +11,7 @@
 #include "ctl/common/resources.h"
 #include "ctl/common/table.h"
 #include "lib/json/json.h"
+#include "model/object/placeholder.h"
 #include "model/object/ready.h"
 
 enum { TEXT_SIZE_MAX = 256 << 20, PATH_SIZE_MAX = 4096 };
@@ -90,6 +91,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
     } else if (is_delivery(resource)) {
         section = DELIVERIES;
         detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
+        detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
     } else {
         section = classify_external(resource, object, missing);
         detail = tt_str_c(missing);

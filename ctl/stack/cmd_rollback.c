@@ -8,6 +8,7 @@
 #include "ctl/common/session.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/object/placeholder.h"
 
 enum {
     TRIES_MAX = 10,
@@ -68,6 +69,31 @@ static yyjson_val *choose_revision(const struct rollback *rollback)
     return best;
 }
 
+/* Fails if the previous revision may be one that the server cannot decrypt, that is, if such a
+ * revision is newer than `chosen`. */
+static int check_skipped(const struct rollback *rollback, yyjson_val *chosen, struct tt_err *err)
+{
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(rollback->revisions.doc), "items"),
+               *item;
+    size_t i, n;
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        struct tt_str name = tt_json_get_str(item, "metadata.name");
+        size_t dash = rollback->name.len;
+        uint64_t generation;
+        if (tt_is_placeholder(item) && name.len > dash && name.ptr[dash] == '-' &&
+            tt_str_starts(name, rollback->name) &&
+            tt_str_to_u64(tt_str_skip(name, dash + 1), &generation) &&
+            generation > (uint64_t)tt_json_get_i64(chosen, "generation", 0)) {
+            return TT_FAIL(
+                err, TT_ECONFLICT,
+                "the revision %.*s cannot be decrypted; choose another with --to-revision",
+                TT_STR_ARG(name));
+        }
+    }
+    return TT_OK;
+}
+
 static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -125,6 +151,10 @@ static int roll_back(struct rollback *rollback, struct tt_err *err)
         return r;
     }
     yyjson_val *revision = choose_revision(rollback);
+    r = rollback->to_generation == 0 ? check_skipped(rollback, revision, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
     if (revision == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND,
                        "%.*s has no matching ready revision; run \"tuttictl get stackrevisions\"",

@@ -639,6 +639,42 @@ class Undecryptable(unittest.TestCase):
         self.assertEqual(next_event()["type"], "DELETED")
         self.assertEqual(types(), {"new": "Opaque"})
 
+    def test_stacks_and_deliveries_without_their_key_are_listed(self):
+        cluster = self.enterContext(Cluster(1))
+        infra = "/apis/infra.tutti.dev/v1/namespaces/default"
+        deliveries = "/apis/site.tutti.dev/v1/namespaces/site-a/deliveries"
+
+        def create_stack(name):
+            resource = {"name": name, "object": {"apiVersion": "v1", "kind": "ConfigMap"}}
+            body = {"metadata": {"name": name}, "spec": {"resources": [resource]}}
+            cluster.call("POST", f"{infra}/stacks", body, codes=[201])
+            wait_for("its revision", lambda: f"{name}-1" in listed(f"{infra}/stackrevisions"))
+
+        def listed(path):
+            items = cluster.call("GET", path, codes=[200])["items"]
+            return {item["metadata"]["name"]: "spec" in item for item in items}
+
+        create_stack("lost")
+        cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "site-a"}}, codes=[201])
+        item = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "x"}}
+        delivery = {"metadata": {"name": "x.secrets.s"}, "spec": {"object": item}}
+        cluster.call("POST", deliveries, delivery, codes=[201])
+        (server,) = cluster.running()
+        server.stop()
+        with open(f"{cluster.pki}/seal.key", "r+", encoding="ascii") as handle:
+            handle.write(secrets.token_hex(16))
+        server.start(wait=True)
+        create_stack("new")
+        self.assertEqual(listed(f"{infra}/stacks"), {"lost": False, "new": True})
+        self.assertEqual(listed(f"{infra}/stackrevisions"), {"lost-1": False, "new-1": True})
+        self.assertEqual(listed(deliveries), {"x.secrets.s": False})
+        self.assertIn("lost", cluster.ctl("get", "stacks"))
+        for path in (f"{infra}/stacks/lost", f"{deliveries}/x.secrets.s"):
+            cluster.call("DELETE", path, codes=[403])
+            cluster.call("DELETE", f"{path}?gracePeriodSeconds=0", codes=[200])
+        self.assertEqual(listed(f"{infra}/stacks"), {"new": True})
+        cluster.call("GET", "/api/v1/namespaces/default/configmaps/lost", codes=[200])
+
 
 class Canaries(SecurityTest):
     def files_containing(self, text):

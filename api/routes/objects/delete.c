@@ -102,14 +102,16 @@ static int delete_object(struct api_request *rq, struct api_write *op, struct tt
     return outcome == TT_DELETION_REMOVE ? TT_OK : api_write_encode(rq, op, object, err);
 }
 
-/* Loads the placeholder of a Secret that failed to load with `code`. Its labels, owners and
+/* Loads the placeholder of an object that failed to load with `code`. Its labels, owners and
  * finalizers are unknown, and another server may have its key, so the client must insist. */
 static int load_undecryptable(struct api_request *rq, struct api_write *op, int code,
                               struct tt_object *ret_object, struct tt_err *err)
 {
     struct tt_arena *scratch = rq->worker->scratch;
     const struct tt_item *item = tt_version_get(op->admission.version, rq->key);
-    struct tt_str text = tt_item_placeholder(item, rq->worker->api->config.sealer, scratch);
+    uint32_t splice;
+    struct tt_str text =
+        tt_item_placeholder(item, rq->worker->api->config.sealer, scratch, &splice);
     if (text.len == 0) {
         return code;
     }

@@ -214,13 +214,13 @@ static bool is_full(const struct list_op *op)
     return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
 }
 
-/* Lists an undecryptable Secret as a placeholder, whatever its unknown labels and type are. A list
+/* Lists an undecryptable object as a placeholder, whatever its unknown labels are. A list
  * by name fails with `code` as a get does, because its client wants the data. */
 static int read_undecryptable(struct api_request *rq, const struct tt_item *item, int code,
                               struct api_view *ret_view, struct tt_err *err)
 {
-    ret_view->text = tt_item_placeholder(item, rq->worker->api->config.sealer, rq->worker->scratch);
-    ret_view->splice = TT_PLACEHOLDER_SPLICE;
+    ret_view->text = tt_item_placeholder(item, rq->worker->api->config.sealer, rq->worker->scratch,
+                                         &ret_view->splice);
     if (ret_view->text.len == 0) {
         return code;
     }
