@@ -128,6 +128,65 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
                  : TT_OK;
 }
 
+/* ---- names in tokens ---- */
+
+static struct tt_txn_op put_row(struct tt_str key, struct tt_str value)
+{
+    return (struct tt_txn_op){
+        .kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = value}};
+}
+
+int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
+                    struct api_name_claim *ret_claim, struct tt_err *err)
+{
+    char id[ID_SIZE];
+    struct tt_str key;
+    *ret_claim = (struct api_name_claim){.compare_count = 1, .op_count = 1};
+    if (name[0] == '\0') {
+        return TT_OK;
+    }
+    int r = api_name_row(rq, role, name, &key, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    ret_claim->ops[ret_claim->op_count++] = put_row(key, TT_STR("named in a token"));
+    if (role != TT_IDENTITY_AGENT && role != TT_IDENTITY_SERVER) {
+        return TT_OK;
+    }
+    row_id(role, name, id);
+    r = api_row_key(rq, TT_STR("name-owners"), tt_str_c(id + strlen(tt_role_name(role)) + 1), &key,
+                    err);
+    /* An owner is a DNS label, so none has this name. */
+    ret_claim->ops[ret_claim->op_count++] = put_row(key, TT_STR("an administrator"));
+    return r;
+}
+
+int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
+                   struct tt_str owner, struct api_name_claim *ret_claim, struct tt_err *err)
+{
+    struct tt_str keys[API_NAME_ROWS];
+    int r = api_name_assign(rq, TT_IDENTITY_AGENT, name, ret_claim, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_txn_op *put = &ret_claim->ops[ret_claim->op_count - 1];
+    const struct tt_item *row = tt_version_get(version, put->key);
+    put->value.bytes = owner;
+    if (row != NULL && tt_str_eq(row->value.bytes, owner) && !is_revoked(version, name)) {
+        ret_claim->compares[ret_claim->compare_count++] =
+            (struct tt_compare){put->key, row->mod_revision};
+        return TT_OK;
+    }
+    r = api_name_check_free(rq, version, TT_IDENTITY_AGENT, name, err);
+    if (r == TT_OK) {
+        r = api_name_rows(rq, name, keys, err);
+    }
+    for (size_t i = 0; r == TT_OK && i < API_NAME_ROWS; i++) {
+        ret_claim->compares[ret_claim->compare_count++] = (struct tt_compare){keys[i], 0};
+    }
+    return r;
+}
+
 /* ---- registration ---- */
 
 static void on_registered(struct tt_propose_op *op)

@@ -8,6 +8,10 @@
  * named token is created, and when a certificate is first seen (one signed directly with the CA key
  * is not announced). It is never removed; to reuse a name, create a token for it.
  *
+ * Automation that acts for tenants requests a token on behalf of an owner, and gets one only for a
+ * name that is unused or already that owner's. The row t/name-owners/<lower-case name> records the
+ * owner. An administrator's token for the name ends the ownership (docs/adr/0344).
+ *
  * Ownership: keys live in the request's arena.
  * Thread: the worker's.
  * Errors: documented per function. */
@@ -47,5 +51,21 @@ int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_ke
  * affects only the message. */
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
+
+/* The conditions and writes with which the transaction of a named token registers its name. The
+ * first element of each array is left to the caller. */
+struct api_name_claim {
+    struct tt_compare compares[1 + API_NAME_ROWS];
+    struct tt_txn_op ops[3];
+    uint32_t compare_count, op_count;
+};
+/* Fills *ret_claim for an administrator's token, which may take any name. `name` may be "". */
+int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
+                    struct api_name_claim *ret_claim, struct tt_err *err) TT_MUST_USE;
+/* Fills *ret_claim for an agent token on behalf of `owner`, which it borrows. Returns TT_EEXISTS
+ * unless the name is unused, or belongs to `owner` and was never revoked. */
+int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
+                   struct tt_str owner, struct api_name_claim *ret_claim,
+                   struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -33,6 +33,7 @@ static int post(struct ctl_session *session, const char *path, struct tt_str bod
 
 struct token_options {
     const char *name;
+    const char *owner;
     const char *output;
     uint64_t ttl_s;
     bool with_keys;
@@ -58,12 +59,16 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
     if (options->name != NULL) {
         tt_json_c(&w, "name", options->name);
     }
+    if (options->owner != NULL) {
+        tt_json_c(&w, "owner", options->owner);
+    }
     if (options->with_keys) {
         tt_json_bool(&w, "withKeys", true);
     }
     tt_json_object_end(&w);
     if (r == TT_OK) {
-        r = post(args->session, "/tutti/v1/tokens", tt_buf_view(&body), &response, err);
+        const char *path = options->owner != NULL ? "/tutti/v1/agent-tokens" : "/tutti/v1/tokens";
+        r = post(args->session, path, tt_buf_view(&body), &response, err);
     }
     if (r != TT_OK) {
         return r;
@@ -74,8 +79,39 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
         return TT_OK;
     }
     ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
-    (void)fprintf(stderr, "single-use token, expires at %.*s\n",
+    (void)fprintf(stderr, "single-use token with the ID %.*s, expires at %.*s\n",
+                  TT_STR_ARG(tt_json_get_str(root, "id")),
                   TT_STR_ARG(tt_json_get_str(root, "expires")));
+    return TT_OK;
+}
+
+static int run_tokens(const struct ctl_args *args, struct tt_err *err)
+{
+    const struct token_options *options = args->state;
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    enum ctl_format format = CTL_FORMAT_TABLE;
+    int r = ctl_format_parse(options->output, &format, err);
+    if (r == TT_OK) {
+        r = ctl_get(args->session, TT_STR("/tutti/v1/tokens"), &response, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc), *token;
+    size_t i, n;
+    if (format != CTL_FORMAT_TABLE) {
+        ctl_print_value(format, root);
+        return TT_OK;
+    }
+    ctl_print("%-16s   %-6s   %-20s   NAME\n", "ID", "ROLE", "EXPIRES");
+    yyjson_arr_foreach(yyjson_obj_get(root, "tokens"), i, n, token)
+    {
+        struct tt_str name = tt_json_get_str(token, "name");
+        name = name.len > 0 ? name : TT_STR("<any>");
+        ctl_print("%-16.*s   %-6.*s   %-20.*s   %.*s\n", TT_STR_ARG(tt_json_get_str(token, "id")),
+                  TT_STR_ARG(tt_json_get_str(token, "role")),
+                  TT_STR_ARG(tt_json_get_str(token, "expires")), TT_STR_ARG(name));
+    }
     return TT_OK;
 }
 
@@ -237,7 +273,7 @@ static int run_renew(const struct ctl_args *args, struct tt_err *err)
 
 /* The parsed argument of `pki revoke`. */
 struct target {
-    const char *field; /* request field: "serial" or "identity" */
+    const char *field; /* request field: "serial", "identity", or "id" for a token */
     const char *value;
     char serial[64]; /* read from a certificate file */
     char uri[256];   /* read from a certificate file; "" if unknown */
@@ -254,6 +290,10 @@ static int find_target(const char *word, struct target *target, struct tt_err *e
     TT_AUTO_BUF struct tt_buf pem;
     tt_buf_init(&pem, TT_PKI_PEM_SIZE_MAX);
     *target = (struct target){.field = is_identity(word) ? "identity" : "serial", .value = word};
+    if (tt_str_starts(tt_str_c(word), TT_STR("token/"))) {
+        *target = (struct target){.field = "id", .value = word + strlen("token/")};
+        return TT_OK;
+    }
     if (!tt_path_exists(word)) {
         return TT_OK; /* the server validates serials and identities */
     }
@@ -287,6 +327,10 @@ static void print_readmit_hint(struct ctl_session *session)
 
 static void print_revoked(struct ctl_session *session, const struct target *target)
 {
+    if (strcmp(target->field, "id") == 0) {
+        ctl_print("revoked token %s\n", target->value);
+        return;
+    }
     if (strcmp(target->field, "identity") == 0) {
         ctl_print(
             "revoked all certificates issued to %s so far; their connections are being closed\n",
@@ -317,7 +361,9 @@ static int run_revoke(const struct ctl_args *args, struct tt_err *err)
     tt_json_object(&w, NULL);
     tt_json_c(&w, target.field, target.value);
     tt_json_object_end(&w);
-    r = post(args->session, "/tutti/v1/certificates/revoked", tt_buf_view(&body), &response, err);
+    const char *path = strcmp(target.field, "id") == 0 ? "/tutti/v1/tokens/revoke"
+                                                       : "/tutti/v1/certificates/revoked";
+    r = post(args->session, path, tt_buf_view(&body), &response, err);
     if (r == TT_OK) {
         print_revoked(args->session, &target);
     }
@@ -330,8 +376,16 @@ static const struct ctl_option token_options[] = {
         "Also give the joining server permanent copies of ca.key and seal.key; requires --name"),
     CTL_OPTION(struct token_options, name, "name", 0, "NAME",
                "Restrict the token to this name (default: any name)"),
+    CTL_OPTION(struct token_options, owner, "owner", 0, "OWNER",
+               "Fail unless the agent's name is unused or was first requested for this owner"),
     CTL_OPTION(struct token_options, ttl_s, "ttl", 0, "SECONDS",
                "Lifetime of the token (default: 3600)"),
+    CTL_OPTION(struct token_options, output, "output", 'o', "FORMAT",
+               "Output format: json or yaml"),
+    {.name = NULL},
+};
+
+static const struct ctl_option tokens_options[] = {
     CTL_OPTION(struct token_options, output, "output", 'o', "FORMAT",
                "Output format: json or yaml"),
     {.name = NULL},
@@ -359,6 +413,18 @@ const struct ctl_command ctl_identity_commands[] = {
         .run = run_token,
     },
     {
+        .name = "pki tokens",
+        .usage = "[-o FORMAT]",
+        .summary = "List the join tokens and invitations that can still be used.",
+        .help = "To revoke one, run \"tuttictl pki revoke token/ID\".\n\n"
+                "Examples:\n"
+                "  tuttictl pki tokens",
+        .options = tokens_options,
+        .state = CTL_ZERO_STATE(struct token_options),
+        .needs_session = true,
+        .run = run_tokens,
+    },
+    {
         .name = "pki renew",
         .usage = "--cert FILE --key FILE",
         .summary = "Renew your client certificate.",
@@ -371,14 +437,15 @@ const struct ctl_command ctl_identity_commands[] = {
     },
     {
         .name = "pki revoke",
-        .usage = "IDENTITY|FILE|SERIAL",
-        .summary = "Revoke one certificate, or all certificates of an identity.",
+        .usage = "IDENTITY|FILE|SERIAL|token/ID",
+        .summary = "Revoke a certificate, all certificates of an identity, or a join token.",
         .help = "Revocation takes effect immediately. Revoking an identity revokes every\n"
                 "certificate issued to it so far. Revoking one certificate does not revoke those\n"
                 "renewed from it.\n\n"
                 "Examples:\n"
                 "  tuttictl pki revoke user/mallory\n"
-                "  tuttictl pki revoke pki/mallory.crt",
+                "  tuttictl pki revoke pki/mallory.crt\n"
+                "  tuttictl pki revoke token/5f0c1e7a9b3d2c48",
         .args_min = 1,
         .args_max = 1,
         .needs_session = true,

@@ -63,8 +63,9 @@ static yyjson_mut_val *request_of(const struct software_pass *host, const struct
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_str key = tt_json_get_str(spec, "sshKeySecretRef.name");
     yyjson_mut_val *machine = TT_JSON_BUILD(
-        doc, "{name: %, uid: %, madeTime: %?, address: %, hostKeys: %?}", TT_IN(server->ref.name),
-        TT_IN(tt_view_uid(server)), TT_IN(tt_view_str(server, "status.provisionTime")),
+        doc, "{name: %, namespace: %, uid: %, madeTime: %?, address: %, hostKeys: %?}",
+        TT_IN(server->ref.name), TT_IN(server->ref.ns), TT_IN(tt_view_uid(server)),
+        TT_IN(tt_view_str(server, "status.provisionTime")),
         TT_IN(tt_view_str(server, "status.address")),
         TT_IN(tt_json_get(server->root, "status.hostKeys")));
     yyjson_mut_val *input = TT_JSON_BUILD(

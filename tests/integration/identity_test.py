@@ -63,6 +63,32 @@ class Names(SecurityTest):
         self.assertEqual(renewed.code, 201, renewed.text)
         self.assertFalse({"caKey", "sealKey"} & set(renewed.json))
 
+    def test_an_owner_gets_tokens_only_for_new_names_and_its_own(self):
+        def code(name, owner, role="agent"):
+            body = {"role": role, "name": name, "owner": owner}
+            return self.call("admin", "POST", "/tutti/v1/agent-tokens", body).code
+
+        token = self.cluster.ctl("pki", "token", "agent", "--name", "w1", "--owner", "shop")
+        self.assertEqual(self.join("agent", "w1", token.strip()).code, 201)
+        self.assertEqual([code("w1", "shop"), code("w1", "evil"), code("W1", "evil")],
+                         [201, 409, 409])  # fmt: skip
+        self.assertEqual([code("s1", "evil"), code("w2", ""), code("w2", "evil", "server")],
+                         [409, 400, 400])  # fmt: skip
+        self.assertEqual([code("w2", "shop"), code("w3", "shop")], [201, 201])
+        self.token("agent", name="w2")
+        self.cluster.ctl("pki", "revoke", "agent/w3")
+        self.assertEqual([code("w2", "shop"), code("w3", "shop")], [409, 409])
+
+    def test_a_token_without_a_name_can_be_revoked(self):
+        token = self.token("agent")
+        token_id = token.split(".")[2]
+        self.assertRegex(self.cluster.ctl("pki", "tokens"), f"{token_id} +agent .* <any>")
+        self.cluster.ctl("pki", "revoke", f"token/{token_id}")
+        self.assertEqual(self.join("agent", "unnamed", token).code, 401)
+        self.assertNotIn(token_id, self.cluster.ctl("pki", "tokens"))
+        again = self.call("admin", "POST", "/tutti/v1/tokens/revoke", {"id": token_id})
+        self.assertEqual(again.code, 404)
+
     def test_a_node_name_is_reserved(self):
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "made"}}
         self.must("admin", "POST", NODES, node)

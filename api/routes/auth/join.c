@@ -32,6 +32,7 @@
 #include "lib/tls/pki.h"
 #include "lib/tls/reissue/possession.h"
 #include "model/kinds/core/server_hosts.h"
+#include "model/schema/format.h"
 
 enum {
     TOKEN_TTL_S_DEFAULT = 3600,
@@ -101,6 +102,7 @@ struct token_op {
     char text[TT_JOIN_TEXT_SIZE]; /* the secret token; wiped at the end */
     char id[TT_JOIN_ID_SIZE];     /* row ID; not secret */
     uint64_t expires_ms;          /* Unix time */
+    struct tt_str owner;          /* in the arena; "": an administrator's token */
     int64_t ttl_s;
     bool with_keys;
     int64_t validity_s;               /* of an invited user's certificate; 0: the default */
@@ -198,31 +200,29 @@ static int create_token(struct api_request *rq, struct token_op *op,
     return r;
 }
 
-/* Proposes the token. Its name is registered at the same time, so that a token for any name cannot
- * claim it. */
-static int propose_token(struct api_request *rq, const struct token_op *op,
-                         struct tt_str stored_text, struct tt_err *err)
+/* Creates and proposes the token. `claim` registers its name at the same time, so that a token for
+ * any name cannot take it. */
+static int propose_token(struct api_request *rq, struct api_name_claim *claim, struct tt_err *err)
 {
+    struct token_op *op = rq->op;
+    char stored[TT_JOIN_STORED_SIZE];
     struct tt_str key;
-    struct tt_str name_key = TT_STR_NONE;
-    int r = api_row_key(rq, TT_STR("tokens"), tt_str_c(op->id), &key, err);
-    if (r == TT_OK && op->name[0] != '\0') {
-        r = api_name_row(rq, op->role, op->name, &name_key, err);
+    int r = create_token(rq, op, stored, err);
+    if (r == TT_OK) {
+        r = api_row_key(rq, TT_STR("tokens"), tt_str_c(op->id), &key, err);
     }
     if (r) {
         return r;
     }
-    const struct tt_compare absent = {key, 0};
-    const struct tt_txn_op ops[2] = {
-        {.kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = stored_text}},
-        {.kind = TT_OP_PUT,
-         .key = name_key,
-         .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("named in a token")}},
-    };
-    const struct tt_txn txn = {.compares = &absent,
-                               .compare_count = 1,
-                               .ops = ops,
-                               .op_count = name_key.len > 0 ? 2 : 1,
+    claim->compares[0] = (struct tt_compare){key, 0};
+    claim->ops[0] =
+        (struct tt_txn_op){.kind = TT_OP_PUT,
+                           .key = key,
+                           .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(stored)}};
+    const struct tt_txn txn = {.compares = claim->compares,
+                               .compare_count = claim->compare_count,
+                               .ops = claim->ops,
+                               .op_count = claim->op_count,
                                .actor = rq->subject.actor,
                                .impersonator = rq->subject.impersonator,
                                .verb = TT_STR("token")};
@@ -236,9 +236,10 @@ static int propose_token(struct api_request *rq, const struct token_op *op,
 
 static int issue_token(struct api_request *rq, struct tt_err *err)
 {
-    char stored_text[TT_JOIN_STORED_SIZE];
-    int r = create_token(rq, rq->op, stored_text, err);
-    return r ? r : propose_token(rq, rq->op, tt_str_c(stored_text), err);
+    const struct token_op *op = rq->op;
+    struct api_name_claim claim;
+    int r = api_name_assign(rq, op->role, op->name, &claim, err);
+    return r ? r : propose_token(rq, &claim, err);
 }
 
 /* Parses the body, and sets rq->op to an empty token_op. */
@@ -265,6 +266,36 @@ static int handle_tokens(struct api_request *rq, struct tt_err *err)
         r = read_token_request(root, rq->op, err);
     }
     return r ? r : issue_token(rq, err);
+}
+
+static int issue_for_owner(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct token_op *op = rq->op;
+    struct api_name_claim claim;
+    int r = api_name_claim(rq, version, op->name, op->owner, &claim, err);
+    return r ? r : propose_token(rq, &claim, err);
+}
+
+static int handle_agent_tokens(struct api_request *rq, struct tt_err *err)
+{
+    yyjson_mut_val *root = NULL;
+    int r = begin_token(rq, &root, err);
+    if (r == TT_OK) {
+        r = read_token_request(root, rq->op, err);
+    }
+    if (r) {
+        return r;
+    }
+    struct token_op *op = rq->op;
+    op->owner = tt_json_mut_get_str(root, "owner");
+    if (op->role != TT_IDENTITY_AGENT || op->name[0] == '\0' ||
+        format_dns1123_label(op->owner) != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a token for an owner requires the role agent, a name, and an owner that is "
+                       "a DNS label, such as a namespace");
+    }
+    api_barrier(rq, issue_for_owner);
+    return TT_OK;
 }
 
 /* ---- invitations ---- */
@@ -747,6 +778,7 @@ static void free_ca(void *state)
 static const struct api_route routes[] = {
     {"/tutti/v1/join", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_join},
     {"/tutti/v1/tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_tokens},
+    {"/tutti/v1/agent-tokens", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_agent_tokens},
     {"/tutti/v1/invitations", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_invitations},
     {"/tutti/v1/certificates/renew", TT_HTTP_POST, TT_ACCESS_AUTHENTICATED, handle_renew},
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, TT_ACCESS_PUBLIC, handle_reissue},

@@ -1,10 +1,13 @@
-/* Serves /tutti/v1/certificates/revoked: lists and adds revocations (api/serve/revocations.h). */
+/* Serves /tutti/v1/certificates/revoked: lists and adds revocations (api/serve/revocations.h).
+ * Also lists and revokes unused join tokens. */
 #include <stdio.h>
 
 #include "api/routes/features.h"
+#include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 #include "lib/json/json.h"
+#include "lib/tls/join_token.h"
 
 enum { SERIAL_SIZE_MAX = 63 };
 
@@ -120,15 +123,18 @@ static bool is_serial(struct tt_str text)
     return true;
 }
 
+static int parse_body(struct api_request *rq, yyjson_mut_doc **ret_doc, struct tt_err *err)
+{
+    struct tt_str json;
+    int r = api_body_json(rq, &json, err);
+    return r ? r : tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, ret_doc, err);
+}
+
 /* Reads the ID of the revocation row from the request body. */
 static int read_id(struct api_request *rq, char out[TT_REVOCATION_ID_SIZE], struct tt_err *err)
 {
-    struct tt_str json;
     yyjson_mut_doc *doc = NULL;
-    int r = api_body_json(rq, &json, err);
-    if (r == TT_OK) {
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
-    }
+    int r = parse_body(rq, &doc, err);
     if (r) {
         return r;
     }
@@ -171,7 +177,98 @@ static int handle_revocations(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+/* ---- join tokens ---- */
+
+static int list_tokens(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(version, TT_STR("t/tokens/"), TT_STR("t/tokens0"), 0, &scan, err);
+    if (r) {
+        return r;
+    }
+    uint64_t now_ms = tt_clock_wall_ms(rq->worker->api->config.clock);
+    struct tt_buf *buf = &rq->worker->text;
+    struct tt_json_writer w;
+    tt_buf_reset(buf);
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_array(&w, "tokens");
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_join_token_stored token;
+        char stamp[TT_TIME_TEXT_SIZE];
+        if (tt_join_stored_parse(item->value.bytes, &token, NULL) == TT_OK &&
+            now_ms < token.expires_ms &&
+            item->mod_revision > api_revoked_at(version, token.role, token.name)) {
+            tt_json_object(&w, NULL);
+            tt_json_c(&w, "id", token.id);
+            tt_json_c(&w, "role", tt_role_name(token.role));
+            tt_json_c(&w, "name", token.name);
+            tt_json_str(&w, "expires", tt_str(stamp, tt_time_format(token.expires_ms, stamp)));
+            tt_json_object_end(&w);
+        }
+    }
+    tt_json_array_end(&w);
+    tt_json_object_end(&w);
+    if (!tt_buf_ok(buf)) {
+        return api_no_memory(err);
+    }
+    api_respond_json(rq, 200, tt_buf_view(buf));
+    return TT_OK;
+}
+
+static int handle_list_tokens(struct api_request *rq, struct tt_err *err)
+{
+    (void)err; /* list_tokens reports the errors */
+    api_barrier(rq, list_tokens);
+    return TT_OK;
+}
+
+/* Deletes the token's row, unless a join has consumed it. */
+static int revoke_token(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    struct tt_str key;
+    int r = parse_body(rq, &doc, err);
+    if (r == TT_OK) {
+        struct tt_str id = tt_json_mut_get_str(yyjson_mut_doc_get_root(doc), "id");
+        r = api_row_key(rq, TT_STR("tokens"), id, &key, err);
+    }
+    if (r) {
+        return r;
+    }
+    const struct tt_item *item = tt_version_get(version, key);
+    if (item == NULL) {
+        return TT_FAIL(err, TT_ENOTFOUND,
+                       "no unused token has this ID; run \"tuttictl pki tokens\" to list them. If "
+                       "a machine has used the token, revoke that machine's identity");
+    }
+    const struct tt_compare unused = {key, item->mod_revision};
+    const struct tt_txn_op op = {.kind = TT_OP_DELETE, .key = key};
+    const struct tt_txn txn = {.compares = &unused,
+                               .compare_count = 1,
+                               .ops = &op,
+                               .op_count = 1,
+                               .actor = rq->subject.actor,
+                               .impersonator = rq->subject.impersonator,
+                               .verb = TT_STR("revoke")};
+    struct tt_bytes *command = NULL;
+    r = tt_txn_encode(&txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, revoked);
+    }
+    return r;
+}
+
+static int handle_revoke_token(struct api_request *rq, struct tt_err *err)
+{
+    (void)err; /* revoke_token reports the errors */
+    api_barrier(rq, revoke_token);
+    return TT_OK;
+}
+
 static const struct api_route routes[] = {
+    {"/tutti/v1/tokens", TT_HTTP_GET, TT_ACCESS_ADMIN, handle_list_tokens},
+    {"/tutti/v1/tokens/revoke", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_revoke_token},
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, TT_ACCESS_REVOKED, handle_revocations},
     {"/tutti/v1/certificates/revoked", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_revocations},
 };
