@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "base/share.h"
+#include "model/kinds/core/pod_slots.h"
 
 enum {
     SHARED_PODS_MAX = 6144,            /* in any phase; divided among namespaces */
@@ -507,6 +508,7 @@ static void admit(struct sync_pod *sp)
     struct tt_str uid;
     void *value;
     bool has_port_conflict = false;
+    int64_t slots = tt_pod_slots_per_namespace(sync->config.limits.pods);
     sp->is_admitted = true;
     if (sync_observed(sync, sp).sandbox_count > 0 || sp->pod->is_finished || sp->pod->is_deleting) {
         return;
@@ -521,11 +523,14 @@ static void admit(struct sync_pod *sp)
         used.cpu_milli += requests.cpu_milli;
         used.memory += requests.memory;
         used.pods++;
-        has_port_conflict = has_port_conflict || pod_ports_conflict(sp->pod, other->pod);
+        slots -= strcmp(other->pod->namespace, sp->pod->namespace) == 0;
+        has_port_conflict |= pod_ports_conflict(sp->pod, other->pod);
     }
     const struct sync_limits *limits = &sync->config.limits;
     if (used.pods + 1 > limits->pods) {
         reject_out_of(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
+    } else if (slots <= 0) {
+        reject_out_of(sp, "OutOfpods", "pods of one namespace", 1, 0);
     } else if (used.cpu_milli + requested.cpu_milli > limits->cpu_milli) {
         reject_out_of(sp, "OutOfcpu", "cpu", requested.cpu_milli,
                       limits->cpu_milli - used.cpu_milli);

@@ -1,7 +1,10 @@
 /* A slot remembers the last write of one work queue key to one object: its revision and a
  * fingerprint of the fields that it changed. Computing a fingerprint parses both versions, so it is
  * done only if the key wrote the object several times within seconds and another writer has changed
- * it since. */
+ * it since.
+ *
+ * When slots are scarce, a namespace takes them only from itself or from namespaces that hold more,
+ * so that one namespace cannot keep the conflicts of others from being detected. */
 #include "reconciler/engine/contention.h"
 
 #include <stdio.h>
@@ -9,11 +12,13 @@
 #include "base/contention.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "base/siphash.h"
 #include "model/object/renames.h"
 
 enum {
     SLOTS = 2048,
     PROBES = 4,
+    TENANTS = 1024, /* namespaces are counted by hash, so a few may share a count */
     UNCOMPARED_WRITES = 2,
     MEMBERS_MAX = 1024, /* a larger map is compared as a whole, because lookups are linear */
     FIELD_SIZE = 64,
@@ -23,6 +28,7 @@ enum {
 struct change {
     uint64_t id;            /* hash of the controller, its key and the object; 0: none */
     uint64_t fingerprint;   /* 0: not a repetition of any write */
+    uint32_t tenant;        /* below TENANTS; from the namespace of the object */
     char field[FIELD_SIZE]; /* path of the first changed field; may be truncated */
 };
 struct slot {
@@ -32,7 +38,7 @@ struct slot {
     uint32_t write_count; /* up to UNCOMPARED_WRITES */
 };
 struct tt_contention_table {
-    uint64_t seed;
+    uint32_t held[TENANTS]; /* slots of each tenant */
     struct slot slots[SLOTS];
 };
 struct contention_writes {
@@ -62,7 +68,7 @@ static uint64_t hash_value(yyjson_val *value)
     yyjson_obj_foreach(value, i, n, key, member)
     {
         if (!tt_str_eq_c(tt_json_str_of(key), "lastTransitionTime")) {
-            hash += mix(tt_str_hash(tt_json_str_of(key)), hash_value(member));
+            hash += mix(tt_keyed_hash(tt_json_str_of(key)), hash_value(member));
         }
     }
     yyjson_arr_foreach(value, i, n, member)
@@ -72,7 +78,7 @@ static uint64_t hash_value(yyjson_val *value)
     double number = yyjson_get_num(value);
     uint64_t bits;
     memcpy(&bits, &number, sizeof bits);
-    return mix(hash, yyjson_is_str(value) ? tt_str_hash(tt_json_str_of(value)) : bits);
+    return mix(hash, yyjson_is_str(value) ? tt_keyed_hash(tt_json_str_of(value)) : bits);
 }
 
 struct path {
@@ -102,7 +108,7 @@ static void diff(const struct path *parent, yyjson_val *key, yyjson_val *old, yy
                  struct change *change)
 {
     struct path path = {parent, tt_json_str_of(key), 0};
-    path.hash = mix(parent != NULL ? parent->hash : 0, tt_str_hash(path.name));
+    path.hash = mix(parent != NULL ? parent->hash : 0, tt_keyed_hash(path.name));
     bool is_skipped = parent == NULL
                           ? tt_str_eq_c(path.name, "status")
                           : parent->parent == NULL && tt_str_eq_c(parent->name, "metadata") &&
@@ -171,15 +177,13 @@ static void fingerprint_update(struct tt_pass *pass, const struct tt_pass_write 
 
 struct tt_contention_table *contention_table_new(void)
 {
-    struct tt_contention_table *table = TT_NEW(struct tt_contention_table);
-    table->seed = tt_random_u64();
-    return table;
+    return TT_NEW(struct tt_contention_table);
 }
 
 static uint64_t id_of(const struct tt_pass *pass, struct tt_str object)
 {
-    uint64_t id = mix(pass->contention->seed, tt_str_hash(tt_str_c(pass->controller)));
-    return mix(mix(id, tt_str_hash(pass->key)), tt_str_hash(object));
+    uint64_t id = tt_keyed_hash(tt_str_c(pass->controller));
+    return mix(mix(id, tt_keyed_hash(pass->key)), tt_keyed_hash(object));
 }
 
 static struct slot *find(struct tt_contention_table *table, uint64_t id, uint64_t now_ms)
@@ -193,22 +197,40 @@ static struct slot *find(struct tt_contention_table *table, uint64_t id, uint64_
     return NULL;
 }
 
-/* Empties and returns the oldest slot for `id` that has no repetition, or returns NULL. */
-static struct slot *claim(struct tt_contention_table *table, uint64_t id, uint64_t now_ms)
+/* Returns how readily `tenant` may take the slot: the higher the better, or 0 for not at all. */
+static uint32_t eviction_rank(const struct tt_contention_table *table, const struct slot *slot,
+                              uint32_t tenant, uint64_t now_ms)
 {
-    struct slot *oldest = NULL;
+    if (slot->change.id == 0 || now_ms >= tt_contention_end_ms(&slot->contention)) {
+        return UINT32_MAX;
+    }
+    uint32_t held = table->held[slot->change.tenant];
+    if (slot->contention.count == 0) {
+        return held >= table->held[tenant] ? SLOTS + held : 0;
+    }
+    return held > table->held[tenant] + 1 ? held : 0;
+}
+
+/* Empties and returns the oldest of the best-ranked slots for `change`, or returns NULL. */
+static struct slot *claim(struct tt_contention_table *table, const struct change *change,
+                          uint64_t now_ms)
+{
+    struct slot *best = NULL;
+    uint32_t best_rank = 0;
     for (size_t i = 0; i < PROBES; i++) {
-        struct slot *slot = &table->slots[(id + i) % SLOTS];
-        bool is_free =
-            slot->contention.count == 0 || now_ms >= tt_contention_end_ms(&slot->contention);
-        if (is_free && (oldest == NULL || slot->revision < oldest->revision)) {
-            oldest = slot;
+        struct slot *slot = &table->slots[(change->id + i) % SLOTS];
+        uint32_t rank = eviction_rank(table, slot, change->tenant, now_ms);
+        if (rank > best_rank || (best && rank == best_rank && slot->revision < best->revision)) {
+            best = slot;
+            best_rank = rank;
         }
     }
-    if (oldest != NULL) {
-        *oldest = (struct slot){0};
+    if (best != NULL) {
+        table->held[best->change.tenant] -= best->change.id != 0;
+        table->held[change->tenant]++;
+        *best = (struct slot){0};
     }
-    return oldest;
+    return best;
 }
 
 uint64_t contention_record(struct tt_contention_table *table,
@@ -219,7 +241,7 @@ uint64_t contention_record(struct tt_contention_table *table,
     for (size_t i = 0; writes != NULL && i < writes->count; i++) {
         const struct change *change = &writes->changes[i];
         struct slot *slot = change->id != 0 ? find(table, change->id, now_ms) : NULL;
-        slot = slot == NULL && change->id != 0 ? claim(table, change->id, now_ms) : slot;
+        slot = slot == NULL && change->id != 0 ? claim(table, change, now_ms) : slot;
         if (slot == NULL) {
             continue;
         }
@@ -282,6 +304,7 @@ static uint64_t review_write(struct tt_pass *pass, const struct tt_pass_write *w
         return 0; /* an internal row */
     }
     change->id = id_of(pass, write->key);
+    change->tenant = (uint32_t)(tt_keyed_hash(ref.ns) % TENANTS);
     const struct slot *slot = find(pass->contention, change->id, pass->monotonic_ms);
     if (write->kind == TT_OP_PUT && write->mod_revision == 0) {
         change->fingerprint = CREATION;

@@ -6,12 +6,19 @@
 
 #include "base/log.h"
 #include "base/map.h"
+#include "model/kinds/core/pod_slots.h"
+#include "model/object/keys.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 
 enum { NODES_MAX = 1 << 16, PODS_MAX = 1 << 22, NODE_SIZE_MAX = 8 << 20 };
 enum { MISSING_NODES_MAX = 256 };
 enum { FAILURES_MAX = 1024 }; /* failed attempts that start a deferral of retries */
+enum {
+    PROMOTION_INTERVAL = 1024, /* attempts between promotions, at least */
+    PROMOTED_MAX = 128,        /* pods per namespace and promotion */
+    VISITS_PER_ATTEMPT = 16,   /* lengthens the interval, because a promotion visits every pod */
+};
 
 static void free_pod(void *value)
 {
@@ -41,6 +48,7 @@ struct sched_cache *sched_cache_new(void)
     cache->nodes_by_name = tt_map_new(NODES_MAX, free_node);
     tt_list_init(&cache->active);
     tt_list_init(&cache->retry);
+    tt_list_init(&cache->promoted);
     tt_list_init(&cache->waiting);
     tt_list_init(&cache->waiting_for_others);
     tt_list_init(&cache->waiting_for_counts);
@@ -123,7 +131,8 @@ static void retry_dependents(struct sched_cache *cache, const struct pod_info *p
 
 static bool has_queued(const struct sched_cache *cache)
 {
-    return !tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry);
+    return !tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry) ||
+           !tt_list_empty(&cache->promoted);
 }
 
 static bool has_work(const struct sched_cache *cache)
@@ -368,6 +377,8 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
     struct pod_info *pod = tt_xcalloc(1, sizeof *pod + key.len);
     memcpy(pod + 1, key.ptr, key.len);
     pod->key = tt_str((const char *)(pod + 1), key.len);
+    struct tt_object_ref ref;
+    pod->ns = tt_key_parse(pod->key, &ref) ? ref.ns : TT_STR("");
     tt_list_init(&pod->link);
     tt_list_init(&pod->on_node);
     tt_list_init(&pod->nomination);
@@ -449,6 +460,19 @@ bool sched_cache_update_claim(struct sched_cache *cache)
 
 /* ---- scheduling ---- */
 
+int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns)
+{
+    int64_t left = tt_pod_slots_per_namespace(
+        node->allocatable.pods < INT32_MAX ? (int64_t)node->allocatable.pods : INT32_MAX);
+    if (node->requested.pods < left) {
+        return left - (int64_t)node->requested.pods;
+    }
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        left -= tt_str_eq(TT_CONTAINER_OF(at, struct pod_info, on_node)->ns, ns);
+    }
+    return left;
+}
+
 size_t sched_cache_idle_run(const struct sched_cache *cache)
 {
     size_t run = 0;
@@ -489,16 +513,55 @@ void sched_cache_begin(struct sched_cache *cache, size_t run)
     }
 }
 
+/* Promotes the pods of `queue` whose namespace has fewer than PROMOTED_MAX in `counts`. */
+static void promote_from(struct sched_cache *cache, struct tt_list *queue, struct tt_map *counts)
+{
+    for (struct tt_list *at = queue->next, *next; at != queue; at = next) {
+        struct tt_str ns = pod_at(at)->ns;
+        size_t *count = tt_map_get(counts, ns);
+        if (count == NULL) {
+            count = TT_NEW(size_t);
+            int r = tt_map_set(counts, ns, count, NULL);
+            TT_ASSERT(r == TT_OK); /* there are never more namespaces than pods */
+        }
+        next = at->next;
+        cache->backlog++;
+        if ((*count)++ < PROMOTED_MAX) {
+            tt_list_remove(at);
+            tt_list_push_back(&cache->promoted, at);
+        }
+    }
+}
+
+/* Counts an attempt, and promotes the first pods of each namespace if that is due. */
+static void promote_if_due(struct sched_cache *cache)
+{
+    if (!has_queued(cache)) {
+        cache->attempts = cache->backlog = 0;
+    } else if (++cache->attempts >= PROMOTION_INTERVAL + cache->backlog / VISITS_PER_ATTEMPT &&
+               tt_list_empty(&cache->promoted)) {
+        struct tt_map *counts = tt_map_new(PODS_MAX, tt_free);
+        cache->attempts = cache->backlog = 0;
+        promote_from(cache, &cache->active, counts);
+        promote_from(cache, &cache->retry, counts);
+        tt_map_free(counts);
+    }
+}
+
 struct pod_info *sched_cache_pop(struct sched_cache *cache)
 {
     struct tt_list *active = &cache->active, *retry = &cache->retry;
     if (!has_queued(cache) || (cache->deferral > 0 && --cache->deferral == 0)) {
         end_deferral(cache);
     }
+    promote_if_due(cache);
     bool is_active =
         !tt_list_empty(active) &&
         (tt_list_empty(retry) || pod_at(active->next)->priority >= pod_at(retry->next)->priority);
     struct tt_list *list = is_active ? active : retry;
+    if (!tt_list_empty(&cache->promoted) && (cache->attempts % 2 == 1 || tt_list_empty(list))) {
+        list = &cache->promoted;
+    }
     struct tt_list *link = tt_list_pop_front(list);
     return link != NULL ? TT_CONTAINER_OF(link, struct pod_info, link) : NULL;
 }
@@ -525,7 +588,8 @@ void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
 {
     TT_ASSERT(pod->node == NULL);
     if (++cache->failures >= FAILURES_MAX && cache->deferral == 0) {
-        cache->deferral = length_of(&cache->active) + length_of(&cache->retry) + 1;
+        cache->deferral =
+            length_of(&cache->active) + length_of(&cache->retry) + length_of(&cache->promoted) + 1;
     }
     if (!pod->is_counted) {
         push(&cache->waiting_for_counts, pod);

@@ -10,7 +10,9 @@
  * Pods are scheduled in priority order; at equal priority, new pods precede retried ones. Several
  * runs schedule concurrently, each with one commit in flight. A pod assumed by one run immediately
  * counts for the others. After many failed attempts, retries are deferred until the queued pods
- * have been attempted, so that unschedulable pods cannot starve those of lower priority.
+ * have been attempted, so that unschedulable pods cannot starve those of lower priority. While
+ * a backlog lasts, the first pods of every namespace are promoted at intervals and get every other
+ * attempt, so that a namespace cannot starve the others with new pods either.
  *
  * Ownership: copies what it keeps.
  * Thread: one.
@@ -53,6 +55,7 @@ struct pod_info {
     bool is_preempted;          /* by a run whose commit is not observed yet */
     bool is_daemon;             /* a DaemonSet pod, bound by its controller */
     bool is_counted;            /* it holds the selector counts of its required terms */
+    struct tt_str ns;           /* part of `key` */
     struct tt_str key;          /* the store key, stored after the struct */
 };
 struct sched_cache {
@@ -62,6 +65,7 @@ struct sched_cache {
     size_t node_count;
     struct tt_list active;             /* pods not attempted since they changed */
     struct tt_list retry;              /* unschedulable pods to attempt again */
+    struct tt_list promoted;           /* queued pods that need not wait for higher priorities */
     struct tt_list waiting;            /* currently unschedulable pods */
     struct tt_list waiting_for_others; /* unschedulable pods that other pods may unblock */
     struct tt_list waiting_for_counts; /* pods for which no selector count is left */
@@ -70,6 +74,8 @@ struct sched_cache {
     uint32_t *free_slots;              /* owned; unused node slots */
     size_t free_slot_count;
     struct tt_list assumed[SCHED_RUNS]; /* pods that a run wrote, not observed yet */
+    size_t attempts;                    /* since the queues were empty or pods were promoted */
+    size_t backlog;          /* queued pods at the last promotion; 0 once the queues are empty */
     size_t failures;         /* pods parked since the queues were empty or a deferral ended */
     size_t deferral;         /* attempts left before waiting pods may be queued again */
     bool has_deferred_retry; /* a change during the deferral may have unblocked them */
@@ -95,13 +101,17 @@ bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer 
  * Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_claim(struct sched_cache *cache);
 
+/* Returns how many more pods of the namespace `ns` the node accepts, or a positive lower bound of
+ * that number if the node is far from full. The result may be negative. */
+int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns);
+
 /* Returns the index of a run (one of the concurrent scheduling batches) that has no pods awaiting a
  * commit, or 0 if all runs have some. */
 size_t sched_cache_idle_run(const struct sched_cache *cache);
 /* Starts a new pass of `run`, one of the concurrent scheduling batches. Its previous commit has
  * been observed or has failed, so any pods that still await that commit are queued again. */
 void sched_cache_begin(struct sched_cache *cache, size_t run);
-/* Dequeues and returns the highest-priority pod to schedule, or NULL. The cache still owns it; the
+/* Dequeues and returns the next pod to schedule, or NULL. The cache still owns it; the
  * caller passes it to sched_cache_assume, sched_cache_park or sched_cache_retry. */
 struct pod_info *sched_cache_pop(struct sched_cache *cache);
 /* Starts counting, per node, the pods that match this pod's inter-pod affinity and spread

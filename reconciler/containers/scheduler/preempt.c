@@ -76,6 +76,17 @@ static bool fits(const struct node_info *node, const struct resources *used,
     return resources_check(&node->allocatable, used, demand->requests, &extra) == RESOURCES_FIT;
 }
 
+/* Returns the free slots of the namespace `ns` on the node without its pods among `candidates`. */
+static int64_t slots_without(const struct node_info *node, struct tt_str ns,
+                             struct pod_info *const *candidates, size_t count)
+{
+    int64_t slots = sched_cache_slots_left(node, ns);
+    for (size_t i = 0; i < count; i++) {
+        slots += tt_str_eq(candidates[i]->ns, ns);
+    }
+    return slots;
+}
+
 /* Selects the victims on one node. Returns false if preemption does not help there or needs too
  * many victims. */
 static bool try_node(struct node_info *node, const struct demand *demand,
@@ -84,7 +95,8 @@ static bool try_node(struct node_info *node, const struct demand *demand,
     struct pod_info **pods = NULL;
     struct resources used;
     size_t count = list_candidates(node, demand, &pods, &used);
-    bool helps = count > 0 && fits(node, &used, demand);
+    int64_t slots = slots_without(node, demand->self->ns, pods, count);
+    bool helps = count > 0 && slots > 0 && fits(node, &used, demand);
     *ret_choice = (struct preemption){.node = node};
     *work += count + 1;
     if (helps) {
@@ -92,7 +104,9 @@ static bool try_node(struct node_info *node, const struct demand *demand,
     }
     for (size_t i = 0; helps && i < count; i++) {
         resources_add(&used, &pods[i]->requests);
-        if (fits(node, &used, demand)) {
+        bool is_own = tt_str_eq(pods[i]->ns, demand->self->ns);
+        if (slots - is_own > 0 && fits(node, &used, demand)) {
+            slots -= is_own;
             continue; /* reprieved */
         }
         resources_subtract(&used, &pods[i]->requests);

@@ -62,6 +62,10 @@ static enum filter_result filter_resources(struct ranking *ranking, const struct
         [RESOURCES_NO_EXTRA] = NO_EXTRA,
         [RESOURCES_NO_PORT] = PORT_TAKEN,
     };
+    if (node->requested.pods < node->allocatable.pods &&
+        sched_cache_slots_left(node, ranking->self->ns) <= 0) {
+        return NO_NAMESPACE_SLOT;
+    }
     if (tt_list_empty(&node->nominees)) {
         return lacks[resources_check(&node->allocatable, &node->requested, &ranking->requests,
                                      &ranking->extra)];
@@ -271,6 +275,7 @@ static bool serves(const struct ranking *ranking, const struct demand *demand)
     return ranking->is_shared && ranking->requests.cpu_milli == demand->requests->cpu_milli &&
            ranking->requests.memory == demand->requests->memory &&
            has_same_topology(ranking, demand) && ranking->priority == demand->self->priority &&
+           tt_str_eq(ranking->self->ns, demand->self->ns) &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.nodeSelector") &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.affinity") &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.tolerations");

@@ -25,6 +25,7 @@ enum filter_result {
     NO_CPU,
     NO_MEMORY,
     NO_POD_SLOT,
+    NO_NAMESPACE_SLOT,
     NO_EXTRA,
     PORT_TAKEN,
     AFFINITY_MISMATCH,

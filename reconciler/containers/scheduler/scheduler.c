@@ -41,6 +41,7 @@ static const char *const filter_messages[FILTER_RESULTS] = {
     "had too little free cpu",
     "had too little free memory",
     "had too many pods",
+    "had too many pods of this namespace",
     "had too little free ",
     "had no free host ports",
     "node(s) didn't match pod affinity rules",

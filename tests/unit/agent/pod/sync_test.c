@@ -507,10 +507,35 @@ static void one_namespace_cannot_fill_the_pod_table(void **state)
     sync_world_run(flood);
 }
 
+static void fill_slots(struct test *test)
+{
+    enum { SHARE = 15 }; /* of 16 slots */
+    if (test->phase == 0) {
+        for (int i = 0; i <= SHARE; i++) {
+            set_flood_pod(test, i, "");
+        }
+        test->phase = 1;
+    } else if (test->phase == 1 && test->sim.starts >= SHARE) {
+        set_pod(test, "u1", "");
+        test->phase = 2;
+    } else if (test->phase == 2 && running(test, "u1") != NULL) {
+        assert_int_equal(test->sim.starts, SHARE + 1);
+        test->phase = 3;
+        sync_world_end(test);
+    }
+}
+
+static void one_namespace_cannot_take_every_pod_slot(void **state)
+{
+    (void)state;
+    sync_world_run(fill_slots);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_namespace_cannot_fill_the_pod_table),
+        cmocka_unit_test(one_namespace_cannot_take_every_pod_slot),
         cmocka_unit_test(pod_starts_restarts_and_is_deleted),
         cmocka_unit_test(a_new_agent_adopts_its_pods_and_removes_orphans),
         cmocka_unit_test(a_pod_that_does_not_fit_is_not_started),

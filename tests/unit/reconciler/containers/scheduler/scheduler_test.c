@@ -671,11 +671,57 @@ static void retried_pods_do_not_starve_lower_priorities(void **state)
     sched_cache_free(cache);
 }
 
+static void a_flood_of_new_pods_does_not_starve_other_namespaces(void **state)
+{
+    struct pod_info flood = {.priority = 10, .ns = TT_STR("flood")};
+    struct pod_info other = {.ns = TT_STR("other")};
+    struct sched_cache *cache = sched_cache_new();
+    int attempts = 0;
+    (void)state;
+    tt_list_init(&flood.link);
+    tt_list_init(&other.link);
+    sched_cache_retry(cache, &other);
+    do { /* each scheduled pod is replaced by a new one */
+        sched_cache_retry(cache, &flood);
+        assert_true(++attempts < 1100);
+    } while (sched_cache_pop(cache) != &other);
+    assert_true(attempts > 1000); /* priority decides until then */
+    assert_ptr_equal(sched_cache_pop(cache), &flood);
+    assert_null(sched_cache_pop(cache));
+    sched_cache_free(cache);
+}
+
+static void one_namespace_cannot_take_every_pod_slot(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", ",\"pods\":\"11\"");
+    for (int i = 0; i <= 10; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("p%d", i);
+        add_pod(world, name, "", "");
+        world_settle(world);
+        assert_string_equal(node_of(world, name), i < 10 ? "n0" : "");
+    }
+    assert_true(world_has_event(world, "pods of this namespace"));
+    force_delete_pod(world, "p10");
+    world_create(world, "v1", "Pod", "kube-system",
+                 "{\"metadata\":{\"name\":\"other\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                 "\"image\":\"i\"}]}}");
+    world_settle(world);
+    assert_true(world_has_event(world, "kube-system/other to n0"));
+    world_create(world, "scheduling.k8s.io/v1", "PriorityClass", "",
+                 "{\"metadata\":{\"name\":\"high\"},\"value\":9}");
+    add_pod(world, "high", "", "\"priorityClassName\":\"high\",");
+    world_settle(world);
+    assert_true(world_has_event(world, "Preempted"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(pods_of_missing_nodes_cannot_fill_the_cache, setup,
                                         teardown),
+        cmocka_unit_test(a_flood_of_new_pods_does_not_starve_other_namespaces),
+        cmocka_unit_test_setup_teardown(one_namespace_cannot_take_every_pod_slot, setup, teardown),
         cmocka_unit_test(retried_pods_do_not_starve_lower_priorities),
         cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_waits_for_a_missing_device, setup, teardown),

@@ -1,0 +1,19 @@
+/* The share of a node's pod slots that one namespace may use. The scheduler applies it, and agents
+ * apply it again because a pod can name its node.
+ *
+ * Ownership: none.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_CORE_POD_SLOTS_H
+#define MODEL_KINDS_CORE_POD_SLOTS_H
+
+#include <stdint.h>
+
+/* Returns how many of a node's `allocatable` pods may be in one namespace: 100 of the usual 110. At
+ * most 10 slots are held back, and none on a node with fewer than 11. */
+static inline int64_t tt_pod_slots_per_namespace(int64_t allocatable)
+{
+    return allocatable - (allocatable < 110 ? allocatable / 11 : 10);
+}
+
+#endif
