@@ -18,7 +18,7 @@ enum {
 };
 
 struct walk {
-    const struct tt_object *object; /* borrowed */
+    const struct tt_object *object; /* borrowed; NULL for an untyped value */
     bool repairs;                   /* replace invalid values instead of failing */
     bool has_changed;
     bool is_kubernetes; /* Go clients decode the kind into Kubernetes' own types */
@@ -210,6 +210,9 @@ static int walk_value(struct walk *walk, const struct tt_type *type, yyjson_mut_
         unsafe_yyjson_set_null(val);
         return TT_OK;
     }
+    if (expected != NULL && walk->object == NULL) {
+        return TT_EINVALID;
+    }
     if (expected != NULL) {
         struct tt_str at = tt_field_path_format(path, walk->object->arena);
         return TT_FAIL(walk->err, TT_EINVALID, "%.*s is invalid: %.*s%s: must be %s",
@@ -244,4 +247,10 @@ bool tt_object_repair(const struct tt_object *object)
 {
     struct walk walk = {.object = object, .repairs = true};
     return walk_object(&walk) == TT_OK && walk.has_changed;
+}
+
+bool tt_value_is_storable(yyjson_mut_val *val, unsigned depth)
+{
+    struct walk walk = {.depth = depth};
+    return val == NULL || walk_value(&walk, NULL, val, NULL) == TT_OK;
 }

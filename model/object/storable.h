@@ -18,5 +18,10 @@ int tt_object_check_storable(const struct tt_object *object, struct tt_err *err)
 /* Replaces each value that tt_object_check_storable would reject with null, which decodes as unset,
  * but keeps nesting that the parser accepts. Returns whether it changed anything. */
 bool tt_object_repair(const struct tt_object *object);
+/* Completes a sentence about a value that tt_value_is_storable rejects. */
+#define TT_NOT_STORABLE "is nested too deeply or has a number beyond the range of a 64-bit float"
+/* Reports whether `val`, which may be NULL, can be stored in an untyped field that has `depth`
+ * containers around it, such as 2 for status.output. */
+bool tt_value_is_storable(yyjson_mut_val *val, unsigned depth);
 
 #endif

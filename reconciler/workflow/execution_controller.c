@@ -14,6 +14,7 @@
 
 #include "base/intmath.h"
 #include "lib/json/build.h"
+#include "model/object/storable.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -104,11 +105,35 @@ static bool tasks_fit(const struct execution_step *step)
     return tt_buf_ok(&buf);
 }
 
+/* Reports whether the spec of every Task and child Execution to create can be stored. */
+static bool tasks_are_storable(const struct execution_step *step)
+{
+    size_t i, count;
+    yyjson_mut_val *task;
+    yyjson_mut_arr_foreach(step->tasks, i, count, task)
+    {
+        if (!executor_is_builtin(task) && tt_json_member(task, TT_STR("drop")) == NULL &&
+            !tt_value_is_storable(tt_json_member(task, TT_STR("make")), 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- steps ---- */
+
+static struct tt_asl_outcome failure(const char *error, struct tt_str cause)
+{
+    return (struct tt_asl_outcome){
+        .status = TT_ASL_FAILED, .error = tt_str_c(error), .cause = cause, .state = TT_STR("")};
+}
 
 static int after_step(struct execution_step *step, struct tt_err *err)
 {
     uint64_t now_ms = step->pass->now_ms;
+    if (step->now.status == TT_ASL_SUCCEEDED && !tt_value_is_storable(step->now.output, 2)) {
+        step->now = failure("States.Runtime", TT_STR("the output " TT_NOT_STORABLE));
+    }
     step->has_stepped = true;
     step->wake_ms = step->now.wake_ms;
     if (!tt_journal_step(&step->journal, &step->now)) {
@@ -127,10 +152,7 @@ static int fail_execution(struct execution_step *step, const char *error, struct
                           struct tt_err *err)
 {
     char *copy = tt_arena_strndup(step->pass->arena, cause.ptr, cause.len);
-    step->now = (struct tt_asl_outcome){.status = TT_ASL_FAILED,
-                                        .error = tt_str_c(error),
-                                        .cause = tt_str_c(copy != NULL ? copy : ""),
-                                        .state = TT_STR("")};
+    step->now = failure(error, tt_str_c(copy != NULL ? copy : ""));
     return after_step(step, err);
 }
 
@@ -365,6 +387,9 @@ static int commit(struct execution_step *step, struct tt_err *err)
     if (!tasks_fit(step)) {
         r = fail_execution(step, "States.DataLimitExceeded",
                            TT_STR("the input of the pending tasks exceeds the size limit"), err);
+    } else if (!tasks_are_storable(step)) {
+        r = fail_execution(step, "States.Runtime", TT_STR("the input of a task " TT_NOT_STORABLE),
+                           err);
     }
     r = r == TT_OK ? tasks_sync(step, err) : r;
     if (r == TT_OK && !workflow_set_paused(step->pass, &step->view, &step->object, step->paused,

@@ -10,6 +10,7 @@
  * Function tasks without an endpoint are left to workers. Unclaimed ones are indexed, so that a
  * Function created later picks them up. */
 #include "lib/json/build.h"
+#include "model/object/storable.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/workflow/function.h"
@@ -219,6 +220,9 @@ static int sync_task(struct http_pass *rec, struct tt_err *err)
         return finalize(rec, err); /* completed through its task token meanwhile */
     }
     yyjson_mut_val *status = status_of(rec);
+    if (!tt_value_is_storable(status, 1)) {
+        status = fail(rec, "States.Runtime", TT_STR("the response " TT_NOT_STORABLE));
+    }
     return status != NULL && tt_json_set(rec->object.doc, rec->object.root, "status", status)
                ? finalize(rec, err)
                : TT_TOO_LARGE(err, "the task status");

@@ -256,6 +256,19 @@ class Deputies(unittest.TestCase):
             self.assertIn(text, self.wait_reason(f"{self.stacks}/{name}", reason))
             self.assertNotIn("hunter2", json.dumps(self.status(f"{self.stacks}/{name}")))
 
+    def test_unstorable_values_fail_the_execution(self):
+        for name, state in (
+            ("number", {"Type": "Succeed"}),
+            ("task", {"Type": "Task", "Resource": "work", "End": True}),
+        ):
+            parse = {"Type": "Pass", "Parameters": {"v.$": "States.StringToJson('1e999')"}}
+            states = {"A": {**parse, "Next": "B"}, "B": state}
+            definition = json.dumps({"StartAt": "A", "States": states})
+            self.call("POST", self.machines, named(name, spec={"definition": definition}))
+            status = self.finish(self.start(name, name))
+            self.assertEqual((status["phase"], status["error"]), ("Failed", "States.Runtime"))
+            self.assertIn("nested too deeply or has a number", status["cause"], name)
+
     def test_success_policy_is_bounded(self):
         def create(*indexes):
             pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}

@@ -11,6 +11,7 @@
 #include "api/admission/plugins/version.h"
 #include "model/execution/journal.h"
 #include "model/kinds/workflow/workflow.h"
+#include "model/object/storable.h"
 
 enum {
     DEFINITION_SIZE_MAX = 64 << 10, /* bytes; validated again for each execution */
@@ -52,7 +53,7 @@ static bool run_first_step(const struct tt_object *execution, yyjson_val *machin
         .info = tt_journal_context(execution, machine),
         .env = {.now_ms = now_ms, .seed = tt_str_hash(tt_object_uid(execution))}};
     return tt_asl_start(&run, ret, NULL) == TT_OK &&
-           (ret->status == TT_ASL_SUCCEEDED ||
+           ((ret->status == TT_ASL_SUCCEEDED && tt_value_is_storable(ret->output, 2)) ||
             (ret->status == TT_ASL_RUNNING && ret->task_count == 0 && ret->wake_ms > now_ms &&
              ret->state.len <= STATE_SIZE_MAX));
 }
