@@ -18,7 +18,7 @@ struct document {
     uint64_t generation;    /* of the kinds it was built from */
 };
 struct openapi_entry {
-    char path[128]; /* "apis/apps/v1" */
+    char path[384]; /* "apis/apps/v1" */
     struct document document;
     uint64_t used; /* time of last use, for LRU eviction */
 };
@@ -247,7 +247,7 @@ static int handle_openapi(struct api_request *rq, struct tt_err *err)
     }
     struct tt_bytes *bytes = openapi_document(rq, rq->path.rest);
     if (!bytes) {
-        return unknown(err);
+        return api_no_memory(err);
     }
     respond_shared(rq, "application/json", bytes, tt_str_c(etag));
     return TT_OK;

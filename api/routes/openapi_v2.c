@@ -115,8 +115,7 @@ static int respond_json(struct api_request *rq, struct tt_err *err)
 {
     struct tt_buf *document = &rq->worker->text;
     tt_buf_reset(document);
-    tt_openapi_definitions(document, rq->kinds);
-    if (!tt_buf_ok(document)) {
+    if (!tt_openapi_definitions(document, rq->kinds) || !tt_buf_ok(document)) {
         return api_no_memory(err);
     }
     api_respond_typed(rq, 200, "application/json", tt_buf_view(document));
@@ -130,7 +129,7 @@ static int handle_openapi_v2(struct api_request *rq, struct tt_err *err)
     }
     struct scratch s;
     TT_AUTO_BUF struct tt_buf paths;
-    tt_buf_init(&paths, MESSAGE_SIZE_MAX);
+    tt_buf_init(&paths, TT_OPENAPI_SIZE_MAX);
     tt_buf_init(&s.operation, MESSAGE_SIZE_MAX);
     tt_buf_init(&s.buf, MESSAGE_SIZE_MAX);
     tt_buf_init(&s.other, MESSAGE_SIZE_MAX);

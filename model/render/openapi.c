@@ -3,6 +3,8 @@
  * Reachable types are collected breadth-first and each is written once. */
 #include "model/render/openapi.h"
 
+#include <stdlib.h>
+
 #include "base/hash.h"
 #include "base/intmath.h"
 #include "base/json.h"
@@ -10,7 +12,7 @@
 #include "lib/json/json.h"
 
 enum {
-    TYPES_MAX = 4096,
+    SCHEMAS_SIZE_MAX = 8 << 20, /* of the custom resources in one document */
     TEXT_MAX = 1024,
     FORMAT = 3, /* part of the hash; increment when the output changes */
 };
@@ -18,11 +20,14 @@ enum {
 /* Types found so far, in order of discovery. */
 struct type_set {
     const struct tt_type **types; /* owned array of distinct, borrowed named types */
-    size_t count;                 /* <= TYPES_MAX */
+    size_t count;                 /* bounded by the registry */
     size_t capacity;
 };
 
 static const char ref_prefix[] = "#/components/schemas/";
+static const char omitted_doc[] =
+    "The fields of this kind are omitted because the schemas in this OpenAPI document exceed 8 "
+    "MiB. The server still validates them. Read the CustomResourceDefinition for the schema.";
 
 static void collect_type(struct type_set *set, const struct tt_type *type)
 {
@@ -39,9 +44,6 @@ static void collect_type(struct type_set *set, const struct tt_type *type)
         if (set->types[i] == type) {
             return;
         }
-    }
-    if (set->count == TYPES_MAX) {
-        return; /* bounds the document; no real group has this many */
     }
     if (set->count == set->capacity) {
         set->capacity = tt_size_max(64, set->capacity * 2);
@@ -290,6 +292,60 @@ static void write_schema(struct tt_json_writer *w, const struct tt_kinds *kinds,
     tt_json_object_end(w);
 }
 
+/* Writes the schema of a kind that accepts any field. `doc` may be NULL. */
+static void write_open_schema(struct tt_json_writer *w, const struct tt_kind *kind, const char *doc)
+{
+    open_object(w, kind->type->name, "");
+    if (doc != NULL) {
+        tt_json_c(w, "description", doc);
+        tt_json_bool(w, "x-kubernetes-preserve-unknown-fields", true);
+    }
+    tt_json_c(w, "type", "object");
+    tt_json_array(w, "x-kubernetes-group-version-kind");
+    write_gvk(w, NULL, kind, kind->kind);
+    tt_json_array_end(w);
+    tt_json_object_end(w);
+}
+
+struct schema_size {
+    size_t size;
+    size_t index; /* in the type set */
+};
+
+static int by_size(const void *left, const void *right)
+{
+    const struct schema_size *a = left, *b = right;
+    if (a->size != b->size) {
+        return a->size < b->size ? -1 : 1;
+    }
+    return a->index < b->index ? -1 : 1;
+}
+
+/* Returns an owned array that tells for each type of `set` whether its fields are omitted. The
+ * smallest schemas are kept, so that large ones cannot displace the others. */
+static bool *choose_omitted(const struct type_set *set, const struct tt_kinds *kinds)
+{
+    bool *is_omitted = tt_xcalloc(set->count + 1, sizeof *is_omitted);
+    struct schema_size *sizes = tt_xcalloc(set->count + 1, sizeof *sizes);
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OPENAPI_SIZE_MAX);
+    for (size_t i = 0; i < set->count; i++) {
+        const struct tt_kind *kind = kind_of_type(kinds, set->types[i]);
+        tt_buf_reset(&text);
+        if (kind != NULL && kind->schema != NULL) {
+            tt_json_mut_write(&text, kind->schema);
+        }
+        sizes[i] = (struct schema_size){text.len, i};
+    }
+    qsort(sizes, set->count, sizeof *sizes, by_size);
+    for (size_t i = 0, total = 0; i < set->count; i++) {
+        total += sizes[i].size;
+        is_omitted[sizes[i].index] = total > SCHEMAS_SIZE_MAX;
+    }
+    tt_free(sizes);
+    return is_omitted;
+}
+
 static void write_list_schema(struct tt_json_writer *w, const struct tt_kind *kind)
 {
     static const struct tt_str list_meta = {"io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta", 45};
@@ -473,9 +529,14 @@ static void write_document(struct tt_json_writer *w, const struct tt_kinds *kind
         collect_type(&set, list_meta);
     }
     collect_reachable(&set);
+    bool *is_omitted = choose_omitted(&set, kinds);
     for (size_t i = 0; i < set.count; i++) {
-        write_schema(w, kinds, set.types[i]);
         const struct tt_kind *kind = kind_of_type(kinds, set.types[i]);
+        if (kind != NULL && is_omitted[i]) {
+            write_open_schema(w, kind, omitted_doc);
+        } else {
+            write_schema(w, kinds, set.types[i]);
+        }
         if (kind != NULL) {
             write_list_schema(w, kind);
         }
@@ -483,6 +544,7 @@ static void write_document(struct tt_json_writer *w, const struct tt_kinds *kind
     tt_json_object_end(w);
     tt_json_object_end(w);
     tt_json_object_end(w);
+    tt_free(is_omitted);
     tt_free(set.types);
 }
 
@@ -508,19 +570,14 @@ static bool preserves_unknown(const struct tt_kind *kind)
 }
 
 static void write_definition(struct tt_json_writer *w, const struct tt_kinds *kinds,
-                             const struct tt_type *type)
+                             const struct tt_type *type, bool is_omitted)
 {
     const struct tt_kind *kind = kind_of_type(kinds, type);
-    if (!preserves_unknown(kind)) {
+    if (kind != NULL && (is_omitted || preserves_unknown(kind))) {
+        write_open_schema(w, kind, is_omitted ? omitted_doc : NULL);
+    } else {
         write_schema(w, kinds, type);
-        return;
     }
-    open_object(w, type->name, "");
-    tt_json_c(w, "type", "object");
-    tt_json_array(w, "x-kubernetes-group-version-kind");
-    write_gvk(w, NULL, kind, kind->kind);
-    tt_json_array_end(w);
-    tt_json_object_end(w);
 }
 
 /* Appends text with its references rewritten for v2. Schemas are otherwise the same in both
@@ -537,7 +594,7 @@ static void put_with_v2_refs(struct tt_buf *buf, struct tt_str text)
     tt_buf_str(buf, text);
 }
 
-void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds)
+bool tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds)
 {
     struct type_set set = {0};
     struct tt_json_writer w;
@@ -557,13 +614,16 @@ void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds)
         collect_type(&set, tt_kinds_at(kinds, i)->type);
     }
     collect_reachable(&set);
+    bool *is_omitted = choose_omitted(&set, kinds);
     for (size_t i = 0; i < set.count; i++) {
-        write_definition(&w, kinds, set.types[i]);
+        write_definition(&w, kinds, set.types[i], is_omitted[i]);
     }
     tt_json_object_end(&w);
     tt_json_object_end(&w);
+    tt_free(is_omitted);
     tt_free(set.types);
     put_with_v2_refs(buf, tt_buf_view(&text));
+    return tt_buf_ok(&text);
 }
 
 bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,

@@ -250,6 +250,45 @@ static void tables_and_openapi_reflect_the_definition(void **state)
     assert_string_not_equal(before, after);
 }
 
+static void large_schemas_do_not_hide_other_kinds_from_openapi(void **state)
+{
+    enum { LARGE = 10, DOC_SIZE = 900000 };
+    static const char large[] =
+        DEFINITION("a%ds.example.com", "\"plural\":\"a%ds\",\"kind\":\"A%d\"",
+                   "{\"type\":\"string\",\"description\":\"%*d\"}", "");
+    struct fixture *f = *state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, 256 << 20);
+    struct tt_definition all[LARGE + 1];
+    for (int i = 0; i < LARGE; i++) {
+        all[i] = (struct tt_definition){
+            tt_str_c(tt_arena_printf(arena, "a%ds.example.com", i)),
+            tt_str_c(tt_arena_printf(arena, large, i, i, i, (int)DOC_SIZE, i)), 7};
+    }
+    all[LARGE] = (struct tt_definition){TT_STR("crontabs.example.com"), tt_str_c(spec_schema), 7};
+    tt_registry_define(f->registry, all, LARGE + 1, 7);
+    tt_kinds_unref(f->kinds);
+    f->kinds = tt_registry_get(f->registry);
+    for (int version = 2; version <= 3; version++) {
+        TT_AUTO_BUF struct tt_buf buf;
+        tt_buf_init(&buf, TT_OPENAPI_SIZE_MAX);
+        assert_true(version == 2
+                        ? tt_openapi_definitions(&buf, f->kinds)
+                        : tt_openapi_document(&buf, f->kinds, TT_STR("apis/example.com/v1")));
+        yyjson_doc *doc = yyjson_read(buf.ptr, buf.len, 0); /* too large for tt_json_read */
+        assert_non_null(doc);
+        yyjson_val *schemas = tt_json_get(yyjson_doc_get_root(doc),
+                                          version == 2 ? "definitions" : "components.schemas");
+        assert_non_null(
+            tt_json_get(yyjson_obj_get(schemas, "com.example.v1.CronTab"), "properties.spec"));
+        assert_non_null(
+            tt_json_get(yyjson_obj_get(schemas, "com.example.v1.A8"), "properties.spec"));
+        yyjson_val *omitted = yyjson_obj_get(schemas, "com.example.v1.A9");
+        assert_true(
+            yyjson_is_true(yyjson_obj_get(omitted, "x-kubernetes-preserve-unknown-fields")));
+        yyjson_doc_free(doc);
+    }
+}
+
 static void object_is_served_in_requested_version(void **state)
 {
     struct fixture *f = *state;
@@ -339,11 +378,18 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(objects_are_defaulted_and_pruned),       T(invalid_values_are_rejected_with_their_path),
-        T(invalid_definitions_are_rejected),       T(validation_work_is_bounded),
-        T(a_name_belongs_to_the_older_definition), T(tables_and_openapi_reflect_the_definition),
-        T(object_is_served_in_requested_version),  T(older_objects_get_new_defaults_on_read),
-        T(stored_conversions_are_not_exposed),     T(status_update_validates_with_new_defaults),
+        T(objects_are_defaulted_and_pruned),
+        T(invalid_values_are_rejected_with_their_path),
+        T(invalid_definitions_are_rejected),
+        T(validation_work_is_bounded),
+        T(a_name_belongs_to_the_older_definition),
+        T(tables_and_openapi_reflect_the_definition),
+        T(large_schemas_do_not_hide_other_kinds_from_openapi),
+        T(older_objects_get_new_defaults_on_read),
+        T(object_is_served_in_requested_version),
+        T(older_objects_get_new_defaults_on_read),
+        T(stored_conversions_are_not_exposed),
+        T(status_update_validates_with_new_defaults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

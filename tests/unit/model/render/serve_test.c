@@ -237,7 +237,7 @@ static void every_reference_of_an_openapi_document_resolves(void **state)
 static void openapi_v2_has_every_kind(void **state)
 {
     struct fixture *f = *state;
-    tt_openapi_definitions(&f->buf, f->kinds);
+    assert_true(tt_openapi_definitions(&f->buf, f->kinds));
     yyjson_val *root = parsed(f);
     assert_str(root, "/swagger", "2.0");
     assert_str(root, "/definitions/io.k8s.api.core.v1.Pod/properties/spec/allOf/0/$ref",
