@@ -90,7 +90,8 @@ static bool is_index_list(struct tt_str text)
     return true;
 }
 
-/* Validates the success policy. The limits bound the work of each reconcile pass. */
+/* Validates the success policy. The limits bound the work of each reconcile pass. A stored
+ * policy is accepted as it is, because the field is immutable. */
 static void check_success_policy(struct rule_check *ctx, yyjson_mut_val *spec,
                                  const struct tt_field_path *path)
 {
@@ -99,6 +100,10 @@ static void check_success_policy(struct rule_check *ctx, yyjson_mut_val *spec,
     struct tt_field_path here = {.parent = &list};
     yyjson_mut_val *rule, *rules = tt_json_mut_get(spec, "successPolicy.rules");
     size_t count = yyjson_mut_arr_size(rules);
+    if (ctx->old != NULL &&
+        tt_json_equal(rules, tt_json_mut_get(ctx->old, "spec.successPolicy.rules"))) {
+        return;
+    }
     if (count > SUCCESS_RULES_MAX) {
         rule_cause(ctx, TT_ISSUE_INVALID, &policy, "rules",
                    "Too many: %zu: must have at most %d items", count, (int)SUCCESS_RULES_MAX);

@@ -616,6 +616,23 @@ static void failover_with_local_replicas_needs_count(void **state)
     assert_int_equal(tt_object_validate(&placement, &f->issues, &f->err), TT_OK);
 }
 
+/* Jobs were stored with overlapping indexes before validation rejected them. */
+static void job_validation_is_ratcheted(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_object first = created(
+        f, kind_of(f, "batch/v1", "Job"),
+        "{\"metadata\":{\"name\":\"j\"},\"spec\":{\"completionMode\":\"Indexed\",\"completions\":9,"
+        "\"successPolicy\":{\"rules\":[{\"succeededIndexes\":\"0-3,2\"}]},\"template\":{\"spec\":{"
+        "\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}");
+    assert_int_equal(tt_object_validate(&first, &f->issues, &f->err), TT_EINVALID);
+    struct tt_object old = stored(f, &first), next = stored(f, &first);
+    assert_true(tt_json_set(next.doc, next.root, "spec.suspend", yyjson_mut_true(next.doc)));
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
+                     TT_OK);
+}
+
 /* DaemonSets were stored with these bounds before validation rejected them. */
 static void daemon_set_validation_is_ratcheted(void **state)
 {
@@ -719,6 +736,7 @@ int main(void)
         T(server_fields_survive_an_update),
         T(immutable_fields_cannot_change),
         T(daemon_set_validation_is_ratcheted),
+        T(job_validation_is_ratcheted),
         T(name_validation_is_ratcheted),
         T(placement_validation_is_ratcheted),
         T(state_machine_validation_is_ratcheted),
