@@ -162,11 +162,11 @@ static void grpc_done(struct grpc_check *check, bool ok, const char *message)
 
 static void exec_done(struct rt_call *call, const struct tt_err *err)
 {
-    char text[256] = "";
+    char text[sizeof call->output] = "";
     if (err != NULL) {
-        (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
+        (void)tt_err_format(err, text, sizeof text);
     } else {
-        (void)snprintf(text, sizeof text, "%.200s", call->output);
+        (void)snprintf(text, sizeof text, "%s", call->output);
     }
     finish(call->ctx, err == NULL && call->exit_code == 0, text);
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/elide.h"
 #include "lib/tls/pipe.h"
 
 enum { TLS_SEND_MAX = 64 << 10, TLS_RESPONSE_MAX = 64 << 10 };
@@ -34,7 +35,7 @@ static void finish(struct probe *probe, bool ok, const char *message)
     }
     probe->is_ending = true;
     probe->ok = ok;
-    (void)snprintf(probe->message, sizeof probe->message, "%s", message);
+    (void)tt_elide(tt_str_c(message), probe->message, sizeof probe->message);
     uv_close((uv_handle_t *)&probe->tcp, tcp_closed);
     tt_timer_close(&probe->timer, timer_closed);
 }

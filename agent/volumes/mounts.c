@@ -15,6 +15,7 @@
 #include "agent/volumes/collect.h"
 #include "agent/volumes/hosts_file.h"
 #include "agent/volumes/unmount.h"
+#include "base/elided.h"
 #include "base/file.h"
 
 enum {
@@ -91,7 +92,7 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
         if (strstr(path, "$(") != NULL) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "subPathExpr \"%.*s\" references an undefined variable",
-                           TT_STR_ARG(tt_utf8_head(expression, 128)));
+                           TT_STR_ARG(TT_ELIDED(expression, 128)));
         }
     } else if (plain.len > 0) {
         path = tt_arena_strndup(planner->arena, plain.ptr, plain.len);

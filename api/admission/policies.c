@@ -7,6 +7,7 @@
 #include "api/admission/context.h"
 #include "api/admission/review.h"
 #include "api/admission/seal.h"
+#include "base/elided.h"
 
 #define POLICIES TT_WEBHOOKS_PREFIX "validatingadmissionpolicies/"
 #define BINDINGS TT_WEBHOOKS_PREFIX "validatingadmissionpolicybindings/"
@@ -345,7 +346,7 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
         tt_err_init(&cause);
         if (tt_evaluate_bool(evaluation, rule->expression, &is_true, &why) != TT_OK) {
             (void)TT_FAIL(&cause, TT_EINVALID, "expression '%.*s' resulted in error: %s",
-                          TT_STR_ARG(tt_str_head(expression, 96)), tt_err_cause(&why));
+                          TT_STR_ARG(TT_ELIDED(expression, 96)), tt_err_cause(&why));
             r = handle_error(admission, binding, review, &cause, err);
         } else if (!is_true) {
             r = enforce_actions(admission, binding, review,

@@ -5,6 +5,7 @@
 #include "api/auth/signature.h"
 #include "api/stepfunctions/states.h"
 #include "api/stepfunctions/work.h"
+#include "base/elided.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -221,7 +222,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     const struct states_operation *operation = find(target);
     if (operation == NULL) {
         states_fail(call, "UnknownOperationException", "unknown operation %.*s",
-                    TT_STR_ARG(tt_utf8_head(target, 100)));
+                    TT_STR_ARG(TT_ELIDED(target, 100)));
         return TT_OK;
     }
     int r = tt_json_read(rq->arena, body.len > 0 ? body : TT_STR("{}"), &doc, err);

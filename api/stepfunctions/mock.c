@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+#include "base/elided.h"
+
 TT_PRINTF(3, 4)
 static bool reject(struct states_mock *mock, struct tt_str field, const char *fmt, ...)
 {
@@ -18,7 +20,7 @@ static bool reject(struct states_mock *mock, struct tt_str field, const char *fm
     (void)vsnprintf(why, sizeof why, fmt, args); /* may be truncated */
     va_end(args);
     (void)snprintf(mock->error, sizeof mock->error, "Field '%.*s' %s",
-                   TT_STR_ARG(tt_utf8_head(field, 100)), why);
+                   TT_STR_ARG(TT_ELIDED(field, 100)), why);
     return false;
 }
 

@@ -12,6 +12,7 @@
 
 #include "api/resolver/pod.h"
 #include "base/egress.h"
+#include "base/elide.h"
 #include "base/host_port.h"
 #include "lib/http/response.h"
 #include "lib/http/tunnel.h"
@@ -90,10 +91,10 @@ static void end(struct webhook_exchange *exchange, int code, const char *why)
     call->code = code;
     if (code != TT_OK) {
         struct tt_str path = call->endpoint.path;
-        (void)snprintf(
-            call->message, sizeof call->message,
+        TT_AUTO_FREE char *text = tt_xasprintf(
             "failed to call webhook: Post \"https://%s:%u%.*s?timeout=%" PRIu32 "s\": %s",
             exchange->host, exchange->port, TT_STR_ARG(path), call->timeout_ms / 1000, why);
+        (void)tt_elide(tt_str_c(text), call->message, sizeof call->message);
     }
     if (exchange->tunnel != NULL) {
         tt_http_tunnel_close(exchange->tunnel);

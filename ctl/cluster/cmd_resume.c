@@ -13,6 +13,7 @@
 #include "lib/json/json.h"
 #include "model/object/placeholder.h"
 #include "model/object/ready.h"
+#include "model/object/ready_text.h"
 
 enum { TEXT_SIZE_MAX = 256 << 20, PATH_SIZE_MAX = 4096 };
 
@@ -81,6 +82,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
     const struct ctl_resource *resource = plan->resource;
     struct tt_str phase = tt_json_get_str(object, "status.phase");
     char missing[TT_MISSING_SIZE] = "";
+    TT_AUTO_FREE char *whole = NULL;
     struct tt_str detail = TT_STR("");
     enum section section = DELETIONS;
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
@@ -94,7 +96,8 @@ static void add_object(struct plan *plan, yyjson_val *object)
         detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
     } else {
         section = classify_external(resource, object, missing);
-        detail = tt_str_c(missing);
+        whole = tt_xasprintf("%s%.*s", missing, TT_STR_ARG(tt_missing_rest(object, missing)));
+        detail = tt_str_c(whole);
     }
     if (section != SECTION_COUNT) {
         TT_AUTO_BUF struct tt_buf label;

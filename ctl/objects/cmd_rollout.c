@@ -5,12 +5,14 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/elide.h"
 #include "base/json.h"
 #include "ctl/common/watch.h"
 #include "ctl/common/workload.h"
 #include "lib/json/json.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
+#include "model/object/ready_text.h"
 
 enum { TIMEOUT_S_DEFAULT = 600, TRIES_MAX = 10, BODY_SIZE_MAX = 1024 };
 
@@ -128,20 +130,20 @@ static int run_scale(const struct ctl_args *args, struct tt_err *err)
 /* ---- rollout status ---- */
 
 struct rollout {
-    const char *timeout_text;        /* --timeout; NULL: TIMEOUT_S_DEFAULT */
-    struct ctl_workload *workload;   /* borrowed */
-    const struct ctl_target *target; /* borrowed; the current workload */
-    uint64_t deadline_ms;            /* monotonic; shared by all workloads */
-    bool watch;                      /* false: check only once */
-    bool is_failed;                  /* its condition is ProgressDeadlineExceeded */
-    bool is_absent;                  /* the last check found no object */
-    char step[TT_MISSING_SIZE];      /* the progress printed last */
+    const char *timeout_text;                     /* --timeout; NULL: TIMEOUT_S_DEFAULT */
+    struct ctl_workload *workload;                /* borrowed */
+    const struct ctl_target *target;              /* borrowed; the current workload */
+    uint64_t deadline_ms;                         /* monotonic; shared by all workloads */
+    bool watch;                                   /* false: check only once */
+    bool is_failed;                               /* its condition is ProgressDeadlineExceeded */
+    bool is_absent;                               /* the last check found no object */
+    char step[TT_MESSAGE_SIZE + TT_MISSING_SIZE]; /* the progress printed last */
 };
 
 static void print_progress(struct rollout *rollout, const char *step)
 {
     if (strcmp(step, rollout->step) != 0) {
-        (void)snprintf(rollout->step, sizeof rollout->step, "%s", step);
+        (void)tt_elide(tt_str_c(step), rollout->step, sizeof rollout->step);
         ctl_print("%s: %s\n", rollout->workload->label.ptr, step);
         (void)fflush(stdout);
     }
@@ -168,7 +170,9 @@ static bool check_rollout(void *ctx, yyjson_val *object)
         print_progress(rollout, "successfully rolled out");
         return true;
     }
-    print_progress(rollout, step);
+    TT_AUTO_FREE char *whole =
+        tt_xasprintf("%s%.*s", step, TT_STR_ARG(tt_missing_rest(object, step)));
+    print_progress(rollout, whole);
     return rollout->is_failed || !rollout->watch;
 }
 

@@ -3,9 +3,10 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "base/elide.h"
 #include "lib/asl/check.h"
 
-enum { MESSAGE_SIZE_MAX = 1024, PATH_SIZE_MAX = 4096 };
+enum { MESSAGE_SIZE_MAX = 4096, PATH_SIZE_MAX = 4096 };
 
 /* ---- scanning well-formed JSON ---- */
 
@@ -162,20 +163,18 @@ void asl_report(struct asl_check *c, const struct asl_location *loc, const char 
         diagnostics->dropped++;
         return;
     }
-    TT_AUTO_BUF struct tt_buf text;
     TT_AUTO_BUF struct tt_buf where;
-    tt_buf_init(&text, MESSAGE_SIZE_MAX);
     tt_buf_init(&where, PATH_SIZE_MAX);
     va_list args;
     va_start(args, fmt);
-    tt_buf_vprintf(&text, fmt, args);
+    struct tt_str message = tt_elide_vprintf(diagnostics->arena, MESSAGE_SIZE_MAX + 1, fmt, args);
     va_end(args);
     write_location(&where, loc);
     size_t value;
     diagnostics->items[diagnostics->count++] =
         (struct tt_asl_diagnostic){.path = copy_text(diagnostics->arena, &where),
                                    .line = line_of(c->text, offset_of(c->text, loc, &value)),
-                                   .message = copy_text(diagnostics->arena, &text)};
+                                   .message = message};
 }
 
 void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message)

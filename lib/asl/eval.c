@@ -2,22 +2,21 @@
 
 #include <stdarg.h>
 
-enum { CAUSE_SIZE_MAX = 4096 };
+#include "base/elide.h"
+
+enum { VALUE_SIZE_MAX = 1 << 20 };
 
 yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt, ...)
 {
     if (asl_has_failed(e)) {
         return NULL;
     }
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, CAUSE_SIZE_MAX);
     va_list args;
     va_start(args, fmt);
-    tt_buf_vprintf(&text, fmt, args);
+    struct tt_str cause = tt_elide_vprintf(e->arena, TT_MESSAGE_SIZE + 1, fmt, args);
     va_end(args);
-    char *cause = text.len > 0 ? tt_arena_strndup(e->arena, text.ptr, text.len) : NULL;
     e->error = tt_str_c(error);
-    e->cause = cause != NULL ? tt_str_c(cause) : TT_STR("the state exceeds the memory limit");
+    e->cause = cause.len > 0 ? cause : TT_STR("the state exceeds the memory limit");
     return NULL;
 }
 
@@ -95,8 +94,8 @@ size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth)
 struct tt_str asl_text_of(struct tt_arena *arena, yyjson_mut_val *val, size_t size_max)
 {
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, size_max);
-    tt_json_mut_write(&text, val); /* truncation is acceptable */
-    char *copy = text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
-    return tt_str_c(copy != NULL ? copy : "");
+    tt_buf_init(&text, VALUE_SIZE_MAX);
+    tt_json_mut_write(&text, val);
+    return tt_buf_ok(&text) ? tt_elide_copy(arena, tt_buf_view(&text), size_max + 1)
+                            : TT_STR("(a value larger than 1 MiB)");
 }

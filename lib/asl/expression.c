@@ -2,6 +2,7 @@
  * CALL_DEPTH_MAX deep; templates are bounded by the document depth limit. */
 #include "lib/asl/expression.h"
 
+#include "base/elided.h"
 #include "lib/asl/intrinsics.h"
 
 enum { CALL_DEPTH_MAX = 10, VARIABLE_LENGTH_MAX = 80, SHOWN_MAX = 1024 };
@@ -30,7 +31,7 @@ static int parse_call(struct parser *p, unsigned depth, struct asl_expression *o
 static int fail_here(const struct parser *p, const char *what)
 {
     return TT_FAIL(p->err, TT_EBADREQUEST, "%s at character %zu of \"%.*s\"", what,
-                   p->text.len - p->rest.len + 1, TT_STR_ARG(tt_utf8_head(p->text, 120)));
+                   p->text.len - p->rest.len + 1, TT_STR_ARG(TT_ELIDED(p->text, 120)));
 }
 
 static int fail_full(const struct parser *p)

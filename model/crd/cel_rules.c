@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/elided.h"
+
 #define RULES "x-kubernetes-validations"
 
 enum { SELF, OLD_SELF, VARIABLES, SCRATCH_SIZE_MAX = 16 << 20, SHOWN_SIZE_MAX = 256 };
@@ -276,7 +278,7 @@ static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule
         const char *text = tt_arena_printf(
             ctx->causes->arena, "%s evaluating rule: %.*s",
             r != TT_OK ? tt_err_cause(&err) : "non-boolean result",
-            TT_STR_ARG(tt_str_head(tt_json_mut_get_text(rule->source, "rule"), SHOWN_SIZE_MAX)));
+            TT_STR_ARG(TT_ELIDED(tt_json_mut_get_text(rule->source, "rule"), SHOWN_SIZE_MAX)));
         reject(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
     } else if (!value.truth) {
         reject(ctx, rule, schema, path, message_of(ctx, rule, values));
@@ -478,7 +480,7 @@ static const char *check_expression(struct tt_arena *arena, struct field_check *
         error = expected == TT_CEL_BOOL ? "must evaluate to a bool" : "must evaluate to a string";
     } else if (!tt_cel_each_path(*ret_cel, SELF, check_field_defined, field_check)) {
         error = tt_arena_printf(arena, "compilation failed: ERROR: undefined field '%.*s'",
-                                TT_STR_ARG(tt_str_head(field_check->missing, SHOWN_SIZE_MAX)));
+                                TT_STR_ARG(TT_ELIDED(field_check->missing, SHOWN_SIZE_MAX)));
     }
     return error != NULL ? error : "the expression is too large";
 }

@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/elided.h"
 #include "base/hash.h"
 #include "lib/regex/regex.h"
 #include "model/crd/format.h"
@@ -51,7 +52,7 @@ static const char *format_message(struct checker *ctx, const char *before, yyjso
     char *whole = NULL;
     if (!ctx->is_quiet && text.ptr != NULL) {
         whole = tt_arena_printf(ctx->rule.arena, "%s%.*s%s", before,
-                                TT_STR_ARG(tt_str_head(text, SHOWN_SIZE_MAX)), after);
+                                TT_STR_ARG(TT_ELIDED(text, SHOWN_SIZE_MAX)), after);
     } else if (!ctx->is_quiet) {
         whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before,
                                 rule_format_value(&ctx->rule, limit), after);

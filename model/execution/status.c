@@ -1,6 +1,7 @@
 /* Writes the status of an Execution, for users and watch clients. The execution itself resumes from
  * separate rows. */
 #include "base/clock.h"
+#include "base/elide.h"
 #include "base/json.h"
 #include "lib/json/build.h"
 #include "model/execution/history.h"
@@ -10,7 +11,8 @@
 #include <inttypes.h>
 
 enum {
-    CAUSE_SIZE_MAX = 4096,
+    CAUSE_SIZE_MAX = 32 << 10,    /* Step Functions allows 32,768 characters */
+    CONDITION_SIZE_MAX = 4096,    /* the condition repeats the cause */
     PAYLOAD_SIZE_MAX = 256 << 10, /* same limit as Step Functions */
     /* Bytes per step: the state, the input and output in the object, and the input of the last task
      * created. Together with the other tasks and the framing, this fits in one transaction. */
@@ -83,12 +85,13 @@ static bool set_result(const struct tt_journal *journal, const struct tt_asl_out
     yyjson_mut_doc *doc = object->doc;
     bool succeeded = outcome->status == TT_ASL_SUCCEEDED;
     struct tt_str error = outcome->error.ptr != NULL ? outcome->error : TT_STR("");
-    struct tt_str cause =
-        tt_utf8_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
-    const struct tt_condition complete = {.type = "Complete",
-                                          .status = succeeded ? "True" : "False",
-                                          .reason = phase_of(outcome->status),
-                                          .message = cause};
+    struct tt_str whole = outcome->cause.ptr != NULL ? outcome->cause : TT_STR("");
+    struct tt_str cause = tt_elide_copy(object->arena, whole, CAUSE_SIZE_MAX + 1);
+    const struct tt_condition complete = {
+        .type = "Complete",
+        .status = succeeded ? "True" : "False",
+        .reason = phase_of(outcome->status),
+        .message = tt_elide_copy(object->arena, whole, CONDITION_SIZE_MAX + 1)};
     return tt_journal_set_time(object, "status.completionTime", journal->now_ms) &&
            (!succeeded ||
             tt_json_set(doc, object->root, "status.output", tt_json_copy(doc, outcome->output))) &&

@@ -1,6 +1,7 @@
 /* Validates whole objects (names, schema and immutable fields) and formats the message of a 422
  * response. */
 #include "base/elide.h"
+#include "base/elided.h"
 #include "model/crd/cel_rules.h"
 #include "model/crd/crd.h"
 #include "model/crd/validate.h"
@@ -39,14 +40,14 @@ static void check_names(const struct tt_object *object, struct tt_str old_name,
         const char *why = name_error(object->kind, name);
         if (why != NULL) {
             tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.name"),
-                          "Invalid value: \"%.*s\": %s", TT_STR_ARG(tt_str_head(name, 260)), why);
+                          "Invalid value: \"%.*s\": %s", TT_STR_ARG(TT_ELIDED(name, 260)), why);
         }
     }
     if (object->kind->namespaced && ns.len == 0) {
         tt_issues_add(causes, TT_ISSUE_REQUIRED, TT_STR("metadata.namespace"), "Required value");
     } else if (object->kind->namespaced && format_dns1123_label(ns) != NULL) {
         tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.namespace"),
-                      "Invalid value: \"%.*s\": %s", TT_STR_ARG(tt_str_head(ns, 260)),
+                      "Invalid value: \"%.*s\": %s", TT_STR_ARG(TT_ELIDED(ns, 260)),
                       format_dns1123_label(ns));
     }
 }
@@ -94,7 +95,7 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
     tt_buf_init(&buf, MESSAGE_SIZE_MAX);
     tt_buf_printf(&buf, "%.*s%s%.*s \"%.*s\" is invalid: %s", TT_STR_ARG(kind->kind),
                   kind->group.len > 0 ? "." : "", TT_STR_ARG(kind->group),
-                  TT_STR_ARG(tt_str_head(name, 260)), causes->count > 1 ? "[" : "");
+                  TT_STR_ARG(TT_ELIDED(name, 260)), causes->count > 1 ? "[" : "");
     for (size_t i = 0; i < causes->count; i++) {
         tt_buf_printf(&buf, "%s%.*s: %.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field),
                       TT_STR_ARG(causes->items[i].message));

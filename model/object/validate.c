@@ -87,15 +87,14 @@ static void check_enum(struct rule_check *ctx, const struct tt_field *field, yyj
             return;
         }
     }
-    char list[256] = "";
-    size_t len = 0;
-    for (size_t i = 0; i < field->enum_count && len < sizeof list; i++) {
-        int n = snprintf(list + len, sizeof list - len, "%s\"%.*s\"", i > 0 ? ", " : "",
-                         TT_STR_ARG(field->enums[i]));
-        len += n > 0 ? (size_t)n : 0;
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, 1 << 20);
+    for (size_t i = 0; i < field->enum_count; i++) {
+        tt_buf_printf(&list, "%s\"%.*s\"", i > 0 ? ", " : "", TT_STR_ARG(field->enums[i]));
     }
-    rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "", "Unsupported value: %s: supported values: %s",
-               rule_format_value(ctx, val), list);
+    rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "",
+               "Unsupported value: %s: supported values: %.*s", rule_format_value(ctx, val),
+               TT_STR_ARG(tt_buf_view(&list)));
 }
 
 static void check_limits(struct rule_check *ctx, const struct tt_field *field, yyjson_mut_val *val,

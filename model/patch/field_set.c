@@ -2,6 +2,8 @@
  * trees in parallel. Items of non-atomic lists are matched by their keys, in FieldsV1 notation. */
 #include "model/patch/field_set.h"
 
+#include "base/elided.h"
+
 enum { STEPS_MAX = 64 << 20, KEY_SIZE_MAX = 64 << 10, SHOWN_SIZE_MAX = 200 };
 
 struct item {
@@ -256,7 +258,7 @@ static yyjson_mut_val *fields_of_list(struct kinds_fields *ctx, struct kinds_pla
         } else if (find(&items, item->key) != item) {
             ctx->error =
                 tt_arena_printf(ctx->arena, "duplicate entries for key %.*s of %.*s",
-                                TT_STR_ARG(tt_str_head(tt_str_skip(item->key, 2), SHOWN_SIZE_MAX)),
+                                TT_STR_ARG(TT_ELIDED(tt_str_skip(item->key, 2), SHOWN_SIZE_MAX)),
                                 TT_STR_ARG(at.field->name));
         } else {
             yyjson_mut_val *children = kinds_fields_of(ctx, item_of(at), item->val);

@@ -3,6 +3,7 @@
  * or depend on one; the cycle is reported. */
 #include "model/stack/graph.h"
 
+#include "base/elided.h"
 #include "base/siphash.h"
 #include "model/kinds/area.h"
 
@@ -204,7 +205,7 @@ static void resource_issue(struct reader *reader, enum tt_issue_kind kind, const
     struct tt_field_path item = {.parent = &list, .index = reader->index};
     struct tt_field_path here = {.parent = &item, .name = tt_str_c(field)};
     tt_issues_add(reader->issues, kind, tt_field_path_format(&here, reader->issues->arena),
-                  "\"%.*s\": %s", TT_STR_ARG(tt_utf8_head(value, WORD_MAX)), message);
+                  "\"%.*s\": %s", TT_STR_ARG(TT_ELIDED(value, WORD_MAX)), message);
 }
 
 static bool has_references(struct tt_str text)
@@ -341,7 +342,7 @@ static void issue_at(struct reader *reader, const struct tt_field_path *path, st
 {
     tt_issues_add(reader->issues, TT_ISSUE_INVALID,
                   tt_field_path_format(path, reader->issues->arena), "%.*s: %s",
-                  TT_STR_ARG(tt_utf8_head(value, WORD_MAX)), message);
+                  TT_STR_ARG(TT_ELIDED(value, WORD_MAX)), message);
 }
 
 static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)

@@ -3,6 +3,7 @@
  * allowed. */
 #include "model/stack/interpolate.h"
 
+#include "base/elided.h"
 #include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
@@ -76,7 +77,7 @@ static void issue(struct tt_interpolate *interp, const struct target *target,
 {
     tt_issues_add(interp->issues, TT_ISSUE_INVALID,
                   tt_field_path_format(target->path, interp->issues->arena), "${%.*s}: %s%s",
-                  TT_STR_ARG(tt_utf8_head(reference, SHOWN_MAX)), message, more);
+                  TT_STR_ARG(TT_ELIDED(reference, SHOWN_MAX)), message, more);
 }
 
 /* Finds a reference's target. Returns false if there is none, which tt_graph_read or validation
@@ -140,7 +141,7 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, yyjson_val
     int r = TT_OK;
     if (!source_of(interp->graph, text, &source)) {
         return TT_FAIL(err, TT_EINVALID, "${%.*s} cannot be resolved",
-                       TT_STR_ARG(tt_utf8_head(text, SHOWN_MAX)));
+                       TT_STR_ARG(TT_ELIDED(text, SHOWN_MAX)));
     }
     if (source.kind == NULL) {
         root = source.value;
@@ -324,7 +325,7 @@ static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference
     if (yyjson_is_ctn(value)) {
         return TT_FAIL(err, TT_EINVALID,
                        "${%.*s} is not a string or number and cannot be used inside a string",
-                       TT_STR_ARG(tt_utf8_head(reference, SHOWN_MAX)));
+                       TT_STR_ARG(TT_ELIDED(reference, SHOWN_MAX)));
     }
     if (yyjson_is_str(value)) {
         tt_buf_str(buf, tt_json_str_of(value));

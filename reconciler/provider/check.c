@@ -6,6 +6,7 @@
  * reported at the end of a round, to include others in the same round. The first round starts
  * immediately; a change in it is delayed briefly, or a flapping server would cause continuous
  * writes. */
+#include "base/elide.h"
 #include "base/json.h"
 #include "base/share.h"
 #include "reconciler/provider/probe.h"
@@ -114,7 +115,7 @@ static void record_result(struct target *target, const char *why)
     target->successes = why == NULL ? target->successes + 1 : 0;
     target->failures = why == NULL ? 0 : target->failures + 1;
     if (why != NULL) {
-        (void)snprintf(target->why, sizeof target->why, "%s", why); /* may truncate */
+        (void)tt_elide(tt_str_c(why), target->why, sizeof target->why);
     }
     if (target->successes >= option(work, "successThreshold")) {
         health = HEALTHY;

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "base/elided.h"
 
 enum { LINE_SIZE_MAX = 16 << 10, TXT_PART_MAX = 255, FUDGE_S = 300 };
 
@@ -79,7 +80,7 @@ static int parse_record(const struct dns_record_set *set, const char *name, stru
     ldns_rdf_deep_free(origin);
     if (status != LDNS_STATUS_OK) {
         return TT_FAIL(err, TT_EINVALID, "\"%.*s\" is not a valid %s value: %s",
-                       TT_STR_ARG(tt_utf8_head(value, 128)), set->type,
+                       TT_STR_ARG(TT_ELIDED(value, 128)), set->type,
                        ldns_get_errorstr_by_id(status));
     }
     return TT_OK;

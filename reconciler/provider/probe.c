@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/elide.h"
 #include "base/mem.h"
 #include "lib/curl/dial.h"
 
@@ -35,7 +36,7 @@ static void connected(void *ctx, int code, const struct tt_err *err)
     probe->dial = NULL;
     probe->is_connected = code == TT_OK;
     if (code != TT_OK) {
-        (void)snprintf(probe->why, sizeof probe->why, "%s", tt_err_cause(err)); /* may truncate */
+        (void)tt_elide(tt_str_c(tt_err_cause(err)), probe->why, sizeof probe->why);
     }
     uv_close((uv_handle_t *)&probe->socket, socket_closed);
 }

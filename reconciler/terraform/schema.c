@@ -2,11 +2,13 @@
  * by their length. */
 #include "reconciler/terraform/schema.h"
 
+#include "base/buf.h"
+#include "base/elided.h"
 #include "base/wire.h"
 #include "lib/http/unary.h"
 
 enum { PROVIDER = 1, RESOURCES, DATA_SOURCES, DIAGNOSTICS, CAPABILITIES = 6 }; /* field numbers */
-enum { NAME_SHOWN_MAX = 200, TAG_TYPE_BITS = 3, TAG_TYPE_MASK = 7 };
+enum { ERRORS_SIZE_MAX = 64 << 20, NAME_SHOWN_MAX = 200, TAG_TYPE_BITS = 3, TAG_TYPE_MASK = 7 };
 
 /* Reads the next length-delimited field. Returns false at the end or if the message is
  * malformed. */
@@ -49,21 +51,40 @@ static int decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
                : TT_FAIL(err, TT_EPROTO, "the provider's schema is malformed or too large");
 }
 
-int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, struct tt_err *err)
+/* Appends the diagnostic to the list `errors` if it is an error. */
+static void append_error(struct tt_buf *errors, const Tutti__Tfplugin__Diagnostic *diagnostic)
 {
     enum { SEVERITY_ERROR = 1 };
-    for (size_t i = 0; i < count; i++) {
-        const Tutti__Tfplugin__Diagnostic *diagnostic = diagnostics[i];
-        if (diagnostic->severity == SEVERITY_ERROR) {
-            const char *where = diagnostic->attribute != NULL && diagnostic->attribute->n_steps > 0
-                                    ? diagnostic->attribute->steps[0]->attribute_name
-                                    : "";
-            return TT_FAIL(err, TT_EINVALID, "%s%s%s%s%s", where, where[0] != '\0' ? ": " : "",
-                           diagnostic->summary, diagnostic->detail[0] != '\0' ? ": " : "",
-                           diagnostic->detail);
-        }
+    if (diagnostic->severity != SEVERITY_ERROR) {
+        return;
     }
-    return TT_OK;
+    const char *where = diagnostic->attribute != NULL && diagnostic->attribute->n_steps > 0
+                            ? diagnostic->attribute->steps[0]->attribute_name
+                            : "";
+    tt_buf_printf(errors, "; %s%s%s%s%s", where, where[0] != '\0' ? ": " : "", diagnostic->summary,
+                  diagnostic->detail[0] != '\0' ? ": " : "", diagnostic->detail);
+}
+
+/* Fails with the list that append_error built, unless it is empty. */
+static int report_errors(const struct tt_buf *errors, struct tt_err *err)
+{
+    if (!tt_buf_ok(errors)) {
+        return TT_FAIL(err, TT_EINVALID, "the provider's errors exceed %d MiB",
+                       ERRORS_SIZE_MAX >> 20);
+    }
+    return errors->len > 0
+               ? TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(tt_str_skip(tt_buf_view(errors), 2)))
+               : TT_OK;
+}
+
+int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf errors;
+    tt_buf_init(&errors, ERRORS_SIZE_MAX);
+    for (size_t i = 0; i < count; i++) {
+        append_error(&errors, diagnostics[i]);
+    }
+    return report_errors(&errors, err);
 }
 
 /* Reads the response's diagnostics and capabilities. */
@@ -74,12 +95,15 @@ static int read_metadata(struct tf_description *description, struct tt_arena *ar
     struct tt_str bytes;
     uint64_t number;
     ProtobufCMessage *message = NULL;
+    TT_AUTO_BUF struct tt_buf errors;
+    tt_buf_init(&errors, ERRORS_SIZE_MAX);
     int r = TT_OK;
     while (r == TT_OK && next_field(&in, &number, &bytes)) {
         if (number == DIAGNOSTICS) {
             r = decode(&tutti__tfplugin__diagnostic__descriptor, bytes, arena, &message, err);
-            Tutti__Tfplugin__Diagnostic *diagnostic = (void *)message;
-            r = r == TT_OK ? tf_diagnose(&diagnostic, 1, err) : r;
+            if (r == TT_OK) {
+                append_error(&errors, (const void *)message);
+            }
         } else if (number == CAPABILITIES) {
             r = decode(&tutti__tfplugin__server_capabilities__descriptor, bytes, arena, &message,
                        err);
@@ -87,6 +111,7 @@ static int read_metadata(struct tf_description *description, struct tt_arena *ar
             description->plans_deletion = r == TT_OK && capabilities->plan_destroy;
         }
     }
+    r = r == TT_OK ? report_errors(&errors, err) : r;
     return r == TT_OK && !tt_wire_done(&in)
                ? TT_FAIL(err, TT_EPROTO, "the provider's schema is malformed")
                : r;
@@ -150,7 +175,7 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
     ProtobufCMessage *message = NULL;
     if (!find(description, name, &bytes) && name.len > 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "the provider has no type %.*s",
-                       TT_STR_ARG(tt_utf8_head(name, NAME_SHOWN_MAX)));
+                       TT_STR_ARG(TT_ELIDED(name, NAME_SHOWN_MAX)));
     }
     int r = decode(&tutti__tfplugin__schema__descriptor, bytes, arena, &message, err);
     if (r == TT_OK) {

@@ -39,7 +39,7 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
 /* Returns the number of resource and data source types in the provider's schema. */
 size_t tf_description_count(const struct tf_description *description);
 
-/* Converts the first error among a Terraform provider's diagnostics to TT_EINVALID with its text in
+/* Converts all errors among a Terraform provider's diagnostics to TT_EINVALID with their text in
  * `err`. Returns TT_OK if none is an error. */
 int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count,
                 struct tt_err *err) TT_MUST_USE;

@@ -2,6 +2,7 @@
  * dynamic types, by the document's depth. */
 #include "reconciler/terraform/settings.h"
 
+#include "base/elided.h"
 #include "lib/json/build.h"
 
 enum { TEXT_SIZE_MAX = 64, NAME_SHOWN_MAX = 200 };
@@ -20,7 +21,7 @@ static int set_value(struct builder *s, const struct tf_type *type, yyjson_mut_v
 static int type_error(struct builder *s, const char *expected)
 {
     return TT_FAIL(s->err, TT_EINVALID, "%.*s must be %s",
-                   TT_STR_ARG(tt_utf8_head(s->name, NAME_SHOWN_MAX)), expected);
+                   TT_STR_ARG(TT_ELIDED(s->name, NAME_SHOWN_MAX)), expected);
 }
 
 static int checked(struct builder *s, yyjson_mut_val *value, yyjson_mut_val **ret)
@@ -152,7 +153,7 @@ static int set_field(struct builder *s, const struct tf_field *field, yyjson_mut
     s->name = field->name;
     if (is_given && field->is_computed && !field->is_optional && !field->is_required) {
         return TT_FAIL(s->err, TT_EINVALID, "%.*s is read-only: the provider computes it",
-                       TT_STR_ARG(tt_utf8_head(field->name, NAME_SHOWN_MAX)));
+                       TT_STR_ARG(TT_ELIDED(field->name, NAME_SHOWN_MAX)));
     }
     if (is_given) {
         return set_value(s, field->type, given, ret);
@@ -180,7 +181,7 @@ static int set_object(struct builder *s, const struct tf_type *type, yyjson_mut_
     {
         if (tf_type_field(type, tt_json_mut_str_of(key)) == NULL) {
             return TT_FAIL(s->err, TT_EINVALID, "unknown argument %.*s",
-                           TT_STR_ARG(tt_utf8_head(tt_json_mut_str_of(key), NAME_SHOWN_MAX)));
+                           TT_STR_ARG(TT_ELIDED(tt_json_mut_str_of(key), NAME_SHOWN_MAX)));
         }
     }
     for (size_t k = 0; k < type->field_count; k++) {
@@ -271,7 +272,7 @@ static int derive_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjso
         return TT_FAIL(err, TT_EINVALID,
                        "%.*s is sensitive and cannot be stored in the spec: provide it with "
                        "spec.argumentSecrets",
-                       TT_STR_ARG(tt_utf8_head(field->name, NAME_SHOWN_MAX)));
+                       TT_STR_ARG(TT_ELIDED(field->name, NAME_SHOWN_MAX)));
     }
     if (ruled == field->type) {
         *ret = yyjson_mut_obj(doc);

@@ -9,10 +9,10 @@
 
 #include <stdio.h>
 
+#include "base/elide.h"
 #include "lib/json/build.h"
 
 enum {
-    CAUSE_SIZE_MAX = 4096,
     URL_SIZE_MAX = 2048,
 };
 #define FUNCTION_ARN "arn:aws:lambda:"
@@ -111,8 +111,10 @@ static yyjson_mut_val *fail(yyjson_mut_doc *doc, struct tt_str error, yyjson_val
     } else {
         tt_json_write(&cause, body);
     }
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, (size_t)4 * TT_MESSAGE_SIZE);
+    struct tt_str text = tt_elide_copy(arena, tt_buf_view(&cause), TT_MESSAGE_SIZE + 1);
     return TT_JSON_BUILD(doc, "{phase: %, error: %, cause: %}", TT_IN("Failed"), TT_IN(error),
-                         TT_IN(tt_utf8_head(tt_buf_view(&cause), CAUSE_SIZE_MAX)));
+                         TT_IN(text));
 }
 
 /* Builds the status for a Lambda service error. The name comes from a header such as

@@ -9,6 +9,7 @@
  *
  * Function tasks without an endpoint are left to workers. Unclaimed ones are indexed, so that a
  * Function created later picks them up. */
+#include "base/elide.h"
 #include "lib/json/build.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/effects/effect.h"
@@ -20,9 +21,8 @@
 enum {
     TIMEOUT_MS_MAX = 60 * 1000,
     FUNCTION_MS_MAX = 15 * 60 * 1000, /* Lambda's limit */
-    CAUSE_SIZE_MAX = 4096,
-    TEXT_SIZE_MAX = 120 << 10, /* escaping in the request may double it */
-    UNCLAIMED_MAX = 1000000,   /* unclaimed function tasks per namespace */
+    TEXT_SIZE_MAX = 120 << 10,        /* escaping in the request may double it */
+    UNCLAIMED_MAX = 1000000,          /* unclaimed function tasks per namespace */
 };
 #define RESOURCE  "arn:aws:states:::http:invoke"
 #define FINALIZER WORKFLOW_GROUP "/request"
@@ -187,7 +187,7 @@ static yyjson_mut_val *status_of(const struct http_pass *rec)
     tt_json_write(&body, yyjson_obj_get(rec->call.result, "ResponseBody"));
     const char *error = tt_arena_printf(arena, "States.Http.StatusCode.%lld", (long long)code);
     return fail(rec, error != NULL ? error : "States.Http.Socket",
-                tt_utf8_head(tt_buf_view(&body), CAUSE_SIZE_MAX));
+                tt_elide_copy(arena, tt_buf_view(&body), TT_MESSAGE_SIZE + 1));
 }
 
 /* Removes the effect and the finalizer once the Task has its result or is being deleted. */
