@@ -87,6 +87,14 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
     if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
         r = admission_roles_plugin.on_create(&planning->admission, &object, err);
     }
+    /* A preview passes the Secrets that the object names to its provider. */
+    if (!r && write->is_changing &&
+        admission_plugin_applies(&admission_infrastructure_plugin, kind)) {
+        r = write->old
+                ? admission_infrastructure_plugin.on_update(&planning->admission, &object,
+                                                            write->old, err)
+                : admission_infrastructure_plugin.on_create(&planning->admission, &object, err);
+    }
     return r || !write->edit
                ? r
                : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);

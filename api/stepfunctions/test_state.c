@@ -7,13 +7,16 @@
 
 #include <stdio.h>
 
+enum { TARGETS_MAX = 1000 }; /* each is searched among the others */
+
 /* ---- running a state ---- */
 
 static bool add_target(yyjson_mut_doc *doc, yyjson_mut_val *states, yyjson_mut_val *name)
 {
     struct tt_str text = tt_json_mut_str_of(name);
     return text.len == 0 || tt_json_member(states, text) != NULL ||
-           tt_json_put(doc, states, text, TT_JSON_BUILD(doc, "{Type: %}", TT_IN("Succeed")));
+           (yyjson_mut_obj_size(states) <= TARGETS_MAX &&
+            tt_json_put(doc, states, text, TT_JSON_BUILD(doc, "{Type: %}", TT_IN("Succeed"))));
 }
 
 static bool add_targets(yyjson_mut_doc *doc, yyjson_mut_val *states, yyjson_mut_val *state)

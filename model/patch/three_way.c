@@ -1,6 +1,7 @@
 /* Recursion follows the manifest and is bounded by the depth limit of documents (64 levels). */
 #include "model/patch/three_way.h"
 
+#include "lib/json/members.h"
 #include "model/object/renames.h"
 
 #include <stdlib.h>
@@ -13,12 +14,14 @@ enum {
     RETAINED_MAX = 64,
     FEW_MEMBERS_MAX = 12, /* insertion sort limit; covers most objects */
     HASH_SIZE = 32,
+    LIST_STEPS_MAX = 1 << 26, /* merging lists takes quadratic time */
 };
 #define HASH_NAME "sha256"
 
 struct merge {
     yyjson_mut_doc *doc; /* owns live */
-    bool is_full;        /* the arena is full */
+    bool is_full;        /* the arena is full, or the lists are too long */
+    uint64_t list_steps; /* upper bound of the item comparisons so far */
 };
 
 static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
@@ -36,11 +39,15 @@ static yyjson_mut_val *copy(struct merge *m, yyjson_mut_val *val)
     return result;
 }
 
-static void put(struct merge *m, yyjson_mut_val *obj, struct tt_str name, yyjson_mut_val *val)
+/* Replaces the value of the member whose key is `key`, without searching for it. */
+static void replace(struct merge *m, yyjson_mut_val *key, yyjson_mut_val *val)
 {
-    if (val == NULL || !tt_json_put(m->doc, obj, name, val)) {
+    if (val == NULL) {
         m->is_full = true;
+        return;
     }
+    val->next = key->next->next; /* keys and values alternate in one circular list */
+    key->next = val;
 }
 
 /* ---- lists ---- */
@@ -188,6 +195,12 @@ static yyjson_mut_val *merge_lists(struct merge *m, const struct tt_field *field
     if (!merges) {
         return copy(m, next);
     }
+    uint64_t count =
+        yyjson_mut_arr_size(live) + yyjson_mut_arr_size(last) + yyjson_mut_arr_size(next);
+    m->list_steps += count * count;
+    if (m->list_steps > LIST_STEPS_MAX) {
+        return NULL;
+    }
     if (field->merge_key.len == 0) {
         yyjson_mut_val *set = merge_set(m, live, last, next);
         return same_items(set, live) ? copy(m, live) : set;
@@ -198,8 +211,9 @@ static yyjson_mut_val *merge_lists(struct merge *m, const struct tt_field *field
 
 /* ---- objects ---- */
 
-static void merge_field(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
-                        yyjson_mut_val *last, yyjson_mut_val *named)
+static void merge_field(struct merge *m, const struct tt_type *type,
+                        const struct tt_json_members *live, yyjson_mut_val *was,
+                        yyjson_mut_val *named)
 {
     struct tt_str name = key_of(named);
     bool is_object = type != NULL && type->kind == TT_TYPE_OBJECT;
@@ -209,34 +223,57 @@ static void merge_field(struct merge *m, const struct tt_type *type, yyjson_mut_
         below = type->item;
     }
     yyjson_mut_val *next = yyjson_mut_obj_iter_get_val(named);
-    yyjson_mut_val *current = tt_json_member(live, name);
-    yyjson_mut_val *was = tt_json_member(last, name);
-    if (yyjson_mut_is_null(next)) {
-        (void)tt_json_remove(live, name); /* may be absent */
+    yyjson_mut_val *key = tt_json_members_key(live, name);
+    yyjson_mut_val *current = yyjson_mut_obj_iter_get_val(key);
+    if (current == NULL) {
+        m->is_full |= !yyjson_mut_obj_add(
+            live->object, yyjson_mut_strncpy(m->doc, name.ptr, name.len), copy(m, next));
     } else if (yyjson_mut_is_obj(current) && yyjson_mut_is_obj(next)) {
         yyjson_mut_val *const both[2] = {was, next};
         merge_member(m, field, below, current, both);
     } else if (yyjson_mut_is_arr(current) && yyjson_mut_is_arr(next)) {
-        put(m, live, name, merge_lists(m, field, current, was, next));
-    } else if (current == NULL || !tt_json_equal(current, next)) {
-        put(m, live, name, copy(m, next));
+        replace(m, key, merge_lists(m, field, current, was, next));
+    } else if (!tt_json_equal(current, next)) {
+        replace(m, key, copy(m, next));
     }
+}
+
+/* Removes the members that the manifest sets to null or no longer lists, in one traversal. */
+static void remove_dropped(struct merge *m, yyjson_mut_val *live,
+                           const struct tt_json_members *last, yyjson_mut_val *next)
+{
+    struct tt_json_members listed = tt_json_members_of(next);
+    yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(live);
+    yyjson_mut_val *key = yyjson_mut_obj_iter_next(&iter);
+    size_t count = yyjson_mut_obj_size(live);
+    (void)yyjson_mut_obj_clear(live); /* the retained members are linked again */
+    for (size_t i = 0; i < count; i++) {
+        yyjson_mut_val *val = key->next, *following = val->next;
+        yyjson_mut_val *desired = tt_json_members_get(&listed, key_of(key));
+        if (desired != NULL ? !yyjson_mut_is_null(desired)
+                            : tt_json_members_key(last, key_of(key)) == NULL) {
+            m->is_full |= !yyjson_mut_obj_add(live, key, val);
+        }
+        key = following;
+    }
+    tt_json_members_fini(&listed);
 }
 
 static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
                           yyjson_mut_val *last, yyjson_mut_val *next)
 {
-    yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(last);
+    struct tt_json_members applied = tt_json_members_of(last);
+    remove_dropped(m, live, &applied, next);
+    struct tt_json_members current = tt_json_members_of(live);
+    yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(next);
     yyjson_mut_val *key;
     while ((key = yyjson_mut_obj_iter_next(&iter)) != NULL) {
-        if (tt_json_member(next, key_of(key)) == NULL) {
-            (void)tt_json_remove(live, key_of(key)); /* may already be removed */
+        if (!yyjson_mut_is_null(yyjson_mut_obj_iter_get_val(key))) {
+            merge_field(m, type, &current, tt_json_members_get(&applied, key_of(key)), key);
         }
     }
-    iter = yyjson_mut_obj_iter_with(next);
-    while ((key = yyjson_mut_obj_iter_next(&iter)) != NULL) {
-        merge_field(m, type, live, last, key);
-    }
+    tt_json_members_fini(&current);
+    tt_json_members_fini(&applied);
 }
 
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,

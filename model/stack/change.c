@@ -75,24 +75,49 @@ static int get_resource(const struct tt_stack_world *world,
     return r;
 }
 
+/* Returns the bytes of a parsed object's values and strings, which are contiguous. */
+static size_t parsed_size(yyjson_val *root)
+{
+    size_t size = 0;
+    for (yyjson_val *val = root, *end = unsafe_yyjson_get_next(root); val < end; val++) {
+        size += sizeof *val + (yyjson_is_str(val) ? yyjson_get_len(val) : 0);
+    }
+    return size;
+}
+
+static int find_external(const struct tt_stack_world *world, const struct tt_object_ref *ref,
+                         yyjson_val **ret_root, struct tt_err *err)
+{
+    const struct tt_item *item;
+    int r = tt_world_may_read(world, ref, err);
+    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err)
+                   : r;
+    return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
+}
+
 static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
                       struct tt_err *err)
 {
     const struct tt_stack_world *world = ctx;
     const struct tt_stack_resource *resource =
         world->planned ? tt_graph_find_object(world->graph, ref) : NULL;
-    const struct tt_item *item;
+    const struct tt_item *item = NULL;
     if (resource != NULL && world->planned[resource - world->graph->resources] != NULL) {
         *ret_root = world->planned[resource - world->graph->resources];
         return TT_OK;
     }
-    if (resource != NULL) {
-        return get_resource(world, resource, &item, ret_root, err);
+    if (world->read_size != NULL && *world->read_size > TT_STACK_READ_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "the references read more than %d MiB of objects in total: use fewer "
+                       "references to large objects",
+                       TT_STACK_READ_SIZE_MAX >> 20);
     }
-    int r = tt_world_may_read(world, ref, err);
-    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err)
-                   : r;
-    return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
+    int r = resource != NULL ? get_resource(world, resource, &item, ret_root, err)
+                             : find_external(world, ref, ret_root, err);
+    if (world->read_size != NULL && r == TT_OK && *ret_root != NULL) {
+        *world->read_size += parsed_size(*ret_root);
+    }
+    return r;
 }
 
 /* ---- the desired object ---- */

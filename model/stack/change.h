@@ -40,9 +40,12 @@ struct tt_stack_change {
     struct tt_object old;       /* UPDATE, REPLACE: a copy of the stored object */
     struct tt_object desired;   /* CREATE, REPLACE: as specified; UPDATE: merged */
 };
+/* Bytes of parsed objects that references may read in one plan or one pass over a Stack. */
+enum { TT_STACK_READ_SIZE_MAX = 512 << 20 };
 struct tt_stack_world {
-    struct tt_version *version;    /* borrowed */
-    struct tt_arena *arena;        /* borrowed */
+    size_t *read_size;          /* borrowed; bytes that references have read; NULL: not limited */
+    struct tt_version *version; /* borrowed */
+    struct tt_arena *arena;     /* borrowed */
     struct tt_arena *stored_arena; /* optional longer-lived arena for `stored` */
     const struct tt_graph *graph;  /* borrowed */
     struct tt_stack_id stack;      /* borrowed; empty name: objects outside any Stack */

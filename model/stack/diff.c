@@ -3,15 +3,19 @@
 
 #include <openssl/sha.h>
 
+#include "lib/json/members.h"
 #include "model/patch/three_way.h"
 #include "model/stack/interpolate.h"
 #include "model/stack/retention.h"
+
+enum { SKIPPED_MAX = 10000000 }; /* list items that searches may skip in one diff */
 
 struct walk {
     yyjson_mut_doc *doc;     /* owns list */
     yyjson_mut_val *list;    /* the differences */
     struct tt_arena *arena;  /* owned; for paths */
     size_t count;            /* differences, listed or not */
+    size_t skipped;          /* list items that searches have skipped */
     bool is_secret;          /* values are hidden */
     yyjson_mut_val *secrets; /* as in struct tt_diff */
     bool is_full;            /* the document is full */
@@ -113,8 +117,9 @@ static void add_difference(struct walk *walk, struct both vals, const struct tt_
 /* ---- lists ---- */
 
 /* Finds the item with the same key. Lists can have thousands of items in mostly the same order, so
- * the search starts after the last match and wraps around. */
-static yyjson_mut_val *same_item(yyjson_mut_val *list, yyjson_mut_arr_iter *last,
+ * the search starts after the last match and wraps around. Beyond SKIPPED_MAX, an item that is
+ * out of order is not found, and so is reported as removed and added. */
+static yyjson_mut_val *same_item(struct walk *walk, yyjson_mut_val *list, yyjson_mut_arr_iter *last,
                                  yyjson_mut_val *like, struct tt_str key)
 {
     yyjson_mut_val *target = tt_json_member(like, key);
@@ -126,6 +131,9 @@ static yyjson_mut_val *same_item(yyjson_mut_val *list, yyjson_mut_arr_iter *last
         yyjson_mut_val *item = yyjson_mut_arr_iter_next(last);
         if (tt_json_equal(tt_json_member(item, key), target)) {
             return item;
+        }
+        if (++walk->skipped > SKIPPED_MAX) {
+            break;
         }
     }
     return NULL;
@@ -166,12 +174,13 @@ static void compare_keyed(struct walk *walk, const struct tt_type *type, struct 
     yyjson_mut_arr_foreach(lists.before, i, n, item)
     {
         here.name = tt_json_mut_str_of(tt_json_member(item, key));
-        compare(walk, type, (struct both){item, same_item(lists.after, &after, item, key)}, &here);
+        compare(walk, type, (struct both){item, same_item(walk, lists.after, &after, item, key)},
+                &here);
     }
     yyjson_mut_arr_foreach(lists.after, i, n, item)
     {
         here.name = tt_json_mut_str_of(tt_json_member(item, key));
-        if (same_item(lists.before, &before, item, key) == NULL) {
+        if (same_item(walk, lists.before, &before, item, key) == NULL) {
             compare(walk, type, (struct both){NULL, item}, &here);
         }
     }
@@ -255,19 +264,23 @@ static void compare_objects(struct walk *walk, const struct tt_type *type, struc
 {
     yyjson_mut_val *key, *val;
     size_t i, n;
+    struct tt_json_members before = tt_json_members_of(vals.before);
+    struct tt_json_members after = tt_json_members_of(vals.after);
     yyjson_mut_obj_foreach(vals.before, i, n, key, val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        compare_member(walk, type, name, (struct both){val, tt_json_member(vals.after, name)},
+        compare_member(walk, type, name, (struct both){val, tt_json_members_get(&after, name)},
                        path);
     }
     yyjson_mut_obj_foreach(vals.after, i, n, key, val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        if (tt_json_member(vals.before, name) == NULL) {
+        if (tt_json_members_get(&before, name) == NULL) {
             compare_member(walk, type, name, (struct both){NULL, val}, path);
         }
     }
+    tt_json_members_fini(&before);
+    tt_json_members_fini(&after);
 }
 
 static void compare(struct walk *walk, const struct tt_type *type, struct both vals,

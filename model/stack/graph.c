@@ -538,6 +538,8 @@ static bool alloc_graph(struct reader *reader, uint32_t count)
     return true;
 }
 
+enum { NAMED_VALUES_MAX = 1000 }; /* parameters and outputs are searched linearly */
+
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err)
 {
@@ -553,6 +555,13 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     if (count > TT_STACK_RESOURCES_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed",
                        count, TT_STACK_RESOURCES_MAX);
+    }
+    if (!source->is_refs_only &&
+        (yyjson_obj_size(graph.parameters) > NAMED_VALUES_MAX ||
+         yyjson_obj_size(yyjson_obj_get(source->spec, "outputs")) > NAMED_VALUES_MAX)) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.parameters and spec.outputs may have at most %d members each",
+                       NAMED_VALUES_MAX);
     }
     if (!alloc_graph(&reader, (uint32_t)count)) {
         return TT_TOO_LARGE(err, "the stack");

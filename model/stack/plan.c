@@ -12,7 +12,12 @@
 #include "model/stack/plan_output.h"
 #include "model/stack/settled.h"
 
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, DEPTH_MAX = 8 };
+enum {
+    SCRATCH_CHUNK = 64 << 10,
+    SCRATCH_MAX = 64 << 20,
+    DEPTH_MAX = 8,
+    COMPARED_SIZE_MAX = 64 << 20
+};
 
 struct planner {
     const struct tt_plan_source *source;   /* borrowed */
@@ -21,6 +26,8 @@ struct planner {
     struct tt_arena *scratch;              /* owned; holds one resource */
     unsigned depth;                        /* Stack nesting depth */
     struct tt_planned_state planned_state; /* owned; the objects changed so far */
+    size_t read_size;                      /* as in struct tt_stack_world */
+    size_t compared_size;                  /* bytes of the stored objects compared so far */
     bool is_input;                         /* planning input objects, not stored Stacks */
 };
 
@@ -41,6 +48,7 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
     return (struct tt_stack_world){.version = source->version,
                                    .arena = planner->scratch,
                                    .graph = graph,
+                                   .read_size = &planner->read_size,
                                    .text = source->text,
                                    .convert = source->convert,
                                    .may_read = source->may_read,
@@ -71,6 +79,19 @@ static bool reject_unreadable(struct planner *planner, const struct tt_stack_wor
     *ret_change = (struct tt_stack_change){.resource = resource};
     reject(planner, ret_change, &cause);
     return true;
+}
+
+/* Counts the stored object of a change. Returns TT_ETOOLARGE once the plan has compared too much,
+ * because a small request can name a large object many times. */
+static int count_compared(struct planner *planner, const struct tt_stack_change *change,
+                          struct tt_err *err)
+{
+    planner->compared_size += change->item != NULL ? change->item->value.bytes.len : 0;
+    return planner->compared_size <= COMPARED_SIZE_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "the plan compares more than %d MiB of stored objects: plan fewer at once",
+                         COMPARED_SIZE_MAX >> 20);
 }
 
 /* Copies the planned object out of the scratch arena. Returns TT_EINVALID if it exceeds `size_max`
@@ -341,7 +362,10 @@ static int find_change(struct planner *planner, const struct tt_stack_world *wor
     struct tt_stack_world caching = *world;
     caching.stored_arena = tt_dependency_cache_arena(&stack->cache, resource);
     int r = tt_stack_change_find(&caching, resource, ret_change, err);
-    r = r == TT_OK ? skip_unrepaired_drift(planner, world, stack->root, ret_change, err) : r;
+    if (r != TT_OK || (r = count_compared(planner, ret_change, err)) != TT_OK) {
+        return r;
+    }
+    r = skip_unrepaired_drift(planner, world, stack->root, ret_change, err);
     r = r == TT_OK ? tt_stack_change_preview(world, ret_change, err) : r;
     warn_if_missed(planner, world, ret_change);
     return r == TT_OK ? check_new(planner, ret_change, err) : r;
@@ -518,10 +542,13 @@ static int find_object_change(struct planner *planner, const struct tt_stack_wor
         clear_scratch(planner); /* the arena may not fit both */
         r = tt_stack_change_find(world, resource, ret_change, err);
     }
+    if (r != TT_OK || (r = count_compared(planner, ret_change, err)) != TT_OK) {
+        return r;
+    }
     if (!tt_kind_is_stack(resource->kind)) { /* a Stack's resources carry the warning */
         warn_if_missed(planner, world, ret_change);
     }
-    return r == TT_OK ? check_new(planner, ret_change, err) : r;
+    return check_new(planner, ret_change, err);
 }
 
 static int plan_object(struct planner *planner, const struct tt_stack_resource *resource,

@@ -184,6 +184,10 @@ static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
         return TT_OK;
     }
     request->ca_pem = secret_value(call, name, "ca.crt");
+    if (request->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "ca.crt of the Secret %.*s exceeds %d KiB",
+                       TT_STR_ARG(name), TT_WEB_EFFECTOR_CA_SIZE_MAX >> 10);
+    }
     request->user = secret_value(call, name, is_signed ? "accessKeyId" : "username");
     request->secret = secret_value(call, name,
                                    is_signed               ? "secretAccessKey"

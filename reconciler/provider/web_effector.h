@@ -10,6 +10,9 @@
 #include "lib/curl/client.h"
 #include "reconciler/engine/effects/effector.h"
 
+/* Bytes of a Secret's ca.crt, which is parsed for each connection on the effects thread. */
+enum { TT_WEB_EFFECTOR_CA_SIZE_MAX = 64 << 10 };
+
 struct tt_web_effector {
     struct tt_effector base;
     struct tt_web_limits limits;

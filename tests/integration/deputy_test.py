@@ -123,6 +123,42 @@ class Deputies(unittest.TestCase):
     def why(self, kind, name):
         return self.cluster.ctl("why", kind, name, "-n", self.ns, code=3)
 
+    def plan(self, *objects, user="admin"):
+        return self.send("POST", "/tutti/v1/plan", {"namespace": self.ns, "objects": objects}, user)
+
+    def test_plan_authorizes_secrets(self):
+        self.grant("buckets", rule(INFRA, "s3buckets"))
+        spec = {"bucket": "abc", "region": "eu-west-1", "credentialsSecretRef": {"name": "aws"}}
+        bucket = named("bucket", apiVersion=f"{INFRA}/v1", kind="S3Bucket", spec=spec)
+        self.assertIn("permission to get secrets", self.plan(bucket, user="ann").text)
+
+    def test_plan_work_is_bounded(self):
+        def wide(prefix):
+            return {**a_map("wide"), "data": {f"{prefix}{i}": "" for i in range(60000)}}
+
+        self.call("POST", self.maps, wide("a"))
+        self.assertEqual(self.plan(wide("b")).json["summary"]["update"], 1)
+        self.call("POST", self.maps, {**a_map("big"), "data": {"a": "x" * 1000000, "b": "1"}})
+        self.assertIn("more than 64 MiB", self.plan(*[a_map("big")] * 70).text)
+        many = stack("many", parameters={f"p{i}": "" for i in range(1001)})
+        self.assertIn("at most 1000 members", self.send("POST", self.stacks, many).text)
+        readers = [config_map(f"r{i}") for i in range(60)]
+        for reader in readers:
+            reader["object"]["data"]["a"] = "${configmap/big:data.b}" * 10
+        self.assertIn("more than 512 MiB", self.plan(stack("reads", *readers)).text)
+
+    def test_plan_of_long_lists(self):
+        def deployment(prefix):
+            env = [{"name": f"{prefix}{i}"} for i in range(5000)]
+            pod = {"containers": [{"name": "a", "image": "a", "env": env}]}
+            labels = {"a": "b"}
+            template = {"metadata": {"labels": labels}, "spec": pod}
+            spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
+            return named("long", apiVersion="apps/v1", kind="Deployment", spec=spec)
+
+        self.call("POST", self.path("apps", "deployments"), deployment("A"))
+        self.assertIn("too large to merge", self.plan(deployment("B")).text)
+
     def test_stack_pauses_and_resumes(self):
         self.grant("stacks", rule(INFRA, "stacks"))
         binding = self.grant("maps", rule("", "configmaps"))

@@ -334,6 +334,19 @@ class StatesTasksTest(StatesCase):
             error = self.states.error("CreateStateMachine", **made)
             self.assertIn(error, ("AccessDeniedException", "InvalidDefinition"), bad)
 
+    def test_bounded_successors_and_ca_bundle(self):
+        rules = [{"Variable": "$", "IsNull": True, "Next": f"n{i}"} for i in range(1100)]
+        choice = json.dumps({"Type": "Choice", "Choices": rules})
+        self.assertEqual(self.states.error("TestState", definition=choice), "InvalidDefinition")
+        secret = {"metadata": {"name": "bundle"}, "stringData": {"ca.crt": "x" * 70000}}
+        with self.cluster.servers["s1"].client() as admin:
+            admin.call("POST", "/api/v1/namespaces/default/secrets", secret)
+        params = {"ApiEndpoint": f"https://{self.api}/", "Method": "GET"}
+        params["Authentication"] = {"ConnectionArn": "bundle"}
+        arn = self.machine("bundle", task("arn:aws:states:::http:invoke", Parameters=params))
+        started = self.states.good("StartExecution", stateMachineArn=arn)
+        self.assertIn("exceeds 64 KiB", self.end(started["executionArn"], HANG_S)["cause"])
+
     def test_object_create_fails_if_the_object_exists(self):
         params = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "once"}}
         arn = self.machine("once", task("object:create", Parameters=params))

@@ -496,6 +496,10 @@ static int read_account(struct aws_work *work)
     if (r != TT_OK) {
         return r;
     }
+    if (account->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
+        return TT_FAIL(&work->err, TT_EINVALID, "ca.crt of the account's Secret exceeds %d KiB",
+                       TT_WEB_EFFECTOR_CA_SIZE_MAX >> 10);
+    }
     if (!is_region(account->region)) {
         return TT_FAIL(&work->err, TT_EINVALID, "invalid AWS region");
     }
