@@ -46,6 +46,13 @@ static inline void tt_crash_leave(void)
     tt_crash_current_site.controller = NULL;
 }
 
+/* Names the controller that does the current work, and keeps the rest of the site. */
+static inline void tt_crash_set_controller(const char *controller)
+{
+    tt_crash_current_site.controller = controller;
+    atomic_signal_fence(memory_order_seq_cst);
+}
+
 /* Names the object that the current work queue key stands for. */
 static inline void tt_crash_set_object(struct tt_str object)
 {

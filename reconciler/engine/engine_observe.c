@@ -59,26 +59,23 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
         observe_row(engine, change, now);
         return;
     }
-    uint64_t wall_ms = tt_clock_wall_ms(engine->config.clock);
-    struct tt_crash_site site = {.object = key, .revision = change->revision};
+    /* Every write runs this loop for every controller, so it sets only the fields that differ. */
+    struct tt_observer observer = {.change_cache = &engine->change_cache,
+                                   .version = engine->seen,
+                                   .now_ms = now,
+                                   .wall_ms = tt_clock_wall_ms(engine->config.clock)};
+    tt_crash_enter((struct tt_crash_site){.object = key, .revision = change->revision});
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         const struct tt_quarantine_set *quarantined = &engine->lanes[i].quarantined;
         if (quarantined->objects != NULL && tt_quarantine_hides(quarantined, key)) {
             continue;
         }
-        site.controller = engine->lanes[i].controller->name;
-        tt_crash_enter(site);
-        struct tt_observer observer = {.queue = engine->lanes[i].queue,
-                                       .change_cache = &engine->change_cache,
-                                       .version = engine->seen,
-                                       .now_ms = now,
-                                       .wall_ms = wall_ms};
+        tt_crash_set_controller(engine->lanes[i].controller->name);
+        observer.queue = engine->lanes[i].queue;
         tt_controller_observe(engine->lanes[i].controller, change, &ref, &observer);
-        if (observer.overflow) {
-            engine->resync_due = true;
-        }
     }
     tt_crash_leave();
+    engine->resync_due = engine->resync_due || observer.overflow;
     tt_change_cache_clear(&engine->change_cache); /* wipes decrypted text now */
 }
 

@@ -115,8 +115,10 @@ int api_write_encode(struct api_request *rq, struct api_write *op, const struct 
     struct tt_buf *buf = &rq->worker->text;
     struct tt_version *version = op->admission.version;
     struct tt_object whole = *object;
-    const struct tt_item *stored =
-        version != NULL && op->old_revision > 0 ? tt_version_get(version, op->key) : NULL;
+    bool has_versions = object->kind->conversion != NULL || object->versions != NULL;
+    const struct tt_item *stored = has_versions && version != NULL && op->old_revision > 0
+                                       ? tt_version_get(version, op->key)
+                                       : NULL;
     /* Without a version, the object is only marked for deletion and needs no conversion. */
     int r = version != NULL ? tt_admit_convert(&op->admission, &whole, stored, err) : TT_OK;
     tt_buf_reset(buf);
@@ -317,6 +319,15 @@ static bool is_heartbeat(const struct api_request *rq, const struct api_write *o
     return rq->subject.kind == TT_SUBJECT_SITE || tt_str_starts(op->key, TT_STR("o/core/nodes/"));
 }
 
+/* Returns the usage that `change` adds. Admission has found that a new object has no row. */
+static int64_t growth_of(const struct api_write *op, const struct tt_version *version,
+                         const struct tt_txn_op *change)
+{
+    return op->old_revision == 0 && change->kind == TT_OP_PUT
+               ? (int64_t)tt_usage_of_row(change->key, change->value.bytes.len)
+               : tt_capacity_growth(version, change);
+}
+
 /* Checks the puts and deletes in `changes` against the store's limits. Sets *ret_is_essential to
  * whether the write must also succeed when disk space is low. */
 static int check_capacity(const struct api_request *rq, const struct tt_version *version,
@@ -325,7 +336,7 @@ static int check_capacity(const struct api_request *rq, const struct tt_version 
     enum { SMALL_GROWTH = 256 }; /* bytes; enough to stop, suspend, scale or renew something */
     const struct api_write *op = rq->op;
     struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op->key, &changes->value),
-                                          .growth = tt_capacity_growth(version, changes)};
+                                          .growth = growth_of(op, version, changes)};
     bool is_small = op->old_revision > 0 && request.growth <= SMALL_GROWTH;
     bool is_status = tt_str_eq_c(rq->path.subresource, "status");
     bool is_delete = op->action == API_WRITE_DELETE, is_free = is_delete || is_exempt(rq, op);
