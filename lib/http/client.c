@@ -122,6 +122,14 @@ static int grow_pool(struct tt_http_client *client, struct tt_err *err)
     return is_enough ? 0 : http_client_conn_open(client, err);
 }
 
+void http_client_conn_opened(struct tt_http_client *client)
+{
+    http_client_pump(client);
+    if (!tt_list_empty(&client->waiting) && !client->is_closing) {
+        (void)grow_pool(client, NULL); /* on failure, the calls wait for the open connections */
+    }
+}
+
 static void deliver_ended(struct tt_http_client *client)
 {
     struct tt_list *node;

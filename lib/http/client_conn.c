@@ -370,7 +370,7 @@ static void stream_opened(void *ctx)
     conn->last_read_ms = tt_loop_now_ms(conn->client->config.loop);
     conn->idle_since_ms = conn->last_read_ms;
     http_client_conn_dirty(conn);
-    http_client_pump(conn->client);
+    http_client_conn_opened(conn->client);
 }
 
 static void stream_data(void *ctx, struct tt_str bytes)
