@@ -382,7 +382,9 @@ static int open_components(struct agent *agent, struct tt_err *err)
     struct sync_limits limits;
     int r = open_client(agent, err);
     if (r == TT_OK) {
-        r = cri_driver_new(agent->loop, o->runtime_endpoint, &agent->driver, err);
+        const struct cri_driver_config runtime = {
+            .endpoint = o->runtime_endpoint, .root = o->root, .pids_limit = o->pids_limit};
+        r = cri_driver_new(agent->loop, &runtime, &agent->driver, err);
     }
     r = r != TT_OK ? r : open_network(agent, err);
     if (r != TT_OK) {

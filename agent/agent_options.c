@@ -8,7 +8,13 @@
 #include "base/file.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 17, COMMAND_ONLY = 2, DIR_MODE = 0700 };
+enum {
+    OPTION_COUNT = 18,
+    PIDS_DEFAULT = 4096,
+    PIDS_MAX = 4194304,
+    COMMAND_ONLY = 2,
+    DIR_MODE = 0700
+};
 
 static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
 {
@@ -38,6 +44,8 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Labels to set when registering the Node"},
         {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
+        {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
+         "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
         {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
          "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
          "(default: tutti)"},
@@ -163,6 +171,9 @@ static int check(struct agent_options *o, struct tt_err *err)
     if (strcmp(o->pod_network, "tutti") != 0 && strcmp(o->pod_network, "runtime") != 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--pod-network must be tutti or runtime");
     }
+    if (o->pids_limit > PIDS_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--container-pids-limit must be at most %d", PIDS_MAX);
+    }
     int r = tt_host_port(o->listen, o->listen_host, sizeof o->listen_host, &o->listen_port, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--listen");
@@ -183,6 +194,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
     *o = (struct agent_options){.listen = "127.0.0.1:10250",
                                 .runtime_endpoint = "unix:///run/containerd/containerd.sock",
                                 .pod_network = "tutti",
+                                .pids_limit = PIDS_DEFAULT,
                                 .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);

@@ -3,13 +3,16 @@
  *   start    CreateContainer -> StartContainer
  *   stop     StopContainer
  *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
- *   image    ImageStatus -> PullImage
+ *   image    ImageStatus -> ListImages -> PullImage -> ImageStatus
  *   exec     ExecSync
  * Recover is in cri_recover.c and sessions are in cri_session.c. Stop and remove treat NOT_FOUND as
  * success. A name that is still reserved yields TT_EEXISTS; the next attempt uses another name. */
 #include "agent/runtime/cri_driver_internal.h"
 
 #include <stdio.h>
+
+#include "agent/runtime/pids_limit.h"
+#include "base/log.h"
 
 enum {
     STEP_MS = 120000,      /* timeout of create and remove calls */
@@ -32,6 +35,9 @@ enum {
 void cri_op_end(struct cri_op *op, const struct tt_err *err)
 {
     struct rt_call *call = op->call;
+    if (op->has_intent) {
+        pull_records_end(op->driver->records, call->image, op->is_settled);
+    }
     tt_unary_fini(&op->cri);
     tt_share_release(op->share);
     tt_free(op);
@@ -175,6 +181,17 @@ static int start_prepare(struct cri_op *op, struct tt_err *err)
 
 static void started(struct cri_op *op, const struct tt_err *err)
 {
+    struct cri_driver *driver = op->driver;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err == NULL && driver->pids_limit[0] != '\0' && !driver->is_unified &&
+        pids_limit_write_v1(op->call->new_id, driver->pids_limit, &cause) != TT_OK &&
+        !driver->has_pids_warning) {
+        driver->has_pids_warning = true;
+        TT_LOG(TT_LOG_WARN, "agent",
+               "cannot apply --container-pids-limit, unless the container has exited",
+               TT_F_ERR(&cause));
+    }
     cri_op_end(op, err);
 }
 
@@ -202,6 +219,14 @@ static int start_container(struct cri_op *op, struct tt_err *err)
     tutti__cri__create_container_request__init(&request);
     request.pod_sandbox_id = cri_text(config->sandbox_id);
     request.config = cri_container_config(arena, config);
+    Tutti__Cri__StringPair pids, *unified = &pids;
+    tutti__cri__string_pair__init(&pids);
+    pids.key = cri_text("pids.max");
+    pids.value = op->driver->pids_limit;
+    if (op->driver->is_unified && pids.value[0] != '\0') {
+        request.config->linux_->resources->unified = &unified;
+        request.config->linux_->resources->n_unified = 1;
+    }
     request.sandbox_config = cri_sandbox_config(arena, config->pod, op->driver->base.name_server, 0,
                                                 config->log_directory);
     op->next = created;
@@ -319,8 +344,8 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
 
 /* ---- images ---- */
 
-static int send_pull(struct cri_op *op, struct tt_err *err);
-static int send_image_status(struct cri_op *op, struct tt_err *err);
+static int start_pull(struct cri_op *op, struct tt_err *err);
+static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err);
 
 /* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
 static void store_image(struct rt_image *found, const Tutti__Cri__Image *image)
@@ -338,20 +363,37 @@ static void image_status_done(struct cri_op *op, const struct tt_err *err)
     const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
     if (err != NULL) {
         cri_op_end(op, err);
-    } else if (reply->image != NULL) {
+    } else if (reply->image != NULL &&
+               pull_records_allow(op->driver->records, reply->image, &op->call->auth)) {
         store_image(&op->call->found, reply->image);
         cri_op_end(op, NULL);
-    } else if (op->call->pulled) {
-        (void)TT_FAIL(&local_err, TT_EBUSY, "image \"%s\" was removed after it was pulled",
-                      op->call->image);
-        cri_op_end(op, &local_err);
     } else if (op->call->policy == RT_IMAGE_NEVER) {
         (void)TT_FAIL(&local_err, TT_ENOTFOUND,
                       "Container image \"%s\" is not present with pull policy of Never",
                       op->call->image);
         cri_op_end(op, &local_err);
-    } else if (send_pull(op, &local_err) != TT_OK) {
+    } else if (start_pull(op, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);
+    }
+}
+
+static void pulled_status_done(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
+    struct rt_call *call = op->call;
+    if (err != NULL) {
+        cri_op_end(op, err);
+    } else if (reply->image == NULL) {
+        (void)TT_FAIL(&local_err, TT_EBUSY, "image \"%s\" was removed after it was pulled",
+                      call->image);
+        cri_op_end(op, &local_err);
+    } else {
+        op->is_settled = pull_records_add(op->driver->records, call->image, reply->image,
+                                          &call->auth, &local_err) == TT_OK;
+        store_image(&call->found, reply->image);
+        cri_op_end(op, op->is_settled ? NULL : &local_err);
     }
 }
 
@@ -361,8 +403,16 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
     tt_err_init(&local_err);
     op->call->pulled = err == NULL;
     if (err != NULL) {
+        op->is_settled =
+            err->code != TT_ECANCELED && err->code != TT_ECLOSED && err->code != TT_EUNAVAILABLE;
         cri_op_end(op, err);
-    } else if (send_image_status(op, &local_err) != TT_OK) {
+        return;
+    }
+    /* Another pull may move the tag, so the image is identified by the reference. */
+    const Tutti__Cri__PullImageResponse *reply = (const void *)op->cri.reply;
+    TT_AUTO_FREE char *reference = tt_str_xdup(tt_str_c(reply->image_ref));
+    op->next = pulled_status_done;
+    if (send_image_status(op, reference, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);
     }
 }
@@ -373,6 +423,11 @@ static int send_pull(struct cri_op *op, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
+    r = pull_records_begin(op->driver->records, op->call->image, (const void *)op->cri.reply, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    op->has_intent = true;
     if (op->call->pulling != NULL) {
         op->call->pulling(op->call);
     }
@@ -394,22 +449,47 @@ static int send_pull(struct cri_op *op, struct tt_err *err)
                         &tutti__cri__pull_image_response__descriptor, PULL_MS, err);
 }
 
-static int send_image_status(struct cri_op *op, struct tt_err *err)
+static void images_listed(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    if (err != NULL) {
+        cri_op_end(op, err);
+    } else if (send_pull(op, &local_err) != TT_OK) {
+        op->is_settled = true;
+        cri_op_end(op, &local_err);
+    }
+}
+
+/* Lists the images first, because the pull must not restrict those that are preloaded. */
+static int start_pull(struct cri_op *op, struct tt_err *err)
+{
+    Tutti__Cri__Empty request;
+    tutti__cri__empty__init(&request);
+    op->next = images_listed;
+    return cri_op_first(op, CRI_IMAGES "ListImages", &request.base,
+                        &tutti__cri__list_images_response__descriptor, QUICK_MS, err);
+}
+
+static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err)
 {
     Tutti__Cri__ImageSpec image;
     tutti__cri__image_spec__init(&image);
-    image.image = cri_text(op->call->image);
+    image.image = cri_text(name);
     Tutti__Cri__ImageStatusRequest request;
     tutti__cri__image_status_request__init(&request);
     request.image = &image;
-    op->next = image_status_done;
     return cri_op_first(op, CRI_IMAGES "ImageStatus", &request.base,
                         &tutti__cri__image_status_response__descriptor, QUICK_MS, err);
 }
 
 static int start_image(struct cri_op *op, struct tt_err *err)
 {
-    return op->call->policy == RT_IMAGE_ALWAYS ? send_pull(op, err) : send_image_status(op, err);
+    if (op->call->policy == RT_IMAGE_ALWAYS) {
+        return start_pull(op, err);
+    }
+    op->next = image_status_done;
+    return send_image_status(op, op->call->image, err);
 }
 
 /* ---- driver ---- */
@@ -478,6 +558,7 @@ static const struct rt_network_dirs *driver_network_dirs(const struct rt_driver 
 
 static void driver_free(struct cri_driver *driver)
 {
+    pull_records_free(driver->records);
     tt_map_free(driver->details);
     tt_share_pool_free(driver->execs);
     tt_share_pool_free(driver->stops);
@@ -547,22 +628,31 @@ static int create_clients(struct cri_driver *driver, const char *path, struct tt
     return TT_OK;
 }
 
-int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver **ret_driver,
-                   struct tt_err *err)
+int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
+                   struct rt_driver **ret_driver, struct tt_err *err)
 {
-    struct tt_str path = tt_str_c(endpoint);
+    struct tt_str path = tt_str_c(config->endpoint);
     if (tt_str_starts(path, TT_STR("unix://"))) {
         path = tt_str_skip(path, 7);
     }
     if (path.len == 0 || path.ptr[0] != '/') {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--runtime-endpoint %s: expected unix:///path/to/runtime.sock", endpoint);
+                       "--runtime-endpoint %s: expected unix:///path/to/runtime.sock",
+                       config->endpoint);
     }
     struct cri_driver *driver = TT_NEW(struct cri_driver);
     driver->base.ops = &ops;
     driver->loop = loop;
-    int r = create_clients(driver, path.ptr, err);
+    driver->is_unified = pids_limit_is_unified();
+    if (config->pids_limit > 0) {
+        (void)tt_u64_digits(config->pids_limit, driver->pids_limit);
+    }
+    int r = pull_records_new(config->root, &driver->records, err);
+    if (r == TT_OK) {
+        r = create_clients(driver, path.ptr, err);
+    }
     if (r != TT_OK) {
+        pull_records_free(driver->records);
         tt_free(driver);
         return r;
     }

@@ -9,9 +9,15 @@
 #include "agent/runtime/runtime.h"
 #include "base/loop.h"
 
-/* Creates a container runtime driver that uses CRI at `endpoint`, a unix:// URL or an absolute
- * socket path, which is copied. Free it with its ops->close. */
-int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver **ret_driver,
-                   struct tt_err *err) TT_MUST_USE;
+struct cri_driver_config {
+    const char *endpoint; /* a unix:// URL or an absolute socket path */
+    const char *root;     /* the agent's data directory */
+    uint64_t pids_limit;  /* processes and threads per container; 0 = unlimited */
+};
+
+/* Creates a container runtime driver that uses CRI. Copies `config`. Free the driver with its
+ * ops->close. */
+int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
+                   struct rt_driver **ret_driver, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -9,6 +9,7 @@
 #include "agent/runtime/cri.h"
 #include "agent/runtime/cri_config.h"
 #include "agent/runtime/cri_driver.h"
+#include "agent/runtime/pull_records.h"
 #include "base/map.h"
 #include "base/share.h"
 
@@ -19,6 +20,10 @@ struct cri_driver {
     struct tt_http_client *long_client;          /* owned; for calls that hold a share */
     struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
     struct tt_http_client *event_client;         /* separate connection for the event stream */
+    struct pull_records *records;                /* owned */
+    char pids_limit[TT_U64_DIGITS_MAX + 1];      /* decimal; "" = unlimited */
+    bool is_unified;                             /* the runtime applies pids_limit */
+    bool has_pids_warning;                       /* a failure to apply it was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
     uint64_t round;                              /* recover counter, for evicting details */
     struct rt_events events;                     /* all NULL until watch is called */
@@ -44,6 +49,8 @@ struct cri_op {
     struct tt_unary cri;       /* the current CRI call */
     struct cri_driver *driver; /* borrowed; closing it ends the op */
     struct tt_share *share;    /* held during a call on long_client, or NULL */
+    bool has_intent;           /* pull_records_end is due */
+    bool is_settled;           /* the pull has left no unrecorded image */
     struct rt_call *call;      /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */

@@ -21,6 +21,7 @@
 #include <arpa/inet.h>
 
 #include "lib/json/build.h"
+#include "lib/tls/address.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/balancer_decide.h"
@@ -69,7 +70,8 @@ struct server {
     struct tt_str name;         /* NAMESPACE.NAME */
     struct tt_str address;      /* desired address; may be empty */
     yyjson_val *actual;         /* NULL: not registered, or unknown */
-    bool is_allowed;            /* its namespace may use the balancer */
+    const char *address_error;  /* why its address is rejected, or NULL */
+    bool is_allowed;            /* its namespace and address may use the balancer */
     bool is_attached;           /* it has the finalizer */
     bool is_waiting;            /* it waits for a repair slot */
     struct balancer_state state;
@@ -94,6 +96,34 @@ static bool is_allowed(const struct balancer_pass *rec, struct tt_str ns)
         }
     }
     return false;
+}
+
+/* Returns why HAProxy must not connect to the backend's address, or NULL if it may. AWS checks the
+ * addresses of its targets itself. */
+static const char *address_error_of(const struct balancer_pass *rec, const struct tt_view *view)
+{
+    struct tt_str ip = tt_view_str(view, "spec.address");
+    char text[ADDRESS_TEXT_SIZE];
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6};
+    const struct in6_addr *v6 = &address.sin6_addr;
+    if (tt_json_get(rec->view.root, "spec.aws") != NULL) {
+        return NULL;
+    }
+    (void)snprintf(text, sizeof text, "%s%.*s", tt_str_find(ip, ':') < 0 ? "::ffff:" : "",
+                   TT_STR_ARG(ip)); /* the schema bounds its length */
+    if (inet_pton(AF_INET6, text, &address.sin6_addr) != 1) {
+        return "spec.address is not an IP address";
+    }
+    unsigned first = IN6_IS_ADDR_V4MAPPED(v6) ? v6->s6_addr[12] : 1;
+    if (first == 0 || first >= 224 || IN6_IS_ADDR_UNSPECIFIED(v6) || IN6_IS_ADDR_MULTICAST(v6) ||
+        tt_address_is_metadata((const struct sockaddr *)&address)) {
+        return "spec.address may not be an unspecified, link-local, metadata or multicast address";
+    }
+    bool is_loopback = first == 127 || IN6_IS_ADDR_LOOPBACK(v6);
+    return is_loopback && !yyjson_is_true(tt_json_get(rec->view.root, "spec.allowLoopback"))
+               ? "spec.address is a loopback address, and the LoadBalancer does not set "
+                 "spec.allowLoopback"
+               : NULL;
 }
 
 static yyjson_val *find_server(const struct balancer_pass *rec, struct tt_str name)
@@ -220,6 +250,17 @@ static struct tt_str drift_message(const struct server *server)
                : TT_STR("the server was changed in the load balancer externally");
 }
 
+static struct tt_condition rejection_of(const struct server *server)
+{
+    if (server->address_error != NULL) {
+        return (struct tt_condition){"Ready", "False", "AddressNotAllowed",
+                                     tt_str_c(server->address_error)};
+    }
+    return (struct tt_condition){
+        "Ready", "False", "NotAllowed",
+        TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
+}
+
 static struct tt_condition condition_of(const struct balancer_pass *rec,
                                         const struct server *server)
 {
@@ -230,9 +271,7 @@ static struct tt_condition condition_of(const struct balancer_pass *rec,
                                      TT_STR("the LoadBalancer does not exist")};
     }
     if (!server->is_allowed) {
-        return (struct tt_condition){
-            "Ready", "False", "NotAllowed",
-            TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
+        return rejection_of(server);
     }
     if (rec->observed == NULL) {
         return (struct tt_condition){"Ready", "Unknown", "Unreachable",
@@ -436,6 +475,10 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
                             .actual = find_server(rec, tt_str_c(name)),
                             .is_allowed = is_allowed(rec, view->ref.ns),
                             .is_attached = tt_view_has_finalizer(view, FINALIZER)};
+    if (server.is_allowed) {
+        server.address_error = address_error_of(rec, view);
+        server.is_allowed = server.address_error == NULL;
+    }
     if (server.is_allowed || server.actual != NULL) {
         return rec->updates_rejected ? TT_OK : reconcile_or_report(rec, &server, err);
     }

@@ -104,7 +104,7 @@ class LoadBalancers(unittest.TestCase):
     @classmethod
     def make(cls, name, port):
         spec = {"server": f"127.0.0.1:{port}", "backend": "web", "namespaces": ["default"],
-                "address": "192.0.2.1",
+                "address": "192.0.2.1", "allowLoopback": True,
                 "check": {"failureThreshold": 1, "successThreshold": 1}}  # fmt: skip
         cls.cluster.call("POST", f"{GROUP}/loadbalancers", {
             "apiVersion": "infra.tutti.dev/v1", "kind": "LoadBalancer",

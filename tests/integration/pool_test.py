@@ -189,7 +189,8 @@ class Pools(unittest.TestCase):
         cls.first_revision = cls.cluster.call("GET", POOLS)["metadata"]["resourceVersion"]
         cls.make("namespaces/default/secrets", "Secret", "zone-key", stringData=key)
         cls.make("loadbalancers", "LoadBalancer", "web", spec={
-            "server": f"127.0.0.1:{cls.balancer.api}", "backend": "web", "namespaces": ["*"]})
+            "server": f"127.0.0.1:{cls.balancer.api}", "backend": "web", "namespaces": ["*"],
+            "allowLoopback": True})
         cls.create_pool(cls.create_login())
 
     @classmethod

@@ -1,10 +1,13 @@
 """Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
+import base64
 import hashlib
+import json
 import os
 import socket
 import socketserver
 import struct
 import sys
+import tarfile
 import threading
 import unittest
 
@@ -12,7 +15,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 import lan  # noqa: E402
-from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from network_test import pod  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 
@@ -20,6 +23,7 @@ TENANT = {"Impersonate-User": "tenant"}
 RBAC = "rbac.authorization.k8s.io"
 SLEEP = "exec sleep 1000"
 PULL_SHARE = 24
+LOGIN = base64.b64encode(b"user:secret").decode()
 OVERLAY = 8473  # the UDP port and the VXLAN network identifier
 
 
@@ -43,6 +47,44 @@ class Registry(socketserver.BaseRequestHandler):
                 % hashlib.sha256(request).hexdigest().encode())  # fmt: skip
         if request:  # a TLS handshake
             self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+
+def digest_of(blob):
+    return f"sha256:{hashlib.sha256(blob).hexdigest()}"
+
+
+class PrivateRegistry(socketserver.BaseRequestHandler):
+    """Serves the server's `blobs`, by tag or digest, to clients that send LOGIN."""
+
+    def handle(self):
+        while (request := self.request.recv(65536)).startswith((b"HEAD", b"GET")):
+            blob = self.server.blobs.get(request.split()[1].decode().rpartition("/")[2])
+            if LOGIN.encode() not in request or blob is None:
+                self.request.sendall(b"HTTP/1.1 401 Unauthorized\r\nContent-Length: 0\r\n"
+                                     b'WWW-Authenticate: Basic realm="test"\r\n\r\n')  # fmt: skip
+                continue
+            body = blob if request.startswith(b"GET") else b""
+            self.request.sendall(
+                b"HTTP/1.1 200 OK\r\nContent-Type: application/vnd.oci.image.manifest.v1+json\r\n"
+                b"Content-Length: %d\r\nDocker-Content-Digest: %s\r\n\r\n%s"
+                % (len(blob), digest_of(blob).encode(), body))  # fmt: skip
+        if request:  # a TLS handshake
+            self.request.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+
+def private_blobs():
+    """Returns the blobs of the preloaded BusyBox image (tag `copy`) and of a variant (`own`)."""
+    with tarfile.open(f"{ROOT}/build/images/sys.tar") as archive:
+        files = [archive.extractfile(member).read() for member in archive if member.isfile()]
+        index = json.load(archive.extractfile("./index.json"))
+    blobs = {digest_of(blob): blob for blob in files}
+    blobs["copy"] = next(blobs[entry["digest"]] for entry in index["manifests"]
+                         if "busybox" in entry["annotations"].values())  # fmt: skip
+    manifest = json.loads(blobs["copy"])
+    config = blobs[manifest["config"]["digest"]] + b" "
+    manifest["config"].update(digest=digest_of(config), size=len(config))
+    own = json.dumps(manifest).encode()
+    return {**blobs, "own": own, digest_of(own): own, digest_of(config): config}
 
 
 class TenantPodsTest(unittest.TestCase):
@@ -124,13 +166,55 @@ class TenantPodsTest(unittest.TestCase):
         node.agent.start()
         wait_for("IPv6 is disabled", lambda: lan.sh(f"cat {setting}", node.enter) == "1\n")
 
-    def test_slow_registry_does_not_block_other_pods(self):
-        with self.nodes["n1"].place.inside():  # containerd accepts plain HTTP on loopback
-            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Registry)
+    def start_registry(self, node, handler):
+        with self.nodes[node].place.inside():  # containerd accepts plain HTTP on loopback
+            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler)
         self.enterContext(registry)
         registry.daemon_threads = True
         threading.Thread(target=registry.serve_forever, daemon=True).start()
         self.addCleanup(registry.shutdown)
+        return registry
+
+    def test_cached_private_image_requires_credentials(self):
+        registry = self.start_registry("n2", PrivateRegistry)
+        registry.blobs = private_blobs()
+        host = f"127.0.0.1:{registry.server_address[1]}"
+        self.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})}})
+
+        def run_with_login(name, tag, policy):
+            manifest = pod(name, "n2", SLEEP, image=f"{host}/app:{tag}", imagePullPolicy=policy)
+            manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+            self.create("default", manifest)
+            self.wait_running("default", name)
+
+        run_with_login("owner", "own", "IfNotPresent")
+        run_with_login("copier", "copy", "Always")
+        self.nodes["n2"].agent.kill()
+        self.nodes["n2"].agent.start()
+        image_id = json.loads(registry.blobs["own"])["config"]["digest"]
+        for name, image, policy, reason in (
+            ("never", f"{host}/app:own", "Never", "ErrImageNeverPull"),
+            ("by-id", image_id, "Never", "ErrImageNeverPull"),
+            ("pulls", f"{host}/app:own", "IfNotPresent", "401 Unauthorized"),
+        ):
+            self.create("tenant", pod(name, "n2", SLEEP, image=image, imagePullPolicy=policy))
+            path = f"/api/v1/namespaces/tenant/pods/{name}"
+            wait_for(reason, lambda p=path, r=reason: r in str(self.call("GET", p)), HANG_S, 0.1)
+        run_with_login("owner-again", "own", "Never")
+        self.create("tenant", pod("preloaded", "n2", SLEEP))
+        self.wait_running("tenant", "preloaded")
+
+    def test_containers_have_a_process_limit(self):
+        status = self.call("GET", "/api/v1/namespaces/tenant/pods/attacker")["status"]
+        container = status["containerStatuses"][0]["containerID"].split("//")[1]
+        path = f"/proc/{self.nodes['n1'].tasks()[container]}/root/sys/fs/cgroup"
+        read = f"cat {path}/pids.max {path}/pids/pids.max 2>/dev/null || true"
+        wait_for("the limit is set", lambda: lan.sh(read) == "4096\n")
+
+    def test_slow_registry_does_not_block_other_pods(self):
+        registry = self.start_registry("n1", Registry)
         image = f"127.0.0.1:{registry.server_address[1]}/slow"
         manifest = pod("slow", "n1", imagePullPolicy="Always")
         main = manifest["spec"]["containers"][0]

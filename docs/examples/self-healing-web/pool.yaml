@@ -9,6 +9,7 @@ spec:
   backend: web
   namespaces: [default]
   address: 127.0.0.1
+  allowLoopback: true
   check: {failureThreshold: 2, successThreshold: 1}
 ---
 apiVersion: infra.tutti.dev/v1

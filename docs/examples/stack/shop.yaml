@@ -43,6 +43,7 @@ spec:
         backend: web
         namespaces: [default]
         address: 127.0.0.1
+        allowLoopback: true
         check: {successThreshold: 1}
   - name: service
     object:

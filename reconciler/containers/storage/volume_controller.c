@@ -39,6 +39,7 @@ struct claim {
     struct tt_str ns, name;     /* parts of `key` */
     struct tt_str uid;          /* never empty */
     struct tt_str volume;       /* volume name; "": unbound */
+    struct volume *reserved;    /* volumes that name this claim, in reverse name order */
     struct storage request;
     bool is_bound;      /* its phase is Bound */
     bool has_finalizer; /* it has the protection finalizer */
@@ -46,12 +47,13 @@ struct claim {
     bool has_selector; /* it has spec.selector */
 };
 struct volume {
-    struct volume *next;        /* in name order */
-    const struct tt_item *item; /* borrowed from the version */
-    struct tt_str name;         /* never empty */
-    struct tt_str phase;        /* status.phase */
-    struct tt_str claim;        /* key of the bound or pre-bound claim; "": none */
-    struct tt_str claim_uid;    /* "": only pre-bound */
+    struct volume *next;           /* in name order */
+    struct volume *next_candidate; /* in `unclaimed` or in a claim's `reserved` */
+    const struct tt_item *item;    /* borrowed from the version */
+    struct tt_str name;            /* never empty */
+    struct tt_str phase;           /* status.phase */
+    struct tt_str claim;           /* key of the bound or pre-bound claim; "": none */
+    struct tt_str claim_uid;       /* "": only pre-bound */
     struct storage capacity;
     bool is_provisioned; /* tutti provisioned its directory */
     bool deletes_data;   /* reclaim policy Delete */
@@ -64,6 +66,8 @@ struct volume_pass {
     struct tt_pass *pass;           /* borrowed */
     struct claim *claims;           /* in the arena */
     struct volume *volumes;         /* in the arena */
+    struct volume *unclaimed;       /* volumes that name no claim, in name order */
+    struct volume **last_unclaimed; /* tail of `unclaimed` */
     struct claim **last_claim;      /* tail of `claims` */
     struct volume **last_volume;    /* tail of `volumes` */
     struct tt_map *claims_by_key;   /* owned */
@@ -170,6 +174,14 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .is_deleting = tt_view_is_deleting(view),
         .is_removed = tt_str_eq_c(tt_view_str(view, "status.reason"), TT_VOLUME_REMOVED)};
     volume->capacity.node = copy(rec, tt_volume_node(spec));
+    struct claim *named = tt_map_get(rec->claims_by_key, volume->claim);
+    if (named != NULL) {
+        volume->next_candidate = named->reserved;
+        named->reserved = volume;
+    } else if (volume->claim.len == 0) {
+        *rec->last_unclaimed = volume;
+        rec->last_unclaimed = &volume->next_candidate;
+    }
     *rec->last_volume = volume;
     rec->last_volume = &volume->next;
     return rec->is_full ? TT_TOO_LARGE(err, "the volume list")
@@ -280,18 +292,17 @@ static bool is_free_for(const struct volume *volume, const struct claim *claim)
              (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid))));
 }
 
-/* Finds the volume that is pre-bound to the claim, or else the smallest match. *ret_volume is NULL
- * if none matches. */
-static int find(struct volume_pass *rec, const struct claim *claim, struct volume **ret_volume,
-                struct tt_err *err)
+/* Finds the smallest match among the candidates that start at `first`. *ret_volume is NULL if none
+ * matches. */
+static int find(struct volume_pass *rec, const struct claim *claim, struct volume *first,
+                struct volume **ret_volume, struct tt_err *err)
 {
     const struct tt_label_selector *selector = NULL;
     struct volume *best = NULL;
     int r = TT_OK;
-    for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
-         volume = volume->next) {
-        bool is_better = best == NULL || volume->claim.len > 0 ||
-                         (best->claim.len == 0 && volume->capacity.size < best->capacity.size);
+    for (struct volume *volume = first; r == TT_OK && volume != NULL;
+         volume = volume->next_candidate) {
+        bool is_better = best == NULL || volume->capacity.size < best->capacity.size;
         bool has_labels = false;
         if (is_better && is_free_for(volume, claim) && fits(&claim->request, &volume->capacity)) {
             r = matches_selector(rec, claim, volume, &selector, &has_labels, err);
@@ -494,7 +505,10 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
                        fits(&claim->request, &volume->capacity);
         return is_fine ? bind(rec, claim, volume, err) : TT_OK;
     }
-    int r = find(rec, claim, &volume, err);
+    int r = find(rec, claim, claim->reserved, &volume, err);
+    if (r == TT_OK && volume == NULL) {
+        r = find(rec, claim, rec->unclaimed, &volume, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -674,6 +688,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     (void)key;  /* there is only one key */
     rec.last_claim = &rec.claims;
     rec.last_volume = &rec.volumes;
+    rec.last_unclaimed = &rec.unclaimed;
     int r = reconcile_all(&rec, err);
     tt_map_free(rec.claims_by_key);
     tt_map_free(rec.volumes_by_name);

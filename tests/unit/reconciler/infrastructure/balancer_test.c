@@ -122,12 +122,50 @@ static void large_rejected_backends_do_not_block_the_others(void **state)
     world_free(world);
 }
 
+static void assert_address(const char *address, const char *allow_loopback, const char *reason)
+{
+    char json[256];
+    struct world *world = world_new();
+    world_add(world, tt_balancer_controller_new());
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
+                   "\"backend\":\"web\",\"namespaces\":[\"*\"],\"allowLoopback\":%s}}",
+                   allow_loopback);
+    world_create(world, INFRA "/v1", "LoadBalancer", "", json);
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"loadBalancer\":\"lb\",\"address\":"
+                   "\"%s\",\"port\":80}}",
+                   address);
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "default", json);
+    world_settle(world);
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    assert_true(has_reason(world, "default", "a", reason));
+    world_free(world);
+}
+
+static void addresses_of_the_haproxy_host_are_rejected(void **state)
+{
+    static const char *const never[] = {"0.0.0.0",       "::",       "169.254.169.254", "fe80::1",
+                                        "fd00:ec2::254", "224.0.0.1"};
+    static const char *const loopback[] = {"127.0.0.2", "::1"};
+    (void)state;
+    for (size_t i = 0; i < sizeof never / sizeof never[0]; i++) {
+        assert_address(never[i], "true", "AddressNotAllowed");
+    }
+    for (size_t i = 0; i < sizeof loopback / sizeof loopback[0]; i++) {
+        assert_address(loopback[i], "false", "AddressNotAllowed");
+        assert_address(loopback[i], "true", "Joining");
+    }
+    assert_address("2001:db8::1", "false", "Joining");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
+        cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
         TEST(lost_balancer_does_not_block_deletion_forever),
         TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -311,6 +311,33 @@ static void large_claims_do_not_block_other_namespaces(void **state)
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
 }
 
+/* Half of the claims are bound, and the other half match no volume. */
+static void many_claims_do_not_block_other_namespaces(void **state)
+{
+    struct world *world = world_new();
+    char json[512], name[16];
+    (void)state;
+    world_add(world, tt_volume_controller_new());
+    for (int i = 0; i < 3000; i++) {
+        (void)snprintf(
+            json, sizeof json,
+            "{\"metadata\":{\"name\":\"c%d\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+            "\"resources\":{\"requests\":{\"storage\":\"%dGi\"}}}}",
+            i, 2 + i % 2);
+        world_create(world, "v1", "PersistentVolumeClaim", "a", json);
+        if (i % 2 == 0) {
+            (void)snprintf(name, sizeof name, "v%d", i);
+            add_volume(world, name, "2Gi", "\"hostPath\":{\"path\":\"/v\"}");
+        }
+    }
+    world_settle(world);
+    add_volume(world, "v", "1Gi", "\"hostPath\":{\"path\":\"/v\"}");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    world_settle(world);
+    assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
+    world_free(world);
+}
+
 static void duplicate_template(struct tt_object *set)
 {
     yyjson_mut_val *claims = tt_json_mut_get(set->root, "spec.volumeClaimTemplates");
@@ -427,6 +454,7 @@ static void no_volume_is_provisioned_on_an_unknown_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(large_claims_do_not_block_other_namespaces, setup,

@@ -1,0 +1,249 @@
+/* Each record is an empty file whose name is its kind and a SHA-256 hash of its subject:
+ *
+ *   intent  repository            a pull is running, or its outcome is unknown
+ *   pulled  image ID, repository  the agent pulled the image from there; "" means from anywhere
+ *   grant   image ID, credentials these credentials pulled the image
+ *   public  image ID              the image was preloaded or pulled anonymously
+ *
+ * An image is preloaded if one of its names is in a repository with neither an intent nor a pulled
+ * record. A pull first marks the preloaded images of its repository as public, so it cannot take
+ * them away from other pods. */
+#include "agent/runtime/pull_records.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/map.h"
+
+enum { DIR_SIZE = 512, PATH_SIZE = 640, REPOSITORY_SIZE = 320, INTENTS_MAX = 1024 };
+
+struct pull_records {
+    char dir[DIR_SIZE];
+    struct tt_map *running; /* struct intent by repository */
+};
+struct intent {
+    size_t pulls;      /* running */
+    bool is_unsettled; /* an ended pull may have left an unrecorded image */
+};
+struct record {
+    const char *kind;
+    const char *subject[3]; /* NULL counts as "" */
+};
+
+static void path_of(const struct pull_records *records, struct record record, char out[PATH_SIZE])
+{
+    unsigned char parts[3][SHA256_DIGEST_LENGTH], digest[SHA256_DIGEST_LENGTH];
+    char hex[2 * SHA256_DIGEST_LENGTH + 1];
+    for (size_t i = 0; i < 3; i++) {
+        const char *text = record.subject[i] != NULL ? record.subject[i] : "";
+        (void)SHA256((const unsigned char *)text, strlen(text), parts[i]);
+    }
+    (void)SHA256((const unsigned char *)parts, sizeof parts, digest);
+    (void)tt_hex_encode(digest, sizeof digest, hex);
+    (void)snprintf(out, PATH_SIZE, "%s/%s-%s", records->dir, record.kind, hex);
+}
+
+/* Returns 0 if the record exists, and otherwise an errno. */
+static int look_up(const struct pull_records *records, struct record record)
+{
+    char path[PATH_SIZE];
+    path_of(records, record, path);
+    return access(path, F_OK) == 0 ? 0 : errno;
+}
+
+static int put(const struct pull_records *records, struct record record, struct tt_err *err)
+{
+    char path[PATH_SIZE];
+    path_of(records, record, path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "create %s", path);
+    }
+    (void)close(fd); /* nothing was written */
+    return TT_OK;
+}
+
+/* Formats the repository of an image name as runtimes do: "nginx:1" is in
+ * "docker.io/library/nginx". */
+static void repository_of(const char *name, char out[REPOSITORY_SIZE])
+{
+    struct tt_str path = tt_str(name, strcspn(name, "@"));
+    struct tt_str host = TT_STR("docker.io");
+    ptrdiff_t slash = tt_str_find(path, '/');
+    struct tt_str first = tt_str_head(path, slash > 0 ? (size_t)slash : 0);
+    if (tt_str_find(first, '.') >= 0 || tt_str_find(first, ':') >= 0 ||
+        tt_str_eq_c(first, "localhost")) {
+        host = tt_str_eq_c(first, "index.docker.io") ? host : first;
+        path = tt_str_skip(path, first.len + 1);
+    }
+    ptrdiff_t colon = tt_str_find(path, ':');
+    path = colon >= 0 ? tt_str_head(path, (size_t)colon) : path;
+    bool is_official = tt_str_eq_c(host, "docker.io") && tt_str_find(path, '/') < 0;
+    (void)snprintf(out, REPOSITORY_SIZE, "%.*s/%s%.*s", TT_STR_ARG(host),
+                   is_official ? "library/" : "", TT_STR_ARG(path)); /* valid names fit */
+}
+
+/* Formats the repository of the image's name number `index`. Returns false after the last name. */
+static bool repository_at(const Tutti__Cri__Image *image, size_t index, char out[REPOSITORY_SIZE])
+{
+    size_t tags = image->n_repo_tags;
+    if (index >= tags + image->n_repo_digests) {
+        return false;
+    }
+    repository_of(index < tags ? image->repo_tags[index] : image->repo_digests[index - tags], out);
+    return true;
+}
+
+static bool is_in(const Tutti__Cri__Image *image, const char *repository)
+{
+    char other[REPOSITORY_SIZE];
+    for (size_t i = 0; repository_at(image, i, other); i++) {
+        if (strcmp(other, repository) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image)
+{
+    char repository[REPOSITORY_SIZE];
+    size_t i = 0;
+    for (; repository_at(image, i, repository); i++) {
+        if (look_up(records, (struct record){"intent", {repository}}) == ENOENT &&
+            look_up(records, (struct record){"pulled", {image->id, repository}}) == ENOENT) {
+            return true;
+        }
+    }
+    return i == 0 && look_up(records, (struct record){"pulled", {image->id}}) == ENOENT;
+}
+
+static struct record grant_of(const Tutti__Cri__Image *image, const struct rt_auth *auth)
+{
+    return auth->user != NULL ? (struct record){"grant", {image->id, auth->user, auth->password}}
+                              : (struct record){"public", {image->id}};
+}
+
+bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Image *image,
+                        const struct rt_auth *auth)
+{
+    return look_up(records, (struct record){"public", {image->id}}) == 0 ||
+           look_up(records, grant_of(image, auth)) == 0 || is_preloaded(records, image);
+}
+
+static int put_pulled(const struct pull_records *records, const Tutti__Cri__Image *image,
+                      const char *repository, struct tt_err *err)
+{
+    int r = put(records, (struct record){"pulled", {image->id}}, err);
+    return r != TT_OK ? r : put(records, (struct record){"pulled", {image->id, repository}}, err);
+}
+
+/* Records the origin of the repository's images. An intent that an interrupted pull left behind
+ * becomes pulled records here, so that it can be removed afterwards. */
+static int classify(const struct pull_records *records, const char *repository,
+                    const Tutti__Cri__ListImagesResponse *present, struct tt_err *err)
+{
+    for (size_t i = 0; i < present->n_images; i++) {
+        const Tutti__Cri__Image *image = present->images[i];
+        if (!is_in(image, repository)) {
+            continue;
+        }
+        int r = is_preloaded(records, image)
+                    ? put(records, (struct record){"public", {image->id}}, err)
+                    : put_pulled(records, image, repository, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
+}
+
+int pull_records_begin(struct pull_records *records, const char *name,
+                       const Tutti__Cri__ListImagesResponse *present, struct tt_err *err)
+{
+    char repository[REPOSITORY_SIZE];
+    repository_of(name, repository);
+    struct intent *intent = tt_map_get(records->running, tt_str_c(repository));
+    if (intent != NULL) {
+        intent->pulls++;
+        return TT_OK;
+    }
+    int r = classify(records, repository, present, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    intent = TT_NEW(struct intent);
+    intent->pulls = 1;
+    r = tt_map_set(records->running, tt_str_c(repository), intent, err);
+    if (r != TT_OK) {
+        tt_free(intent);
+        return r;
+    }
+    r = put(records, (struct record){"intent", {repository}}, err);
+    if (r == TT_OK) {
+        r = tt_dir_sync(records->dir, err);
+    }
+    if (r != TT_OK) {
+        pull_records_end(records, name, true);
+    }
+    return r;
+}
+
+int pull_records_add(struct pull_records *records, const char *name, const Tutti__Cri__Image *image,
+                     const struct rt_auth *auth, struct tt_err *err)
+{
+    char repository[REPOSITORY_SIZE];
+    repository_of(name, repository);
+    /* A runtime may resolve a short name to another registry. All names then count as pulled. */
+    bool is_alias = !is_in(image, repository);
+    int r = put_pulled(records, image, repository, err);
+    for (size_t i = 0; r == TT_OK && is_alias && repository_at(image, i, repository); i++) {
+        r = put_pulled(records, image, repository, err);
+    }
+    if (r == TT_OK) {
+        r = put(records, grant_of(image, auth), err);
+    }
+    return r != TT_OK ? r : tt_dir_sync(records->dir, err);
+}
+
+void pull_records_end(struct pull_records *records, const char *name, bool is_settled)
+{
+    char repository[REPOSITORY_SIZE], path[PATH_SIZE];
+    repository_of(name, repository);
+    struct intent *intent = tt_map_get(records->running, tt_str_c(repository));
+    intent->is_unsettled |= !is_settled;
+    if (--intent->pulls > 0) {
+        return;
+    }
+    if (!intent->is_unsettled) {
+        path_of(records, (struct record){"intent", {repository}}, path);
+        (void)unlink(path); /* the next pull settles an intent that remains */
+    }
+    (void)tt_map_remove(records->running, tt_str_c(repository));
+}
+
+int pull_records_new(const char *root, struct pull_records **ret_records, struct tt_err *err)
+{
+    struct pull_records *records = TT_NEW(struct pull_records);
+    (void)snprintf(records->dir, sizeof records->dir, "%s/image-pulls", root);
+    int r = tt_dir_create(records->dir, 0700, err);
+    if (r != TT_OK) {
+        tt_free(records);
+        return r;
+    }
+    records->running = tt_map_new(INTENTS_MAX, tt_free);
+    *ret_records = records;
+    return TT_OK;
+}
+
+void pull_records_free(struct pull_records *records)
+{
+    if (records != NULL) {
+        tt_map_free(records->running);
+        tt_free(records);
+    }
+}

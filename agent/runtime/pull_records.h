@@ -1,0 +1,34 @@
+/* Records which credentials pulled each image, so that a pod cannot run a cached image that it
+ * could not pull itself (ADR 0347). An image that the agent did not pull is preloaded, and every
+ * pod may use it.
+ *
+ * Ownership: the caller owns the records; all arguments are borrowed.
+ * Thread: the loop thread. Beginning and recording a pull wait for an fsync of the directory.
+ * Errors: the errno, reported with the path. A record that cannot be read denies access. */
+#ifndef AGENT_RUNTIME_PULL_RECORDS_H
+#define AGENT_RUNTIME_PULL_RECORDS_H
+
+#include "agent/runtime/runtime.h"
+#include "proto/cri.pb-c.h"
+
+struct pull_records;
+
+/* Opens the records in the agent's data directory `root`, and creates their directory. */
+int pull_records_new(const char *root, struct pull_records **ret_records,
+                     struct tt_err *err) TT_MUST_USE;
+void pull_records_free(struct pull_records *records);
+/* Reports whether a pod with the credentials `auth` may use `image` without pulling it. */
+bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Image *image,
+                        const struct rt_auth *auth);
+/* Records the intent to pull the image `name`. `present` lists the node's images. On success, the
+ * caller must call pull_records_end. */
+int pull_records_begin(struct pull_records *records, const char *name,
+                       const Tutti__Cri__ListImagesResponse *present,
+                       struct tt_err *err) TT_MUST_USE;
+/* Records that pulling `name` with `auth` yielded `image`. */
+int pull_records_add(struct pull_records *records, const char *name, const Tutti__Cri__Image *image,
+                     const struct rt_auth *auth, struct tt_err *err) TT_MUST_USE;
+/* Ends a pull. Unless `is_settled`, it may have left an unrecorded image, so the intent remains. */
+void pull_records_end(struct pull_records *records, const char *name, bool is_settled);
+
+#endif

@@ -1,0 +1,59 @@
+/* Tests which pods may use a cached image, also during a pull and after an interrupted one. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdlib.h>
+
+#include "agent/runtime/pull_records.h"
+#include "base/file.h"
+
+static void only_preloaded_images_survive_an_interrupted_pull(void **state)
+{
+    char root[] = "/tmp/tutti-pulls-XXXXXX", old_id[] = "1", new_id[] = "2";
+    char old_tag[] = "docker.io/library/app:1", new_tag[] = "docker.io/library/app:2";
+    char *tags[] = {old_tag, new_tag};
+    Tutti__Cri__Image old = {.id = old_id, .n_repo_tags = 1, .repo_tags = &tags[0]};
+    Tutti__Cri__Image new = {.id = new_id, .n_repo_tags = 1, .repo_tags = &tags[1]};
+    Tutti__Cri__Image *images[] = {&old, &new};
+    Tutti__Cri__ListImagesResponse present = {.n_images = 1, .images = images};
+    const struct rt_auth nobody = {NULL, NULL}, owner = {"user", "secret"};
+    struct pull_records *records;
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
+    assert_int_equal(pull_records_begin(records, "app:2", &present, NULL), TT_OK);
+    assert_true(pull_records_allow(records, &old, &nobody));
+    assert_false(pull_records_allow(records, &new, &nobody));
+
+    pull_records_free(records); /* the agent is killed */
+    assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
+    assert_false(pull_records_allow(records, &new, &nobody));
+    present.n_images = 2; /* a pull that fails does not release the image */
+    assert_int_equal(pull_records_begin(records, "app:2", &present, NULL), TT_OK);
+    pull_records_end(records, "app:2", true);
+    assert_false(pull_records_allow(records, &new, &nobody));
+
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(pull_records_begin(records, "app", &present, NULL), TT_OK);
+        assert_int_equal(pull_records_add(records, "app", images[i], &owner, NULL), TT_OK);
+        pull_records_end(records, "app", true);
+    }
+    assert_true(pull_records_allow(records, &old, &nobody));
+    assert_true(pull_records_allow(records, &new, &owner));
+    assert_false(pull_records_allow(records, &new, &(struct rt_auth){"user", "guess"}));
+    new.n_repo_tags = 0; /* a pod can name an image by its ID */
+    assert_false(pull_records_allow(records, &new, &nobody));
+    assert_int_equal(pull_records_add(records, "app", &new, &nobody, NULL), TT_OK);
+    assert_true(pull_records_allow(records, &new, &nobody));
+    pull_records_free(records);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_preloaded_images_survive_an_interrupted_pull)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
