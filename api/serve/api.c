@@ -10,6 +10,8 @@
 /* BACKLOG_MAX limits the bytes queued per stream. A slow watch or list is read from the store again
  * instead of being queued, so a thousand of them use at most 256 MiB. */
 enum { BACKLOG_MAX = 256 << 10, TUNNELS_MAX = 256 };
+/* A client needs several loop iterations to connect, during which it is not yet seen to contend. */
+enum { CPU_QUIET_FACTOR = 10 };
 
 static void publish(struct tt_api_worker *worker)
 {
@@ -208,6 +210,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     worker->loop = config->loop;
     worker->index = api->worker_count;
     worker->names = TT_NEW(struct api_names);
+    worker->cpu = tt_cpu_share_new(api->config.clock, CPU_QUIET_FACTOR);
     tt_list_init(&worker->barrier);
     tt_list_init(&worker->waiting);
     tt_list_init(&worker->awaiting_rbac);
@@ -296,6 +299,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     tt_rbac_unref(worker->rbac);
     api_pools_free(worker);
     tt_free(worker->names);
+    tt_cpu_share_free(worker->cpu);
     tt_arena_free(worker->scratch);
     tt_buf_fini(&worker->key);
     tt_buf_fini(&worker->text);

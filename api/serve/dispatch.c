@@ -7,6 +7,7 @@
 #include "api/serve/dialect.h"
 #include "api/serve/names.h"
 #include "api/serve/selection.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "store/pause.h"
 
@@ -286,7 +287,7 @@ int api_serve(struct api_request *rq, struct tt_err *err)
     return r ? r : dispatch(rq, err);
 }
 
-static int begin(struct api_request *rq, struct tt_err *err)
+static int begin_admitted(struct api_request *rq, struct tt_err *err)
 {
     if (rq->dialect) {
         return rq->dialect->begin(rq, err);
@@ -294,6 +295,19 @@ static int begin(struct api_request *rq, struct tt_err *err)
     api_name_register(rq->worker, tt_http_peer(rq->ex));
     int r = api_impersonate(rq, err);
     return r ? r : api_serve(rq, err);
+}
+
+static int begin(struct api_request *rq, struct tt_err *err)
+{
+    int r = api_throttle_admit(rq, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    r = begin_admitted(rq, err);
+    tt_cpu_share_end(cpu, step);
+    return r;
 }
 
 /* Rechecks a client that connected before the revocations were loaded. Closing its connection takes

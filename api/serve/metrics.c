@@ -45,6 +45,7 @@ void api_metrics_add(struct api_metrics *sum, const struct api_metrics *other)
     sum->watches += other->watches;
     sum->events += other->events;
     sum->denied += other->denied;
+    sum->throttled += other->throttled;
 }
 
 static const char *verb_text(unsigned verb)
@@ -117,4 +118,7 @@ void api_metrics_write(struct tt_buf *buf, const struct api_metrics *metrics)
               metrics->events);
     write_one(buf, "tutti_api_denied_total", "counter", "Requests denied by the authorizer.",
               metrics->denied);
+    write_one(buf, "tutti_api_throttled_total", "counter",
+              "Requests rejected because the client exceeded its share of CPU time.",
+              metrics->throttled);
 }

@@ -90,6 +90,9 @@ struct api_request {
     bool resumes_on_timeout;            /* at the deadline, resume instead of failing */
     void *proposal;                     /* struct api_proposal, while writing */
     struct api_reviews *reviews;        /* webhook calls (reviews.h); NULL if none */
+    uint64_t account;                   /* charged for its CPU time (throttle.h) */
+    uint32_t retry_after_s;             /* for a retryable failure; 0 means 1 */
+    bool has_proposed;                  /* it may have changed the store */
 };
 
 /* Suspends the request for a linearizable read, then calls `resume` with a borrowed version that

@@ -190,8 +190,11 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
     size_t count = 0;
     headers[count++] = (struct tt_http_header){TT_STR("content-type"), TT_STR("application/json")};
     if (is_retryable(rq, err->code)) {
-        status.retry_after_s = 1;
-        headers[count++] = (struct tt_http_header){TT_STR("retry-after"), TT_STR("1")};
+        uint32_t wait_s = rq->retry_after_s > 0 ? rq->retry_after_s : 1;
+        const char *text = tt_arena_printf(rq->arena, "%u", (unsigned)wait_s);
+        status.retry_after_s = wait_s;
+        headers[count++] =
+            (struct tt_http_header){TT_STR("retry-after"), tt_str_c(text ? text : "1")};
     }
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);

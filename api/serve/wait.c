@@ -12,6 +12,7 @@
 
 #include "api/admission/definitions.h"
 #include "api/serve/dialect.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 
 static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
@@ -62,9 +63,16 @@ static void resume_request(struct api_request *rq, struct tt_version *version, i
     } else if (code) {
         r = fail_read(rq->worker, code, &err);
     } else {
-        r = authorize_and_resume(rq, version, &err);
+        r = api_throttle_resume(rq, &err);
     }
-    api_settle(rq, r, &err);
+    if (r != TT_OK) {
+        api_settle(rq, r, &err);
+        return;
+    }
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    api_settle(rq, authorize_and_resume(rq, version, &err), &err);
+    tt_cpu_share_end(cpu, step);
 }
 
 static void move_all(struct tt_list *to, struct tt_list *from)
@@ -342,10 +350,16 @@ static void on_reviews_done(struct tt_async_review *review)
     }
     tt_err_init(&err);
     tt_loop_mark(reviews->worker->loop, "api reviews");
+    int r = review->is_busy ? tt_async_review_busy(&err) : api_throttle_resume(rq, &err);
+    if (r != TT_OK) {
+        api_settle(rq, r, &err);
+        return;
+    }
     struct tt_version *version = tt_store_version(reviews->worker->api->config.store);
-    api_settle(rq,
-               review->is_busy ? tt_async_review_busy(&err) : reviews->resume(rq, version, &err),
-               &err);
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    api_settle(rq, reviews->resume(rq, version, &err), &err);
+    tt_cpu_share_end(cpu, step);
     tt_version_unref(version);
 }
 
@@ -378,7 +392,9 @@ static void proposal_done(struct tt_propose_op *op)
     tt_sm_move(&rq->sm, API_RUNNING);
     struct tt_err err;
     tt_err_init(&err);
+    struct tt_cpu_step step = tt_cpu_share_begin(worker->cpu, rq->account);
     api_settle(rq, proposal->result(rq, &outcome, &err), &err);
+    tt_cpu_share_end(worker->cpu, step);
 }
 
 static struct api_proposal *proposal_get(struct tt_api_worker *worker)
@@ -420,6 +436,7 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
     tt_list_push_back(&worker->corked, &proposal->link);
     worker->ops_in_flight++;
     rq->proposal = proposal;
+    rq->has_proposed = true;
     tt_sm_move(&rq->sm, API_WRITING);
 }
 

@@ -14,6 +14,7 @@
 #include "api/serve/request.h"
 #include "api/serve/reviews.h"
 #include "api/serve/revocations.h"
+#include "base/cpu_share.h"
 #include "base/loop.h"
 #include "base/poke.h"
 
@@ -115,6 +116,7 @@ struct tt_api_worker {
     struct tt_list reviews;               /* struct api_reviews of requests and their calls */
     struct api_tunnels tunnels;           /* connections to agents */
     struct api_names *names;              /* owned; registered clients (names.h) */
+    struct tt_cpu_share *cpu;             /* owned; CPU time by client (throttle.h) */
     bool caught_up;                       /* a read index was reached; revocations are known */
     uint8_t random[API_RANDOM_SIZE];      /* system randomness; each byte is used once */
     size_t random_left;                   /* unused bytes at the end of random */

@@ -15,6 +15,7 @@
 #include "reconciler/engine/engine.h"
 
 #include "api/admission/definitions.h"
+#include "base/cpu_share.h"
 #include "base/log.h"
 #include "base/share.h"
 #include "reconciler/engine/contention.h"
@@ -35,6 +36,7 @@ enum {
     KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
     WAITING_KEYS_MAX = 48,  /* per controller, waiting for webhooks; divided among namespaces */
+    CPU_QUIET_FACTOR = 1,   /* covers the commit between two passes of another namespace */
 };
 
 /* Notifies the loop of a leadership change. */
@@ -317,8 +319,8 @@ static bool is_suspended(const struct tt_engine *engine, const struct lane *lane
 
 /* Runs one pass for `key`. Takes `waiting`, the webhook responses so far, which is NULL on the
  * first attempt. */
-static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
-                    struct waiting *waiting)
+static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str key,
+                     struct waiting *waiting)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -364,6 +366,27 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     }
     tt_crash_leave();
     waiting_free(waiting);
+}
+
+/* Returns the CPU account of the key's namespace. Keys without one are exempt. */
+static uint64_t account_of(struct tt_str key)
+{
+    struct tt_str ns = tt_key_queue_namespace(key);
+    return ns.len > 0 ? tt_cpu_account(ns) : TT_CPU_EXEMPT;
+}
+
+static uint64_t namespace_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
+{
+    return tt_cpu_share_wait_ms(ctx, account_of(key), 0, at_ms);
+}
+
+/* Calls run_pass and charges its CPU time to the key's namespace. */
+static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
+                    struct waiting *waiting)
+{
+    struct tt_cpu_step pass = tt_cpu_share_begin(engine->cpu, account_of(key));
+    run_pass(engine, lane, key, waiting);
+    tt_cpu_share_end(engine->cpu, pass);
 }
 
 /* Reports whether the lane is below its limit of runs and its controller's cache is complete. */
@@ -583,12 +606,15 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     engine->config = *config;
     engine->scratch = tt_arena_new(16 << 10, SCRATCH_MAX);
     engine->contention = contention_table_new();
+    engine->cpu = tt_cpu_share_new(config->clock, CPU_QUIET_FACTOR);
     tt_list_init(&engine->waiting);
     engine->change_cache = (struct tt_change_cache){.arena = engine->scratch, .seal = config->seal};
     tt_buf_init(&engine->listed, TT_KEY_SIZE_MAX + 1);
     const struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
                                                .backoff_ms_min = BACKOFF_MS_MIN,
-                                               .backoff_ms_max = BACKOFF_MS_MAX};
+                                               .backoff_ms_max = BACKOFF_MS_MAX,
+                                               .wait_ms = namespace_wait_ms,
+                                               .ctx = engine->cpu};
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);
     for (size_t i = 0; i < config->controller_count; i++) {
         engine->lanes[i].controller = config->controllers[i];
@@ -645,6 +671,7 @@ void tt_engine_free(struct tt_engine *engine)
     tt_buf_fini(&engine->listed);
     tt_arena_free(engine->scratch);
     tt_free(engine->contention);
+    tt_cpu_share_free(engine->cpu);
     tt_free(engine->lanes);
     tt_free(engine);
 }

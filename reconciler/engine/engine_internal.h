@@ -32,6 +32,7 @@ struct tt_engine {
     size_t next_lane;                         /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
     struct tt_contention_table *contention;   /* owned */
+    struct tt_cpu_share *cpu;                 /* owned; the time of passes, by namespace */
     struct tt_webhooks webhooks;              /* those registered in `seen` */
     struct tt_list waiting;                   /* owned list of struct waiting */
     struct tt_arena *scratch;                 /* owned, for observe */

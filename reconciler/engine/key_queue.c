@@ -17,6 +17,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
+#include "model/object/keys.h"
 
 enum { FAILING_MIN = 5 }; /* consecutive failures; fewer are routine */
 
@@ -158,17 +159,45 @@ static void undelay(struct tt_key_queue *queue, struct entry *entry)
     entry->backing_off = false;
 }
 
-/* Returns the key up to and including its first slash, or "/" if it has none. */
-static struct tt_str flow_name(struct tt_str key)
+struct tt_str tt_key_queue_namespace(struct tt_str key)
 {
+    struct tt_object_ref ref;
+    if (tt_key_parse(key, &ref)) {
+        return ref.ns;
+    }
     ptrdiff_t slash = tt_str_find(key, '/');
-    return slash >= 0 ? tt_str_head(key, (size_t)slash + 1) : TT_STR("/");
+    return tt_str_head(key, slash >= 0 ? (size_t)slash : 0);
 }
 
-/* Removes and returns the oldest entry of the next flow, which then moves to the back. */
-static struct entry *pop_ready(struct tt_key_queue *queue)
+/* Returns the key's namespace, or "/" if it has none. */
+static struct tt_str flow_name(struct tt_str key)
 {
-    struct flow *flow = TT_CONTAINER_OF(tt_list_pop_front(&queue->turns), struct flow, link);
+    struct tt_str ns = tt_key_queue_namespace(key);
+    return ns.len > 0 ? ns : TT_STR("/");
+}
+
+/* Returns the first flow that need not wait. Otherwise returns NULL and sets *ret_due_ms to the end
+ * of the shortest wait, or UINT64_MAX. Flows that wait keep their place. */
+static struct flow *next_flow(struct tt_key_queue *queue, uint64_t now_ms, uint64_t *ret_due_ms)
+{
+    const struct tt_key_queue_limits *limits = &queue->limits;
+    *ret_due_ms = UINT64_MAX;
+    for (struct tt_list *node = queue->turns.next; node != &queue->turns; node = node->next) {
+        struct flow *flow = TT_CONTAINER_OF(node, struct flow, link);
+        struct tt_str key = TT_CONTAINER_OF(flow->ready.next, struct entry, in_flow)->key;
+        uint64_t wait_ms = limits->wait_ms != NULL ? limits->wait_ms(limits->ctx, key, now_ms) : 0;
+        if (wait_ms == 0) {
+            return flow;
+        }
+        *ret_due_ms = tt_u64_min(*ret_due_ms, now_ms + wait_ms);
+    }
+    return NULL;
+}
+
+/* Removes and returns the oldest entry of the flow, which then moves to the back. */
+static struct entry *pop_ready(struct tt_key_queue *queue, struct flow *flow)
+{
+    tt_list_remove(&flow->link);
     struct entry *entry = TT_CONTAINER_OF(tt_list_pop_front(&flow->ready), struct entry, in_flow);
     tt_list_remove(&entry->link);
     if (tt_list_empty(&flow->ready)) {
@@ -253,13 +282,18 @@ static void wake_due(struct tt_key_queue *queue, uint64_t now_ms)
 
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key)
 {
-    if (tt_key_queue_next_due_ms(queue, now_ms) > now_ms ||
-        queue->ready_count + queue->heap_count == 0) {
+    if (queue->ready_count == 0 && (queue->heap_count == 0 || queue->heap[0]->due_ms > now_ms)) {
         return false;
     }
     lock(queue);
     wake_due(queue, now_ms);
-    struct entry *entry = pop_ready(queue);
+    uint64_t due_ms;
+    struct flow *flow = next_flow(queue, now_ms, &due_ms);
+    if (flow == NULL) {
+        unlock(queue);
+        return false;
+    }
+    struct entry *entry = pop_ready(queue, flow);
     TT_ASSERT(entry->state == KEY_READY);
     queue->ready_count--;
     queue->active_count++;
@@ -306,10 +340,12 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
 
 uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms)
 {
-    if (!tt_list_empty(&queue->ready)) {
+    uint64_t due_ms;
+    if (next_flow(queue, now_ms, &due_ms) != NULL) {
         return now_ms;
     }
-    return queue->heap_count > 0 ? tt_u64_max(queue->heap[0]->due_ms, now_ms) : UINT64_MAX;
+    return queue->heap_count > 0 ? tt_u64_min(due_ms, tt_u64_max(queue->heap[0]->due_ms, now_ms))
+                                 : due_ms;
 }
 
 void tt_key_queue_clear(struct tt_key_queue *queue)
@@ -318,7 +354,8 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
     void *value;
     lock(queue);
     while (!tt_list_empty(&queue->turns)) {
-        (void)pop_ready(queue); /* freed below */
+        /* The entry is freed below. */
+        (void)pop_ready(queue, TT_CONTAINER_OF(queue->turns.next, struct flow, link));
     }
     for (size_t i = 0; tt_map_next(queue->entries, &i, &key, &value);) {
         struct entry *entry = value;

@@ -17,6 +17,9 @@ struct tt_key_queue_limits {
     size_t key_count_max;    /* keys in all states */
     uint64_t backoff_ms_min; /* after the first failure; then doubles */
     uint64_t backoff_ms_max; /* cap; at least backoff_ms_min */
+    /* Returns how long the namespace of the ready `key` must wait for a turn, or 0. May be NULL. */
+    uint64_t (*wait_ms)(void *ctx, struct tt_str key, uint64_t now_ms);
+    void *ctx;
 };
 enum tt_key_outcome {
     TT_KEY_DONE,  /* resets the failure count */
@@ -33,15 +36,17 @@ bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t no
  * already due earlier or is backing off. An active key is queued again only after
  * tt_key_queue_done. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
-/* Makes the keys that are due at now_ms ready, then takes one and makes it active. Namespaces (the
- * text before a key's first slash) take turns, each with its oldest ready key. Returns false if no
- * key is ready. The key is borrowed until tt_key_queue_done. */
+/* Returns the namespace in an object's store key, else the text before the first slash, else "". */
+struct tt_str tt_key_queue_namespace(struct tt_str key);
+/* Makes the keys that are due at now_ms ready, then takes one and makes it active. Namespaces
+ * take turns, each with its oldest ready key. Returns false if no key is ready in a namespace that
+ * need not wait. The key is borrowed until tt_key_queue_done. */
 bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_str *ret_key);
 /* Ends the processing of a key from tt_key_queue_take. TT_KEY_RETRY queues it again with
  * exponential backoff. TT_KEY_DONE queues it again only if it was added while active. */
 void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_key_outcome outcome,
                        uint64_t now_ms);
-/* Returns when the next key is due: now_ms if one is ready, or UINT64_MAX if none is waiting. */
+/* Returns when the next key is due: now_ms if one can be taken, or UINT64_MAX if none waits. */
 uint64_t tt_key_queue_next_due_ms(struct tt_key_queue *queue, uint64_t now_ms);
 /* Drops all queued and delayed keys, as the engine does when leadership changes. Keys that are
  * being reconciled lose any pending requeue, but still need tt_key_queue_done. */

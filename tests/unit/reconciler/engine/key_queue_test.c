@@ -182,9 +182,38 @@ static void namespaces_take_turns(void **state)
     assert_true(tt_str_eq_c(key, "a/5"));
 }
 
+static uint64_t slow_waits(void *ctx, struct tt_str key, uint64_t now_ms)
+{
+    (void)ctx;
+    return tt_str_eq_c(tt_key_queue_namespace(key), "slow") && now_ms < 100 ? 100 - now_ms : 0;
+}
+
+static void a_waiting_namespace_keeps_its_order_and_blocks_no_other(void **state)
+{
+    static const char *const keys[] = {"slow/1", "o/core/pods/slow/2", "o/core/pods/b/1"};
+    struct tt_key_queue_limits gated = limits;
+    struct tt_str key;
+    (void)state;
+    gated.wait_ms = slow_waits;
+    struct tt_key_queue *queue = tt_key_queue_new(&gated);
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(tt_key_queue_add(queue, tt_str_c(keys[i]), i));
+    }
+    assert_true(tt_key_queue_take(queue, 10, &key));
+    assert_true(tt_str_eq_c(key, keys[2]));
+    assert_false(tt_key_queue_take(queue, 10, &key));
+    assert_int_equal(tt_key_queue_next_due_ms(queue, 10), 100);
+    assert_true(tt_key_queue_add_at(queue, TT_STR("b/2"), 50));
+    assert_int_equal(tt_key_queue_next_due_ms(queue, 10), 50);
+    assert_true(tt_key_queue_take(queue, 100, &key));
+    assert_true(tt_str_eq_c(key, keys[0]));
+    tt_key_queue_free(queue);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_waiting_namespace_keeps_its_order_and_blocks_no_other),
         cmocka_unit_test_setup_teardown(namespaces_take_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(stats_age_without_progress_of_the_queue, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_counts_as_failing_until_it_succeeds, setup, teardown),

@@ -1,0 +1,55 @@
+/* Maps callers to CPU accounts, and turns an account's wait into an error. */
+#include "api/serve/throttle.h"
+
+#include <inttypes.h>
+
+#include "api/serve/worker.h"
+
+/* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
+enum { OVERDRAFT_MS = 2000 };
+
+/* Returns the caller's account. Anonymous callers are exempt, because they can only join and check
+ * health, and one of them could otherwise make a load balancer's health checks fail. */
+static uint64_t account_of(const struct tt_subject *subject)
+{
+    const struct tt_str prefix = TT_STR("system:serviceaccount:");
+    struct tt_str name = subject->user;
+    if (subject->kind != TT_SUBJECT_SITE && !tt_auth_uses_rbac(subject)) {
+        return TT_CPU_EXEMPT;
+    }
+    if (tt_str_starts(name, prefix)) { /* one account per namespace */
+        ptrdiff_t colon = tt_str_find(tt_str_skip(name, prefix.len), ':');
+        name = tt_str_head(name, prefix.len + (size_t)(colon + 1));
+    }
+    return tt_cpu_account(name);
+}
+
+static int check(struct api_request *rq, uint64_t overdraft_ms, struct tt_err *err)
+{
+    struct tt_api_worker *worker = rq->worker;
+    if (rq->account == TT_CPU_EXEMPT) {
+        return TT_OK;
+    }
+    uint64_t wait_ms =
+        tt_cpu_share_wait_ms(worker->cpu, rq->account, overdraft_ms, api_now_ms(worker));
+    if (wait_ms == 0) {
+        return TT_OK;
+    }
+    worker->metrics.throttled++;
+    rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);
+    return TT_FAIL(err, TT_EBUSY,
+                   "Too many requests: this user, or the ServiceAccounts of this namespace, "
+                   "exceeded their share of the server's CPU time; try again in %" PRIu32 " s",
+                   rq->retry_after_s);
+}
+
+int api_throttle_admit(struct api_request *rq, struct tt_err *err)
+{
+    rq->account = account_of(&rq->subject);
+    return check(rq, 0, err);
+}
+
+int api_throttle_resume(struct api_request *rq, struct tt_err *err)
+{
+    return rq->has_proposed ? TT_OK : check(rq, OVERDRAFT_MS, err);
+}

@@ -1,0 +1,19 @@
+/* Rejects the requests of a client that has used its share of the worker's CPU time (ADR 0357).
+ *
+ * Ownership: the worker owns the accounts (worker->cpu).
+ * Thread: the worker's.
+ * Errors: TT_EBUSY, which the client receives as 429 with Retry-After. */
+#ifndef API_SERVE_THROTTLE_H
+#define API_SERVE_THROTTLE_H
+
+#include "api/serve/request.h"
+
+/* Sets rq->account for the authenticated caller, and returns TT_EBUSY if that account must wait.
+ * Call it before impersonation, which must not change who is charged. */
+int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EBUSY if a suspended request must not continue. Without this check, a client could
+ * have many requests admitted before the first one is charged. A request that has proposed a write
+ * always continues, because clients assume that a 429 had no effect. */
+int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+
+#endif
