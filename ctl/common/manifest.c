@@ -37,6 +37,12 @@ struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted
     return tt_json_mut_get_str(object->root, dotted);
 }
 
+bool ctl_is_stack(yyjson_mut_val *root)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(root, "kind"), "Stack") &&
+           tt_str_starts(tt_json_mut_get_str(root, "apiVersion"), TT_STR("infra.tutti.dev/"));
+}
+
 /* ---- objects ---- */
 
 static int add_object(struct ctl_manifest *manifest, const struct ctl_object *object,
@@ -345,6 +351,18 @@ static int visible(const struct dirent *entry)
 static int read_path(struct ctl_manifest *manifest, const char *path, unsigned depth,
                      bool recursive, struct tt_err *err);
 
+static bool is_skipped(const struct ctl_manifest *manifest, const struct stat *file)
+{
+    for (size_t i = 0; manifest->skipped != NULL && i < manifest->skipped->count; i++) {
+        struct stat info;
+        if (stat(manifest->skipped->items[i], &info) == 0 && info.st_dev == file->st_dev &&
+            info.st_ino == file->st_ino) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int read_entry(struct ctl_manifest *manifest, const char *path, unsigned depth,
                       bool recursive, struct tt_err *err)
 {
@@ -353,7 +371,7 @@ static int read_entry(struct ctl_manifest *manifest, const char *path, unsigned 
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }
     bool is_dir = S_ISDIR(info.st_mode);
-    if (is_dir ? !recursive : !is_manifest_name(path)) {
+    if (is_dir ? !recursive : !is_manifest_name(path) || is_skipped(manifest, &info)) {
         return TT_OK;
     }
     return read_path(manifest, path, depth + 1, recursive, err);
@@ -402,9 +420,7 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
 static int rank_of(const struct ctl_object *object)
 {
     struct tt_str kind = ctl_object_str(object, "kind");
-    bool is_stack = tt_str_eq_c(kind, "Stack") &&
-                    tt_str_starts(ctl_object_str(object, "apiVersion"), TT_STR("infra.tutti.dev/"));
-    return tt_str_eq_c(kind, "Namespace") ? 0 : is_stack ? 2 : 1;
+    return tt_str_eq_c(kind, "Namespace") ? 0 : ctl_is_stack(object->root) ? 2 : 1;
 }
 
 /* Sorts the objects stably so that dependencies come first. */
@@ -476,21 +492,72 @@ static bool next_segment(struct tt_str *field, struct tt_str *ret_part, bool *re
     return true;
 }
 
-unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field)
+bool ctl_object_add_origin(struct ctl_manifest *manifest, struct ctl_object *object,
+                           const char *source, const struct tt_yaml_mark *marks, size_t count)
 {
+    struct ctl_origin *origin =
+        tt_arena_alloc(manifest->arena, sizeof *origin + count * sizeof *marks);
+    if (origin == NULL) {
+        return false;
+    }
+    *origin = (struct ctl_origin){.next = object->origins, .source = source, .mark_count = count};
+    for (size_t i = 0; i < count; i++) {
+        origin->marks[i] = marks[i];
+    }
+    object->origins = origin;
+    return true;
+}
+
+/* Sets *ret to the location of `val` and returns true, if it is known. */
+static bool find_location(const struct ctl_object *object, const yyjson_mut_val *val,
+                          struct ctl_location *ret)
+{
+    for (const struct ctl_origin *origin = object->origins; origin != NULL; origin = origin->next) {
+        for (size_t i = 0; i < origin->mark_count; i++) {
+            if (origin->marks[i].val == val) {
+                *ret = (struct ctl_location){origin->source, origin->marks[i].line};
+                return true;
+            }
+        }
+    }
+    unsigned line = mark_of(object, val);
+    if (line > 0) {
+        *ret = (struct ctl_location){object->source, line};
+    }
+    return line > 0;
+}
+
+bool ctl_value_is_marked(const struct ctl_object *object, const yyjson_mut_val *val)
+{
+    struct ctl_location at;
+    return find_location(object, val, &at);
+}
+
+struct ctl_location ctl_value_location(const struct ctl_object *object, const yyjson_mut_val *val)
+{
+    struct ctl_location at = {object->source, object->line};
+    (void)find_location(object, val, &at); /* keeps the fallback */
+    return at;
+}
+
+struct ctl_location ctl_field_location(const struct ctl_object *object, struct tt_str field)
+{
+    struct ctl_location at = {object->source, object->line};
     yyjson_mut_val *val = object->root;
-    unsigned line = object->line;
     struct tt_str part;
     bool in_brackets = false;
-    while (next_segment(&field, &part, &in_brackets)) {
+    while (val != NULL && next_segment(&field, &part, &in_brackets)) {
         uint64_t index = 0;
         bool is_item = in_brackets && yyjson_mut_is_arr(val) && tt_str_to_u64(part, &index);
         val = is_item ? yyjson_mut_arr_get(val, index) : tt_json_member(val, part);
-        unsigned at = val != NULL ? mark_of(object, val) : 0;
-        if (at == 0) {
-            break;
-        }
-        line = at;
+        (void)find_location(object, val, &at); /* keeps that of the ancestor */
     }
-    return line;
+    return at;
+}
+
+unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field)
+{
+    struct ctl_object own = *object;
+    own.origins = NULL;
+    return ctl_field_location(&own, field).line;
 }

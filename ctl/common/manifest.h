@@ -21,6 +21,17 @@ enum {
     CTL_MANIFEST_OBJECTS_MAX = 20000,
 };
 
+/* The source lines of values that were moved into an object from another file. */
+struct ctl_origin {
+    const struct ctl_origin *next;
+    const char *source;
+    size_t mark_count;
+    struct tt_yaml_mark marks[];
+};
+struct ctl_location {
+    const char *source;
+    unsigned line;
+};
 struct ctl_object {
     const char *source;         /* file name, or "standard input" */
     unsigned line;              /* first line of the document, 1-based */
@@ -28,12 +39,14 @@ struct ctl_object {
     yyjson_mut_val *root;       /* an object with apiVersion and kind */
     struct tt_yaml_mark *marks; /* source lines of the whole document, in order */
     size_t mark_count;
+    const struct ctl_origin *origins; /* in the manifest's arena; may be NULL */
 };
 struct ctl_manifest {
     struct tt_arena *arena;   /* owned; documents, marks and file names */
     struct ctl_object *items; /* in input order; Namespaces first, Stacks last */
     size_t count;
     size_t capacity;
+    const struct tt_option_values *skipped; /* files to skip in directories; may be NULL */
 };
 void ctl_manifest_init(struct ctl_manifest *manifest);
 void ctl_manifest_fini(struct ctl_manifest *manifest);
@@ -51,7 +64,19 @@ int ctl_manifest_parse(struct ctl_manifest *manifest, struct tt_str text, const 
 /* Returns the line number in the manifest file of the object's `field`
  * ("spec.containers[0].image"), or of the field's nearest existing ancestor. */
 unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field);
+/* Returns the file and line of `field` or its nearest ancestor, which may be in a module or a
+ * values file. */
+struct ctl_location ctl_field_location(const struct ctl_object *object, struct tt_str field);
+/* Returns the file and line of `val`, or those of the object if they are unknown. */
+struct ctl_location ctl_value_location(const struct ctl_object *object, const yyjson_mut_val *val);
+bool ctl_value_is_marked(const struct ctl_object *object, const yyjson_mut_val *val);
+/* Records that the marked values come from the file `source`, which must outlive the manifest.
+ * Copies the marks. Returns false if the arena is full. */
+bool ctl_object_add_origin(struct ctl_manifest *manifest, struct ctl_object *object,
+                           const char *source, const struct tt_yaml_mark *marks,
+                           size_t count) TT_MUST_USE;
 
+bool ctl_is_stack(yyjson_mut_val *root);
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);
 
 #endif

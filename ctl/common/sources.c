@@ -30,10 +30,11 @@ static int check_namespace(const struct ctl_args *args, const struct ctl_object 
 }
 
 int ctl_sources_read(const struct ctl_args *args, const struct tt_option_values *files,
-                     bool recursive, struct ctl_manifest *manifest, struct tt_err *err)
+                     bool recursive, const struct ctl_values *values, struct ctl_manifest *manifest,
+                     struct tt_err *err)
 {
     TT_AUTO(ctl_resources) resources = NULL;
-    int r = ctl_manifest_read(manifest, files, recursive, err);
+    int r = ctl_manifest_resolve(manifest, files, recursive, values, err);
     for (size_t i = 0; r == TT_OK && i < manifest->count; i++) {
         const struct ctl_object *object = &manifest->items[i];
         if (ctl_object_str(object, "metadata.name").len == 0) {

@@ -6,13 +6,14 @@
 #ifndef CTL_COMMON_SOURCES_H
 #define CTL_COMMON_SOURCES_H
 
-#include "ctl/common/manifest.h"
 #include "ctl/common/session.h"
+#include "ctl/stack/module.h"
 
-/* Reads the manifests like ctl_manifest_read. Returns TT_EBADREQUEST if an object has no name, or
+/* Reads the manifests with ctl_manifest_resolve. Returns TT_EBADREQUEST if one has no name, or
  * if a namespaced object is in another namespace than the --namespace of `args`, which must have a
  * session. */
 int ctl_sources_read(const struct ctl_args *args, const struct tt_option_values *files,
-                     bool recursive, struct ctl_manifest *manifest, struct tt_err *err) TT_MUST_USE;
+                     bool recursive, const struct ctl_values *values, struct ctl_manifest *manifest,
+                     struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -7,10 +7,9 @@
 
 enum { ARENA_MAX = 16 << 20, CAUSES_MAX = 100, FORMAT_SIZE = 4096 };
 
-static void begin_line(struct tt_buf *buf, const struct ctl_object *object, unsigned line,
-                       struct tt_str label)
+static void begin_line(struct tt_buf *buf, struct ctl_location at, struct tt_str label)
 {
-    tt_buf_printf(buf, "%s:%u: %.*s: ", object->source, line, TT_STR_ARG(label));
+    tt_buf_printf(buf, "%s:%u: %.*s: ", at.source, at.line, TT_STR_ARG(label));
 }
 
 static size_t add_causes(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
@@ -21,7 +20,7 @@ static size_t add_causes(struct tt_buf *buf, const struct ctl_object *object, st
     size_t count = 0;
     while (count < CAUSES_MAX && (cause = yyjson_arr_iter_next(&iter)) != NULL) {
         struct tt_str field = tt_json_get_str(cause, "field");
-        begin_line(buf, object, ctl_object_line(object, field), label);
+        begin_line(buf, ctl_field_location(object, field), label);
         if (field.len > 0) {
             tt_buf_printf(buf, "%.*s: ", TT_STR_ARG(field));
         }
@@ -99,9 +98,10 @@ static void write_resource_path(struct tt_buf *path, const struct ctl_object *ob
     }
 }
 
-/* Returns the line of the field that `part` names. `resource` is the name of the Stack's resource
+/* Locates the field that `part` names. `resource` is the name of the Stack's resource
  * that the field is relative to, or empty. */
-static unsigned line_of(const struct ctl_object *object, struct tt_str resource, struct tt_str part)
+static struct ctl_location line_of(const struct ctl_object *object, struct tt_str resource,
+                                   struct tt_str part)
 {
     TT_AUTO_BUF struct tt_buf path;
     struct tt_str field = leading_field(part);
@@ -117,7 +117,7 @@ static unsigned line_of(const struct ctl_object *object, struct tt_str resource,
     }
     tt_buf_printf(&path, "%s%.*s.%.*s", field.len > 0 ? "." : "", TT_STR_ARG(field),
                   TT_STR_ARG(mistyped));
-    return ctl_object_line(object, tt_buf_view(&path));
+    return ctl_field_location(object, tt_buf_view(&path));
 }
 
 /* Appends a line for each part of the message. Returns the number of lines. */
@@ -127,7 +127,7 @@ static size_t add_parts(struct tt_buf *buf, const struct ctl_object *object, str
     size_t count = 0;
     for (message = unwrap(message); message.len > 0 && count < CAUSES_MAX; count++) {
         struct tt_str part = cut_part(&message);
-        begin_line(buf, object, line_of(object, resource, part), label);
+        begin_line(buf, line_of(object, resource, part), label);
         tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(part));
     }
     return count;
@@ -183,9 +183,8 @@ void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, 
     }
     if (count == 0) {
         TT_AUTO_FREE char *text = tt_err_text(err);
-        begin_line(buf, object,
-                   err->code == TT_ENOTFOUND ? ctl_object_line(object, TT_STR("kind"))
-                                             : object->line,
+        begin_line(buf,
+                   ctl_field_location(object, tt_str_c(err->code == TT_ENOTFOUND ? "kind" : "")),
                    label);
         tt_buf_printf(buf, "%s\n", text);
     }
@@ -205,7 +204,7 @@ void ctl_explain_change(struct tt_buf *buf, const struct ctl_object *object, yyj
     if (tt_str_find(stack, '/') >= 0 && tt_str_cut(&stack, '/', &ns) &&
         !tt_str_eq(stack, ctl_object_str(object, "metadata.name"))) {
         /* The fields of a nested Stack's resource are not relative to this object. */
-        begin_line(buf, object, object->line, tt_str_c(label));
+        begin_line(buf, ctl_field_location(object, TT_STR("")), tt_str_c(label));
         tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(why));
         return;
     }

@@ -37,6 +37,7 @@ enum dry_run { DRY_NONE, DRY_CLIENT, DRY_SERVER };
 
 struct apply {
     struct tt_option_values files;       /* -f: paths and "-"; at least one */
+    struct ctl_values values;            /* --values and --set */
     struct ctl_saved_plan plan;          /* owned; doc is NULL without a saved plan */
     uint64_t planned_at;                 /* revision at which the plan was last verified */
     const char *dry_text;                /* --dry-run, or NULL */
@@ -480,7 +481,7 @@ static int run(struct apply *apply, const struct ctl_args *args, struct tt_err *
     struct ctl_manifest manifest;
     TT_AUTO(tt_registry) registry = NULL;
     ctl_manifest_init(&manifest);
-    int r = ctl_sources_read(args, &apply->files, apply->recursive, &manifest, err);
+    int r = ctl_sources_read(args, &apply->files, apply->recursive, &apply->values, &manifest, err);
     if (r == TT_OK && apply->wants_prune) {
         r = ctl_prune_new(apply->labels, &apply->prune, err);
         r = r == TT_OK ? ctl_prune_check(apply->prune, &manifest, err) : r;
@@ -529,7 +530,7 @@ static int load_plan(struct apply *apply, const char *path, struct ctl_common *c
     common->namespace = planned != NULL ? planned : common->namespace;
     apply->files = apply->plan.sources.files;
     apply->recursive = apply->plan.sources.recursive;
-    return TT_OK;
+    return ctl_plan_restore_values(&apply->plan, &apply->values, err);
 }
 
 static int run_apply(const struct ctl_args *given, struct tt_err *err)
@@ -574,6 +575,7 @@ static const struct ctl_option apply_options[] = {
                "Manifest file, directory, or - for standard input (repeatable)"),
     CTL_OPTION(struct apply, recursive, "recursive", 'R', NULL,
                "Process the directories given by -f recursively"),
+    CTL_VALUES_OPTIONS(struct apply, values),
     CTL_OPTION(
         struct apply, dry_text, "dry-run", 0, "MODE",
         "none, client (send no changes) or server (validate without persisting) (default: none)"),
@@ -606,6 +608,7 @@ const struct ctl_command ctl_apply_commands[] = {
                 "Examples:\n"
                 "  tuttictl apply -f docs/examples/guestbook/\n"
                 "  tuttictl apply -f shop.yaml --wait\n"
+                "  tuttictl apply -f shop.yaml --values production.yaml --set replicas=3\n"
                 "  tuttictl apply -f app.yaml --dry-run=server\n"
                 "  tuttictl apply -f app/ --prune -l app=shop\n"
                 "  tuttictl apply shop.plan\n"

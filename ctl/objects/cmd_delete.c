@@ -39,6 +39,7 @@ struct victim {
 struct removal {
     struct ctl_selection selection; /* -l, --field-selector and -A */
     struct tt_option_values files;  /* -f: paths and "-"; empty with arguments */
+    struct ctl_values values;       /* --values and --set */
     const char *cascade;            /* --cascade: background, foreground or orphan */
     const char *dry_text;           /* --dry-run: none, client or server */
     const char *output_text;        /* -o; NULL: one line per object */
@@ -282,7 +283,8 @@ static int from_manifests(struct removal *removal, const struct ctl_args *args, 
 {
     struct ctl_manifest manifest;
     ctl_manifest_init(&manifest);
-    int r = ctl_sources_read(args, &removal->files, removal->recursive, &manifest, err);
+    int r = ctl_sources_read(args, &removal->files, removal->recursive, &removal->values, &manifest,
+                             err);
     /* Delete in reverse order, so that namespaces and other dependencies are deleted last. */
     for (size_t i = manifest.count; r == TT_OK && i > 0; i--) {
         const struct ctl_object *object = &manifest.items[i - 1];
@@ -399,7 +401,11 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
 {
     struct removal *removal = args->state;
     removal->session = args->session;
-    int r = ctl_resources_load(removal->session, &removal->resources, err);
+    int r = ctl_values_check_used(&removal->values, removal->files.count > 0, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = ctl_resources_load(removal->session, &removal->resources, err);
     if (r == TT_OK) {
         r = removal->files.count > 0 ? from_manifests(removal, args, err)
                                      : from_arguments(removal, args, err);
@@ -427,6 +433,7 @@ static const struct ctl_option delete_options[] = {
                "Manifest file, directory, or - for standard input (repeatable)"),
     CTL_OPTION(struct removal, recursive, "recursive", 'R', NULL,
                "Process the directories given by -f recursively"),
+    CTL_VALUES_OPTIONS(struct removal, values),
     CTL_OPTION(struct removal, selection.labels, "selector", 'l', "SELECTOR",
                "Filter by label selector, such as a=b,c!=d"),
     CTL_OPTION(struct removal, selection.fields, "field-selector", 0, "SELECTOR",

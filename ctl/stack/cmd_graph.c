@@ -5,23 +5,26 @@
 #include "ctl/common/sources.h"
 #include "ctl/stack/plan.h"
 
-static int request_plan(const struct ctl_args *args, const struct tt_option_values *files,
+struct graph_options {
+    struct tt_option_values files;
+    struct ctl_values values;
+    const char *output;
+};
+
+static int request_plan(const struct ctl_args *args, const struct graph_options *options,
                         struct tt_str stack, struct ctl_response *ret, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     const struct ctl_plan_request request = {
         .manifest = &manifest, .stacks = &stack, .stack_count = stack.len > 0, .is_whole = true};
     ctl_manifest_init(&manifest);
-    int r = files->count > 0 ? ctl_sources_read(args, files, false, &manifest, err) : TT_OK;
+    int r = options->files.count > 0
+                ? ctl_sources_read(args, &options->files, false, &options->values, &manifest, err)
+                : ctl_values_check_used(&options->values, false, err);
     r = r == TT_OK ? ctl_plan_fetch(args->session, &request, ret, err) : r;
     ctl_manifest_fini(&manifest);
     return r;
 }
-
-struct graph_options {
-    struct tt_option_values files;
-    const char *output;
-};
 
 static int run_graph(const struct ctl_args *args, struct tt_err *err)
 {
@@ -30,7 +33,7 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
     if (args->word_count + (options->files.count > 0) != 1) {
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
-    int r = request_plan(args, &options->files,
+    int r = request_plan(args, options,
                          args->word_count > 0 ? tt_str_c(ctl_plain_name(args->words[0], "stack"))
                                               : TT_STR(""),
                          &response, err);
@@ -42,6 +45,7 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
 static const struct ctl_option graph_options[] = {
     CTL_OPTION(struct graph_options, files, "filename", 'f', "PATH",
                "Read the Stack from a manifest instead of the cluster"),
+    CTL_VALUES_OPTIONS(struct graph_options, values),
     CTL_OPTION(struct graph_options, output, "output", 'o', "FORMAT",
                "Output format: text, dot or svg (default: text)"),
     {.name = NULL},

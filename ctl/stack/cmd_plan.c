@@ -69,7 +69,8 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     const struct ctl_plan_request request = {.manifest = &manifest};
     sources->namespace = args->common.namespace;
     ctl_manifest_init(&manifest);
-    int r = ctl_sources_read(args, &sources->files, sources->recursive, &manifest, err);
+    int r = ctl_sources_read(args, &sources->files, sources->recursive, &sources->values, &manifest,
+                             err);
     if (r == TT_OK) {
         r = ctl_plan_fetch(args->session, &request, &response, err);
     }
@@ -259,6 +260,7 @@ static const struct ctl_option plan_options[] = {
                "Manifest file, directory, or - for standard input (repeatable)"),
     CTL_OPTION(struct planning, sources.recursive, "recursive", 'R', NULL,
                "Process the directories given by -f recursively"),
+    CTL_VALUES_OPTIONS(struct planning, sources.values),
     CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
                "Output format: json or yaml"),
     CTL_OPTION(struct planning, out, "out", 0, "FILE",

@@ -9,8 +9,8 @@
 #define CTL_STACK_PLAN_H
 
 #include "ctl/common/command.h"
-#include "ctl/common/manifest.h"
 #include "ctl/common/session.h"
+#include "ctl/stack/values.h"
 
 struct ctl_plan_request {
     const struct ctl_manifest *manifest; /* objects to apply; may be NULL */
@@ -36,6 +36,7 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
 
 struct ctl_plan_sources {
     struct tt_option_values files; /* paths */
+    struct ctl_values values;      /* --values and --set */
     bool recursive;                /* -R */
     const char *namespace;         /* -n; NULL if it was not given */
 };
@@ -50,6 +51,10 @@ struct ctl_saved_plan {
     struct ctl_plan_sources sources; /* borrows from doc */
 };
 int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *err) TT_MUST_USE;
+/* Replaces `values`, the options of apply, with those that the plan was made with. A saved plan
+ * omits the values of hidden parameters, so `values` must assign exactly those again. */
+int ctl_plan_restore_values(const struct ctl_saved_plan *saved, struct ctl_values *values,
+                            struct tt_err *err) TT_MUST_USE;
 void ctl_saved_plan_fini(struct ctl_saved_plan *saved); /* accepts a zeroed struct */
 /* Verifies that a saved plan is still valid: the manifests are unchanged and the cluster would make
  * the same changes. *ret_revision receives the store revision at which this was true. Returns

@@ -57,6 +57,77 @@ static int write_file(const char *path, const struct tt_buf *text, struct tt_err
     return r;
 }
 
+/* Writes the options --values and --set. Omits the values of hidden parameters. */
+static void write_values(struct tt_json_writer *w, const struct ctl_values *values,
+                         const struct ctl_manifest *manifest)
+{
+    tt_json_array(w, "values");
+    for (size_t i = 0; i < values->files.count; i++) {
+        tt_json_c(w, NULL, values->files.items[i]);
+    }
+    tt_json_array_end(w);
+    tt_json_array(w, "set");
+    for (size_t i = 0; i < values->assignments.count; i++) {
+        const char *text = values->assignments.items[i];
+        bool is_hidden = ctl_assignment_is_hidden(manifest, text);
+        tt_json_str(w, NULL, tt_str(text, strcspn(text, is_hidden ? "=" : "")));
+    }
+    tt_json_array_end(w);
+}
+
+/* Returns the last of the assignments that sets `name`, or NULL. */
+static const char *find_assignment(const struct tt_option_values *assignments, const char *name)
+{
+    for (size_t i = assignments->count; i > 0; i--) {
+        const char *text = assignments->items[i - 1];
+        if (tt_str_eq_c(tt_str(text, strcspn(text, "=")), name)) {
+            return text;
+        }
+    }
+    return NULL;
+}
+
+static void read_strings(yyjson_val *list, struct tt_option_values *ret)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        if (yyjson_is_str(item) && ret->count < TT_OPTION_VALUES_MAX) {
+            ret->items[ret->count++] = yyjson_get_str(item);
+        }
+    }
+}
+
+int ctl_plan_restore_values(const struct ctl_saved_plan *saved, struct ctl_values *values,
+                            struct tt_err *err)
+{
+    struct ctl_values planned = {0};
+    size_t used = 0;
+    read_strings(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "values"), &planned.files);
+    read_strings(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "set"), &planned.assignments);
+    for (size_t i = 0; i < planned.assignments.count; i++) {
+        const char *name = planned.assignments.items[i];
+        if (strchr(name, '=') != NULL) {
+            continue;
+        }
+        planned.assignments.items[i] = find_assignment(&values->assignments, name);
+        if (planned.assignments.items[i] == NULL) {
+            return TT_FAIL(err, TT_EBADREQUEST,
+                           "a saved plan contains no sensitive values: repeat --set %s=VALUE",
+                           name);
+        }
+        used++;
+    }
+    if (values->files.count > 0 || values->assignments.count > used) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "a saved plan keeps the values that it was made with: omit --values and "
+                       "--set, or run \"tuttictl plan\" again");
+    }
+    *values = planned;
+    return TT_OK;
+}
+
 int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
                   const struct ctl_manifest *manifest, yyjson_val *plan, struct tt_err *err)
 {
@@ -77,6 +148,7 @@ int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
     if (sources->namespace != NULL) {
         tt_json_c(&w, "namespace", sources->namespace);
     }
+    write_values(&w, &sources->values, manifest);
     tt_json_array(&w, "files");
     for (size_t i = 0; r == TT_OK && i < sources->files.count; i++) {
         if (strcmp(sources->files.items[i], "-") == 0) {
@@ -103,7 +175,8 @@ void ctl_saved_plan_fini(struct ctl_saved_plan *saved)
 int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *err)
 {
     yyjson_read_err cause;
-    struct ctl_saved_plan saved = {.doc = yyjson_read_file(path, 0, NULL, &cause)};
+    struct ctl_saved_plan saved = {
+        .doc = yyjson_read_file(path, YYJSON_READ_NUMBER_AS_RAW, NULL, &cause)};
     yyjson_val *root = yyjson_doc_get_root(saved.doc), *file;
     size_t i, n;
     if (saved.doc == NULL || !tt_str_eq_c(tt_json_get_str(root, "kind"), "Plan")) {

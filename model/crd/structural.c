@@ -239,3 +239,13 @@ void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
     }
     check(&ctx, schema, path);
 }
+
+void schema_check_field(struct tt_issues *causes, yyjson_mut_val *schema,
+                        const struct tt_field_path *path, uint64_t *work)
+{
+    struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
+                          .work = *work,
+                          .is_uncorrelatable = true};
+    check(&ctx, schema, path);
+    *work = ctx.work;
+}

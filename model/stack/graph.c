@@ -6,6 +6,7 @@
 #include "base/elided.h"
 #include "base/siphash.h"
 #include "model/kinds/area.h"
+#include "model/stack/parameters.h"
 
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
@@ -268,7 +269,15 @@ static void read_resource(struct reader *reader, yyjson_val *val,
         *slot = reader->index + 1;
     }
     const char *rejection = is_same_kind ? NULL : rejection_of(resource->kind);
-    if (rejection != NULL) {
+    if (yyjson_obj_get(val, "module") != NULL) {
+        resource_issue(reader, TT_ISSUE_FORBIDDEN, "module",
+                       "the API server cannot read modules: use \"tuttictl apply\", or apply the "
+                       "output of \"tuttictl render\"",
+                       tt_json_get_str(val, "module.source"));
+    } else if (object == NULL) {
+        resource_issue(reader, TT_ISSUE_REQUIRED, "object", "the resource needs an object",
+                       resource->name);
+    } else if (rejection != NULL) {
         resource_issue(reader, TT_ISSUE_NOT_SUPPORTED, "object.kind", rejection, kind);
     } else {
         reader->kind = resource->kind;
@@ -562,6 +571,11 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
         return TT_FAIL(err, TT_EINVALID,
                        "spec.parameters and spec.outputs may have at most %d members each",
                        NAMED_VALUES_MAX);
+    }
+    int r = tt_parameters_read(source->arena, source->spec, source->is_refs_only ? NULL : issues,
+                               &graph.parameters, err);
+    if (r != TT_OK || (r = tt_issues_fail(issues, err)) != TT_OK) {
+        return r;
     }
     if (!alloc_graph(&reader, (uint32_t)count)) {
         return TT_TOO_LARGE(err, "the stack");

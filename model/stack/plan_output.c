@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "model/stack/diff.h"
+#include "model/stack/parameters.h"
 
 static const char *const action_names[TT_ACTION_COUNT] = {"create",  "update", "replace",  "delete",
                                                           "release", "refuse", "unchanged"};
@@ -107,16 +108,37 @@ static int found_secret(void *ctx, struct tt_str text, const struct tt_field_pat
     return 0;
 }
 
-/* Collects the secret parameters of `stack`, which may be NULL. Those passed to a nested Stack
- * count, because it may use them in Secrets. */
+/* Visits the references in the sensitive parameters of the nested Stack with this spec. */
+static void visit_sensitive(yyjson_val *spec, const struct tt_reference_visit *visit)
+{
+    yyjson_val *key, *val;
+    size_t i, n;
+    yyjson_obj_foreach(yyjson_obj_get(spec, "parameters"), i, n, key, val)
+    {
+        if (tt_parameter_is_sensitive(spec, tt_json_str_of(key))) {
+            TT_IGNORE(tt_references_each(NULL, val, NULL, visit)); /* always returns 0 */
+        }
+    }
+}
+
+/* Collects the secret parameters of `stack`, which may be NULL. An untyped parameter that is passed
+ * to a nested Stack counts, because that Stack may use it in a Secret. */
 static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
                          struct secrets *secrets)
 {
     const struct tt_reference_visit visit = {found_secret, secrets};
-    yyjson_val *item;
+    yyjson_val *definitions = tt_json_get(stack, "spec.parameterDefinitions"), *key, *item;
     size_t i, n;
-    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) == 0) {
+    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) + yyjson_obj_size(definitions) ==
+        0) {
         return;
+    }
+    yyjson_obj_foreach(definitions, i, n, key, item)
+    {
+        if (yyjson_is_true(yyjson_obj_get(item, "sensitive"))) {
+            secrets->is_full |= !tt_json_put(secrets->doc, secrets->names, tt_json_str_of(key),
+                                             yyjson_mut_true(secrets->doc));
+        }
     }
     yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
     {
@@ -124,7 +146,9 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
         const struct tt_kind *kind =
             tt_kinds_kind(output->source->kinds, tt_json_get_str(object, "apiVersion"),
                           tt_json_get_str(object, "kind"));
-        if (kind != NULL && (tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind))) {
+        if (kind != NULL && tt_kind_is_stack(kind) && yyjson_obj_size(definitions) > 0) {
+            visit_sensitive(yyjson_obj_get(object, "spec"), &visit);
+        } else if (kind != NULL && (tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind))) {
             TT_IGNORE(tt_references_each(kind, object, NULL, &visit)); /* always returns 0 */
         }
     }

@@ -77,7 +77,9 @@ static void find_edits(struct tt_settled *settled, const struct tt_stack_change 
     TT_ASSERT(change->is_trimmed);
     settled->are_parameters_edited =
         !tt_json_equal(tt_json_mut_get(change->desired.root, "spec.parameters"),
-                       tt_json_mut_get(change->old.root, "spec.parameters"));
+                       tt_json_mut_get(change->old.root, "spec.parameters")) ||
+        !tt_json_equal(tt_json_mut_get(change->desired.root, "spec.parameterDefinitions"),
+                       tt_json_mut_get(change->old.root, "spec.parameterDefinitions"));
     yyjson_mut_arr_foreach(tt_json_mut_get(change->desired.root, "spec.resources"), i, n, item)
     {
         struct tt_str name = tt_json_mut_get_str(item, "name");

@@ -1,0 +1,38 @@
+/* Sets the parameters of the Stacks in a manifest from --values and --set, and resolves the
+ * parameters in each Stack's own name and namespace.
+ *
+ * Ownership: options borrow from argv; new values are allocated in the manifest's arena.
+ * Thread: one at a time.
+ * Errors: TT_EBADREQUEST. Messages name the file and line or the option, and never a value. */
+#ifndef CTL_STACK_VALUES_H
+#define CTL_STACK_VALUES_H
+
+#include "ctl/common/manifest.h"
+
+struct ctl_values {
+    struct tt_option_values files;       /* --values: paths */
+    struct tt_option_values assignments; /* --set: NAME=VALUE */
+};
+/* Declares --values and --set for the struct ctl_values `member` of `type`. */
+#define CTL_VALUES_OPTIONS(type, member)                                                           \
+    CTL_OPTION(type, member.files, "values", 0, "FILE",                                            \
+               "YAML or JSON file with values of Stack parameters (repeatable; the last wins)"),   \
+        CTL_OPTION(type, member.assignments, "set", 0, "NAME=VALUE",                               \
+                   "Set a Stack parameter; overrides --values (repeatable)")
+
+/* Applies the files and then the assignments to every Stack that declares the parameter. Fails if
+ * no Stack declares it. Then resolves ${parameters.NAME} in the Stacks' names and namespaces. */
+int ctl_values_apply(const struct ctl_values *values, struct ctl_manifest *manifest,
+                     struct tt_err *err) TT_MUST_USE;
+/* Fails if values are given although `has_manifests` is false. */
+int ctl_values_check_used(const struct ctl_values *values, bool has_manifests,
+                          struct tt_err *err) TT_MUST_USE;
+/* Reports whether the parameter `name` of the Stack with this spec must not be shown: it is
+ * sensitive, or it is passed to a Secret or to such a parameter of a nested Stack. */
+bool ctl_parameter_is_hidden(yyjson_mut_val *spec, struct tt_str name);
+/* Reports whether the assignment "NAME=VALUE" sets a hidden parameter of any Stack. */
+bool ctl_assignment_is_hidden(const struct ctl_manifest *manifest, const char *assignment);
+/* Reports whether a string in `val` contains an expression that uses the parameter `name`. */
+bool ctl_uses_parameter(yyjson_mut_val *val, struct tt_str name);
+
+#endif

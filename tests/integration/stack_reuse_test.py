@@ -1,0 +1,196 @@
+#!/usr/bin/env python3
+"""Tests typed parameters, --set and --values, modules, and the commands that compare Stacks.
+
+Usage: stack_reuse_test.py [unittest arguments]
+"""
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+from cluster import HANG_S, Cluster, run_tests
+
+HEAD = "apiVersion: infra.tutti.dev/v1\nkind: Stack\n"
+FILES = {
+    "shop.yaml": HEAD + """\
+metadata: {name: shop, namespace: "${parameters.environment}"}
+spec:
+  parameterDefinitions:
+    environment: {type: string, pattern: "^[a-z]+$"}
+    version: {type: string, default: "1.0"}
+    replicas: {type: integer, default: 1, validations: [{rule: self % 2 == 1, message: is even}]}
+    limits:
+      type: object
+      default: {}
+      properties: {cpu: {type: integer, default: 2}, disk: {type: integer, default: 10}}
+    token: {type: string, sensitive: true, default: none, minLength: 4}
+  resources:
+  - name: settings
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      data:
+        all: ${parameters.version} ${parameters.replicas} ${parameters.limits.cpu}
+        disk: ${parameters.limits.disk}
+  - name: login
+    object: {apiVersion: v1, kind: Secret, stringData: {token: "${parameters.token}"}}
+  - name: front
+    module: {source: ./service, parameters: {port: 80}}
+  - name: back
+    module: {source: ./service, parameters: {port: 81, peer: "${front.status.outputs.address}"}}
+  outputs:
+    address: ${back.status.outputs.address}
+    replicas: ${parameters.replicas}
+""",
+    "service/inputs.yaml": HEAD + """\
+spec:
+  parameterDefinitions:
+    port: {type: integer, maximum: 1000}
+    peer: {type: string, default: nobody, pattern: "^[a-z]"}
+""",
+    "service/main.yaml": HEAD + """\
+spec:
+  resources:
+  - name: config
+    object: {apiVersion: v1, kind: ConfigMap, data: {peer: "${parameters.peer}"}}
+  - name: log
+    module: {source: ../log.yaml}
+  outputs: {address: "${config.metadata.name}:${parameters.port}"}
+""",
+    "log.yaml": HEAD + """\
+spec:
+  resources:
+  - name: config
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      data: {prefix: "${parameters.namePrefix}"}
+""",
+}  # fmt: skip
+
+
+class Reuse(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in FILES.items():
+            self.write(name, text)
+
+    def write(self, name, text):
+        (self.dir / name).parent.mkdir(exist_ok=True)
+        (self.dir / name).write_text(text)
+
+    def edit(self, name, old, new):
+        text = (self.dir / name).read_text()
+        self.assertIn(old, text)
+        self.write(name, text.replace(old, new))
+
+    def ctl(self, line, code=0):
+        """Runs tuttictl and returns its output. With code=None, the command must fail."""
+        done = subprocess.run(
+            [os.path.abspath(f"{self.cluster.build}/tuttictl"), *line.split()], cwd=self.dir,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=HANG_S,
+            env=dict(os.environ, KUBECONFIG=f"{self.cluster.dir}/admin.kubeconfig"),
+        )  # fmt: skip
+        self.assertTrue(done.returncode == code if code is not None else done.returncode != 0,
+                        f"{line}: {done.returncode}: {done.stdout}")  # fmt: skip
+        return done.stdout
+
+    def environment(self, name, values=""):
+        """Creates a namespace and a values file, and returns the options that select them."""
+        with self.cluster.client() as client:
+            body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+            self.assertEqual(client.call("POST", "/api/v1/namespaces", body).code, 201)
+        self.write(f"{name}.yaml", f"environment: {name}\n{values}")
+        return f"-f shop.yaml --values {name}.yaml"
+
+    def maps(self, namespace):
+        items = json.loads(self.ctl(f"get configmaps -n {namespace} -o json"))["items"]
+        return {m["metadata"]["name"]: m["data"] for m in items if "ca.crt" not in m["data"]}
+
+    def test_one_source_serves_two_environments(self):
+        staging = self.environment("staging")
+        production = self.environment("production", "replicas: 3\n")
+        production += " --set version=1.10 --set limits.cpu=8"
+        for options in staging, production:
+            self.ctl(f"apply {options} --wait")
+            self.ctl(f"plan {options}")
+        self.assertEqual(self.maps("production"), {
+            "settings": {"all": "1.10 3 8", "disk": "10"},
+            "shop-front-config": {"peer": "nobody"},
+            "shop-front-log-config": {"prefix": "shop-front-log-"},
+            "shop-back-config": {"peer": "shop-front-config:80"},
+            "shop-back-log-config": {"prefix": "shop-back-log-"}})  # fmt: skip
+        self.assertIn("shop-front", self.ctl(f"graph {staging}"))
+        self.edit("shop.yaml", 'default: "1.0"', 'default: "2.0"')
+        self.assertIn('"1.0 1 2" → "2.0 1 2"', self.ctl(f"plan {staging}", 2))
+        self.ctl(f"apply {staging} --wait")
+        self.assertEqual(self.maps("staging")["settings"]["all"], "2.0 1 2")
+        self.ctl(f"delete {staging} --yes")
+        self.assertEqual(self.maps("staging"), {})
+        self.assertEqual(len(self.maps("production")), 5)
+
+    def test_saved_plan_keeps_values_but_no_secret(self):
+        options = self.environment("saved")
+        shown = self.ctl(f"plan {options} --set replicas=5 --set token=hunter2 --out p", 2)
+        self.assertNotIn("hunter2", shown + (self.dir / "p").read_text())
+        self.assertIn("repeat --set token=", self.ctl("apply p", None))
+        self.assertIn("stale", self.ctl("apply p --set token=other", None))
+        self.assertIn("omit", self.ctl("apply p --set token=hunter2 --set replicas=7", None))
+        self.edit("log.yaml", "{prefix:", "{other:")
+        self.assertIn("stale", self.ctl("apply p --set token=hunter2", None))
+        self.edit("log.yaml", "{other:", "{prefix:")
+        self.ctl("apply p --set token=hunter2 --wait")
+        self.assertEqual(self.maps("saved")["settings"]["all"], "1.0 5 2")
+
+    def test_invalid_values_are_rejected(self):
+        self.write("bad.yaml", "version: a\nreplicas: many\n")
+        for options, expected in {
+            "--set replicas=2": "is even",
+            "--values bad.yaml": "bad.yaml:2: ",
+            "--set replica=3": "no Stack in the manifests has this parameter",
+            "--set limits.cpus=3": "spec.parameters.limits.cpus: the definition has no such",
+            "--set token=xq7": "the sensitive value does not match",
+        }.items():
+            for command in "plan", "apply":
+                text = self.ctl(f"{command} -f shop.yaml --set environment=default {options}", None)
+                self.assertIn(expected, text)
+                self.assertNotIn("xq7", text)
+        self.assertIn('"environment" needs a', self.ctl("plan -f shop.yaml", 1))
+
+    def test_errors_name_the_file_and_line(self):
+        for name, old, new, expected in [
+            ("log.yaml", "data:", "date:", r"log\.yaml:9: .*date"),
+            ("log.yaml", "namePrefix", "other", r"log\.yaml:9: .*no such parameter"),
+            ("shop.yaml", "port: 81", "port: 8100", r"shop\.yaml:27: .*less than or equal"),
+            ("shop.yaml", "{port: 80}", "{}", r"shop\.yaml:25: .*port: Required value"),
+            ("shop.yaml", "port: 80", "port: 80, host: a", r"shop\.yaml:25: .*no such parameter"),
+            ("shop.yaml", "./service,", "./none,", r"shop\.yaml:25: cannot read the module none"),
+            ("service/inputs.yaml", "maximum", "max", r"inputs\.yaml:5: .*unknown keyword"),
+            ("service/main.yaml", "../log.yaml", ".", r"main\.yaml:8: modules form a cycle"),
+            ("log.yaml", "data:", "metadata: {name: a}\n      data:", r"log\.yaml:9: two inst"),
+        ]:
+            self.edit(name, old, new)
+            self.assertRegex(self.ctl("apply -f shop.yaml --set environment=default", None),
+                             expected)  # fmt: skip
+            self.write(name, FILES[name])
+
+    def test_other_clients_need_the_rendered_manifest(self):
+        self.write("default.yaml", "environment: default\n")
+        rendered = json.loads(self.ctl("render -f . -R --values default.yaml -o json"))
+        path = "/apis/infra.tutti.dev/v1/namespaces/default/stacks?dryRun=All"
+        with self.cluster.client() as client:
+            self.assertEqual(client.call("POST", path, rendered).code, 201)
+            rendered["spec"]["resources"].append({"name": "x", "module": {"source": "./x"}})
+            response = client.call("POST", path, rendered)
+        self.assertEqual(response.code, 422)
+        self.assertIn("tuttictl render", response.text)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
