@@ -19,7 +19,7 @@ tt_third_party(lib/http             PkgConfig::nghttp2 PkgConfig::protobufc llht
 tt_third_party(lib/json             PkgConfig::yyjson)
 tt_third_party(lib/yaml             PkgConfig::fyaml)
 tt_third_party(lib/xml              PkgConfig::expat)
-tt_third_party(lib/cel              m)
+tt_third_party(lib/cel              OpenSSL::Crypto m)
 tt_third_party(lib/asl              OpenSSL::Crypto m)
 tt_third_party(raft                 PkgConfig::raft PkgConfig::zstd)
 tt_third_party(model                m)

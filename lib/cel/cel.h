@@ -2,9 +2,9 @@
  * Kubernetes objects. Compile an expression once with tt_cel_compile and evaluate it with
  * tt_cel_eval, which enforces a cost budget.
  *
- * Supported: numbers, strings, lists, maps, macros, optional values, and the string and list
- * libraries. Not supported: times, messages, URLs, quantities, IP addresses, the authorizer and
- * two-variable comprehensions. An expression that uses them is rejected at compile time, never
+ * Supported: numbers, strings, lists, maps, macros, two-variable comprehensions, optional values,
+ * and the string and list libraries. Not supported: times, messages, URLs, quantities, IP addresses
+ * and the authorizer. An expression that uses them is rejected at compile time, never
  * misinterpreted. Field names that are not CEL identifiers are escaped as in Kubernetes: `a-b` as
  * a__dash__b and `in` as __in__.
  *
@@ -30,7 +30,7 @@ enum tt_cel_type {
     TT_CEL_MAP,
     TT_CEL_OPTIONAL,
     TT_CEL_TYPE,
-    TT_CEL_FAILED, /* an error raised on use; for variables only */
+    TT_CEL_FAILED, /* an error raised on use; for variables only; try() does not catch it */
 };
 struct tt_cel_value {
     enum tt_cel_type type; /* determines which members are used */
@@ -58,6 +58,11 @@ struct tt_cel_run {
 /* Compiles `text`, which may use the variables in `names`. The result borrows from `text`. */
 int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
                    struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
+/* Compiles like tt_cel_compile, and also allows the global functions that have Terraform's names,
+ * such as merge and cidrsubnet (docs/reference/functions.md). */
+int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
+                                const struct tt_cel_names *names, struct tt_cel **ret_cel,
+                                struct tt_err *err) TT_MUST_USE;
 /* Reports whether the expression might yield `type`, judging only by its outermost operation. False
  * means that it never does; true is not a guarantee. */
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type);
@@ -74,5 +79,10 @@ int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *run,
  * integer value, even 3.0, becomes an int. NULL yields a CEL null. */
 struct tt_cel_value tt_cel_json(yyjson_mut_val *json);
 struct tt_cel_value tt_cel_text(struct tt_str text);
+/* Copies `value` into `doc`, which must allocate from run->arena, and charges run->budget. Bytes
+ * become base64, an empty optional becomes null, and map keys become strings. Returns TT_EINVALID
+ * for what JSON cannot hold: NaN, a type, a NUL character or a duplicate key. */
+int tt_cel_to_json(const struct tt_cel_run *run, const struct tt_cel_value *value,
+                   yyjson_mut_doc *doc, yyjson_mut_val **ret_json, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "lib/cel/node.h"
+#include "lib/cel/library.h"
 
 static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret);
 
@@ -18,6 +18,12 @@ int cel_fail(struct cel_run *run, const char *fmt, ...)
     va_end(args);
     tt_err_init(&run->err);
     return TT_FAIL(&run->err, TT_EINVALID, "%s", text);
+}
+
+int cel_raise(struct cel_run *run, const struct tt_cel_value *failed)
+{
+    run->failed_use_count++;
+    return cel_fail(run, "%.*s", TT_STR_ARG(failed->text));
 }
 
 int cel_no_overload(struct cel_run *run)
@@ -65,7 +71,7 @@ static int eval_literal(struct cel_run *run, const struct cel_node *node, struct
 static int eval_name(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     *ret = run->slots[node->slot];
-    return ret->type == TT_CEL_FAILED ? cel_fail(run, "%.*s", TT_STR_ARG(ret->text)) : TT_OK;
+    return ret->type == TT_CEL_FAILED ? cel_raise(run, ret) : TT_OK;
 }
 
 /* Evaluates all children into a list, or into a map of alternating keys and values. */
@@ -92,6 +98,34 @@ static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt
     struct tt_cel_value args;
     int r = eval_items(run, node, &args);
     return r ? r : node->function->call(run, args.items, args.count, ret);
+}
+
+static int eval_library_call(struct cel_run *run, const struct cel_node *node,
+                             struct tt_cel_value *ret)
+{
+    struct tt_cel_value args;
+    int r = eval_items(run, node, &args);
+    return r ? r : cel_library_call(run, node->library_function, &args, ret);
+}
+
+/* Evaluates try or can. Neither hides an exceeded limit or an unavailable variable, because the
+ * fallback would then replace a value that merely is not known yet. */
+static int eval_try(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+{
+    size_t failed_use_count = run->failed_use_count;
+    int r = TT_EINVALID;
+    for (const struct cel_node *child = node->first; r != TT_OK && child != NULL;
+         child = child->next) {
+        r = eval(run, child, ret);
+        if (r == TT_ETOOLARGE || (r != TT_OK && run->failed_use_count != failed_use_count)) {
+            return r;
+        }
+    }
+    if (node->op == CEL_CAN) {
+        *ret = cel_bool(r == TT_OK);
+        return TT_OK;
+    }
+    return r;
 }
 
 /* ---- members ---- */
@@ -135,7 +169,7 @@ static int find(struct cel_run *run, struct tt_cel_value of, const struct tt_cel
     }
     int r = is_present ? cel_find(run, &of, key, &found, &is_present) : TT_OK;
     if (r == TT_OK && found.type == TT_CEL_FAILED) {
-        return cel_fail(run, "%.*s", TT_STR_ARG(found.text));
+        return cel_raise(run, &found);
     }
     if (r == TT_OK && is_optional) {
         return new_optional(run, &found, is_present, ret);
@@ -413,13 +447,21 @@ static int begin_loop(struct cel_run *run, const struct cel_node *node, struct c
     return r;
 }
 
+/* Binds the comprehension's variables to the next item. Returns false at the end. */
+static bool bind_next(struct cel_run *run, const struct cel_node *node, struct cel_cursor *cursor)
+{
+    struct tt_cel_value *slot = &run->slots[node->slot];
+    return node->has_two_variables ? cel_next_entry(cursor, slot, slot + 1)
+                                   : cel_next(cursor, slot);
+}
+
 /* Evaluates all or exists, stopping at the first item that determines the result. */
 static int eval_search(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool deciding = node->op == CEL_EXISTS;
     struct cel_cursor cursor;
     int r = begin_loop(run, node, &cursor), failed = TT_OK;
-    while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
+    while (r == TT_OK && bind_next(run, node, &cursor)) {
         bool truth;
         int here = eval_bool(run, node->last, &truth);
         if (here == TT_OK && truth == deciding) {
@@ -439,7 +481,7 @@ static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
     struct cel_cursor cursor;
     size_t count = 0;
     int r = begin_loop(run, node, &cursor);
-    while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
+    while (r == TT_OK && bind_next(run, node, &cursor)) {
         bool truth;
         r = eval_bool(run, node->last, &truth);
         count += truth ? 1 : 0;
@@ -465,7 +507,7 @@ static int eval_map_filter(struct cel_run *run, const struct cel_node *node,
     if (items == NULL) {
         return cel_out_of_memory(run);
     }
-    while (r == TT_OK && count < capacity && cel_next(&cursor, &run->slots[node->slot])) {
+    while (r == TT_OK && count < capacity && bind_next(run, node, &cursor)) {
         bool is_selected = true;
         r = predicate != NULL ? eval_bool(run, predicate, &is_selected) : TT_OK;
         if (r == TT_OK && is_selected) {
@@ -475,6 +517,54 @@ static int eval_map_filter(struct cel_run *run, const struct cel_node *node,
         }
     }
     *ret = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = count};
+    return r;
+}
+
+/* Adds the entries of the map `entries` to `items`, which alternates keys and values. */
+static int insert_entries(struct cel_run *run, const struct tt_cel_value *entries,
+                          struct cel_list *items)
+{
+    struct cel_cursor cursor;
+    struct tt_cel_value key, value, other;
+    int r = entries->type == TT_CEL_MAP ? TT_OK : cel_no_overload(run);
+    if (r) {
+        return r;
+    }
+    cel_cursor_init(&cursor, entries);
+    while (r == TT_OK && cel_next_entry(&cursor, &key, &value)) {
+        const struct tt_cel_value map = cel_list_value(items, TT_CEL_MAP);
+        bool exists = false;
+        r = cel_find(run, &map, &key, &other, &exists);
+        if (r == TT_OK && exists) {
+            return cel_fail(run, "insert failed: key already exists");
+        }
+        r = r ? r : cel_list_add_entry(run, items, key, value);
+    }
+    return r;
+}
+
+/* Evaluates transformMap or transformMapEntry. */
+static int eval_transform_map(struct cel_run *run, const struct cel_node *node,
+                              struct tt_cel_value *ret)
+{
+    struct cel_list items = {0};
+    struct cel_cursor cursor;
+    int r = begin_loop(run, node, &cursor);
+    while (r == TT_OK && bind_next(run, node, &cursor)) {
+        struct tt_cel_value value;
+        bool is_selected = true;
+        r = node->count == 3 ? eval_bool(run, node->first->next, &is_selected) : TT_OK;
+        if (r || !is_selected) {
+            continue;
+        }
+        r = eval(run, node->last, &value);
+        if (r == TT_OK) {
+            r = node->op == CEL_TRANSFORM_MAP
+                    ? cel_list_add_entry(run, &items, run->slots[node->slot], value)
+                    : insert_entries(run, &value, &items);
+        }
+    }
+    *ret = cel_list_value(&items, TT_CEL_MAP);
     return r;
 }
 
@@ -529,6 +619,11 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_DIVIDE] = eval_arithmetic,
         [CEL_MODULO] = eval_arithmetic,
         [CEL_CALL] = eval_call,
+        [CEL_LIBRARY_CALL] = eval_library_call,
+        [CEL_TRY] = eval_try,
+        [CEL_CAN] = eval_try,
+        [CEL_TRANSFORM_MAP] = eval_transform_map,
+        [CEL_TRANSFORM_MAP_ENTRY] = eval_transform_map,
         [CEL_ALL] = eval_search,
         [CEL_EXISTS] = eval_search,
         [CEL_EXISTS_ONE] = eval_exists_one,

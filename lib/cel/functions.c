@@ -100,9 +100,7 @@ static int fn_double(struct cel_run *run, const struct tt_cel_value *args, size_
     return cel_is_number(of) ? TT_OK : cel_no_overload(run);
 }
 
-/* Formats a double as Go does ("0.1", "1e+06"), with the fewest digits that round-trip. Returns
- * NULL if the arena is exhausted. */
-static const char *format_double(struct tt_arena *arena, double d)
+const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent)
 {
     char text[40] = "";
     int digits = 0; /* after the first digit */
@@ -115,7 +113,7 @@ static const char *format_double(struct tt_arena *arena, double d)
     }
     const char *mark = strchr(text, 'e');
     long exponent = mark != NULL ? strtol(mark + 1, NULL, 10) : 0;
-    if (exponent < -4 || exponent > 5) {
+    if (allows_exponent && (exponent < -4 || exponent > 5)) {
         return tt_arena_printf(arena, "%s", text);
     }
     return tt_arena_printf(arena, "%.*f", digits > exponent ? digits - (int)exponent : 0, d);
@@ -140,7 +138,7 @@ static int fn_string(struct cel_run *run, const struct tt_cel_value *args, size_
     } else if (of->type == TT_CEL_UINT) {
         text = tt_arena_printf(run->arena, "%" PRIu64, of->u);
     } else if (of->type == TT_CEL_DOUBLE) {
-        text = format_double(run->arena, of->d);
+        text = cel_format_double(run->arena, of->d, true);
     } else {
         return cel_no_overload(run);
     }
@@ -415,9 +413,8 @@ bool cel_is_unsupported(struct tt_str name)
         "quantity", "isQuantity", "add", "asApproximateFloat", "asInteger", "compareTo",
         "isGreaterThan", "isInteger", "isLessThan", "sign", "sub", "semver", "isSemver", "major",
         "minor", "patch",
-        /* lists and two-variable comprehensions */
+        /* lists */
         "distinct", "first", "flatten", "last", "lists", "reverse", "slice", "sort", "sortBy",
-        "transformList", "transformMap", "transformMapEntry",
         /* other */
         "authorizer", "bytes", "cel", "find", "findAll", "format", "jsonpatch",
         "optional.ofNonZeroValue", "optional.unwrap", "quote", "sets", "strings", "unwrapOpt",

@@ -38,12 +38,18 @@ enum cel_op {
     CEL_DIVIDE,
     CEL_MODULO,
     CEL_CALL,
-    /* Comprehensions iterate over their first child and bind each item to `slot`. */
+    CEL_LIBRARY_CALL,
+    CEL_TRY, /* try(a, b, ...) */
+    CEL_CAN, /* can(a) */
+    /* Comprehensions iterate over their first child and bind each item to `slot`. With two
+     * variables, they bind the index or key to `slot` and the value to the next slot. */
     CEL_ALL,
     CEL_EXISTS,
     CEL_EXISTS_ONE,
     CEL_FILTER,
-    CEL_MAPPED, /* e.map(x, value), e.map(x, predicate, value) */
+    CEL_MAPPED,        /* e.map(x, value), e.map(x, predicate, value), e.transformList(k, v, ...) */
+    CEL_TRANSFORM_MAP, /* e.transformMap(k, v, [predicate,] value) */
+    CEL_TRANSFORM_MAP_ENTRY, /* e.transformMapEntry(k, v, [predicate,] map) */
     /* These bind the content of an optional value to `slot`. */
     CEL_OPT_MAP,      /* e.optMap(x, value) */
     CEL_OPT_FLAT_MAP, /* e.optFlatMap(x, optional value) */
@@ -55,9 +61,11 @@ struct cel_node {
     size_t slot;                         /* NAME, comprehensions: the variable's slot */
     struct tt_cel_value literal;         /* LITERAL: the value; selections: the field name */
     const struct cel_function *function; /* CALL */
-    struct cel_node *first, *last;       /* children; NULL: none */
-    struct cel_node *next;               /* next sibling */
-    size_t count;                        /* number of children */
+    const struct cel_library_function *library_function; /* LIBRARY_CALL */
+    bool has_two_variables;                              /* comprehensions */
+    struct cel_node *first, *last;                       /* children; NULL: none */
+    struct cel_node *next;                               /* next sibling */
+    size_t count;                                        /* number of children */
 };
 struct tt_cel {
     const struct cel_node *root;
@@ -72,8 +80,11 @@ struct cel_run {
     uint64_t *budget;
     struct tt_cel_value *slots; /* variable values */
     struct tt_err err;          /* the most recent error */
+    size_t failed_use_count;    /* number of times that a TT_CEL_FAILED value was used */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Raises the error that the TT_CEL_FAILED value `failed` holds, and returns TT_EINVALID. */
+int cel_raise(struct cel_run *run, const struct tt_cel_value *failed);
 /* Records "no such overload" in `run`, for an operator or function that does not accept its operand
  * types, and returns TT_EINVALID. */
 int cel_no_overload(struct cel_run *run);
@@ -87,12 +98,15 @@ int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
 /* An iterator over the items of a list or the keys of a map. */
 struct cel_cursor {
     struct tt_cel_value of;     /* the list or map */
-    size_t index;               /* next position in of.items */
+    size_t index;               /* number of items or entries read */
     yyjson_mut_arr_iter items;  /* for a JSON array */
     yyjson_mut_obj_iter fields; /* for a JSON object */
 };
 void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of);
 bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item);
+/* Reads the next index and item of a list, or key and value of a map. Returns false at the end. */
+bool cel_next_entry(struct cel_cursor *cursor, struct tt_cel_value *ret_key,
+                    struct tt_cel_value *ret_value);
 /* Returns the number of items in a list or of entries in a map. */
 size_t cel_count(const struct tt_cel_value *value);
 /* Looks up the map key or list index `key` in `of`. Sets *ret_found; *ret_value is meaningful only
@@ -106,6 +120,8 @@ int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt
  * *ret_order to a negative, zero or positive value. Returns false for other types and for NaN. */
 bool cel_compare(const struct tt_cel_value *a, const struct tt_cel_value *b, int *ret_order);
 bool cel_is_number(const struct tt_cel_value *value);
+/* Converts a number of any type to a double. */
+double cel_to_double(const struct tt_cel_value *value);
 /* Returns the name that type(x) yields for `type`. */
 const char *cel_type_name(enum tt_cel_type type);
 
@@ -143,6 +159,9 @@ bool cel_is_unsupported(struct tt_str name);
  * last, in *ret (-1 if it is absent). Implements CEL's indexOf and lastIndexOf. */
 int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
                   struct tt_cel_value *ret) TT_MUST_USE;
+/* Formats a double as Go does ("0.1", "1e+06"), with the fewest digits that round-trip. Returns
+ * NULL if the arena is exhausted. */
+const char *cel_format_double(struct tt_arena *arena, double d, bool allows_exponent);
 extern const struct cel_function cel_text_functions[];
 extern const size_t cel_text_function_count;
 

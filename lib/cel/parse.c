@@ -8,7 +8,7 @@
  * Failure modes: an unknown name is rejected with an error that names it. */
 #include <stdio.h>
 
-#include "lib/cel/node.h"
+#include "lib/cel/library.h"
 #include "lib/cel/token.h"
 
 enum { TEXT_SIZE_MAX = 64 << 10, ARGUMENTS_MAX = 16 };
@@ -25,7 +25,8 @@ struct parser {
     struct tt_arena *arena;           /* holds the nodes */
     const struct tt_cel_names *names; /* declared variables */
     const struct scope *scope;        /* NULL: outside any loop */
-    size_t loops;                     /* current loop nesting */
+    size_t loops;                     /* number of loop variables in scope */
+    bool has_library;                 /* the functions of library.h are available */
     size_t slot_count;                /* maximum number of slots in use at once */
     unsigned depth;                   /* recursion depth */
     struct tt_err *err;               /* may be NULL */
@@ -200,6 +201,23 @@ static int resolve(struct parser *p, size_t at, struct tt_str name, bool is_meth
                : fail_as(p, TT_ENOTFOUND, at, "this overload is not supported:", name);
 }
 
+/* Resolves `call` to a library function, after its arguments have been parsed. */
+static int resolve_in_library(struct parser *p, size_t at,
+                              const struct cel_library_function *function, struct cel_node *call)
+{
+    char text[128];
+    call->library_function = function;
+    call->op = function->call != NULL               ? CEL_LIBRARY_CALL
+               : strcmp(function->name, "try") == 0 ? CEL_TRY
+                                                    : CEL_CAN;
+    if (cel_library_accepts(function, call->count)) {
+        return TT_OK;
+    }
+    (void)snprintf(text, sizeof text, "wrong number of arguments: use %s(%s)", function->name,
+                   function->usage);
+    return fail_at(p, at, text, TT_STR(""));
+}
+
 /* ---- macros ---- */
 
 static int read_has(struct parser *p, struct cel_node **ret)
@@ -216,65 +234,90 @@ static int read_has(struct parser *p, struct cel_node **ret)
     return r ? r : expect(p, ")");
 }
 
-static bool find_loop(struct tt_str name, enum cel_op *ret_op)
+struct macro {
+    const char *name; /* static */
+    enum cel_op op;
+    size_t variables_min, variables_max; /* 1 or 2 */
+    bool allows_predicate;               /* an optional filter precedes the last argument */
+};
+
+static const struct macro *find_loop(struct tt_str name)
 {
-    static const struct {
-        const char *name; /* macro name */
-        enum cel_op op;
-    } loops[] = {{"all", CEL_ALL},
-                 {"exists", CEL_EXISTS},
-                 {"exists_one", CEL_EXISTS_ONE},
-                 {"existsOne", CEL_EXISTS_ONE},
-                 {"filter", CEL_FILTER},
-                 {"optMap", CEL_OPT_MAP},
-                 {"optFlatMap", CEL_OPT_FLAT_MAP},
-                 {"map", CEL_MAPPED}};
+    static const struct macro loops[] = {
+        {"all", CEL_ALL, 1, 2, false},
+        {"exists", CEL_EXISTS, 1, 2, false},
+        {"exists_one", CEL_EXISTS_ONE, 1, 2, false},
+        {"existsOne", CEL_EXISTS_ONE, 1, 2, false},
+        {"filter", CEL_FILTER, 1, 1, false},
+        {"optMap", CEL_OPT_MAP, 1, 1, false},
+        {"optFlatMap", CEL_OPT_FLAT_MAP, 1, 1, false},
+        {"map", CEL_MAPPED, 1, 1, true},
+        {"transformList", CEL_MAPPED, 2, 2, true},
+        {"transformMap", CEL_TRANSFORM_MAP, 2, 2, true},
+        {"transformMapEntry", CEL_TRANSFORM_MAP_ENTRY, 2, 2, true},
+    };
     for (size_t i = 0; i < sizeof loops / sizeof loops[0]; i++) {
         if (tt_str_eq_c(name, loops[i].name)) {
-            *ret_op = loops[i].op;
-            return true;
+            return &loops[i];
         }
     }
-    return false;
+    return NULL;
 }
 
-/* Detects `of.all(NAME, NAME, ...`. The first name and its comma have been consumed. */
-static bool has_two_variables(const struct parser *p, enum cel_op op)
+/* Reports whether the next tokens are a name and a comma. */
+static bool is_at_variable(const struct parser *p)
 {
     struct cel_reader ahead = p->reader;
     struct cel_token token;
-    return op >= CEL_ALL && op <= CEL_EXISTS_ONE && p->token.kind == CEL_TOKEN_NAME &&
-           cel_token_read(&ahead, &token) == TT_OK && token.kind == CEL_TOKEN_PUNCT &&
-           tt_str_eq_c(token.text, ",");
+    return p->token.kind == CEL_TOKEN_NAME && cel_token_read(&ahead, &token) == TT_OK &&
+           token.kind == CEL_TOKEN_PUNCT && tt_str_eq_c(token.text, ",");
+}
+
+/* Parses the variables of a comprehension into `scopes`, and stores their number in *ret_count. */
+static int read_variables(struct parser *p, const struct macro *macro, struct scope scopes[2],
+                          size_t *ret_count)
+{
+    size_t count = 0;
+    while (count < macro->variables_min || (count < macro->variables_max && is_at_variable(p))) {
+        if (p->token.kind != CEL_TOKEN_NAME) {
+            return fail(p, "argument must be a simple name", TT_STR(""));
+        }
+        if (count > 0 && tt_str_eq(scopes[0].name, p->token.text)) {
+            return fail(p, "duplicate variable name:", p->token.text);
+        }
+        scopes[count] = (struct scope){.outer = count > 0 ? &scopes[0] : p->scope,
+                                       .name = p->token.text,
+                                       .slot = p->names->count + p->loops + count};
+        count++;
+        int r = next(p);
+        r = r ? r : expect(p, ",");
+        if (r) {
+            return r;
+        }
+    }
+    *ret_count = count;
+    return TT_OK;
 }
 
 /* Parses the rest of `of.all(NAME, ...)`. *node is `of`, and the current token is NAME. */
-static int read_loop(struct parser *p, enum cel_op op, struct cel_node **node)
+static int read_loop(struct parser *p, const struct macro *macro, struct cel_node **node)
 {
-    size_t at = p->token.at;
-    struct scope scope = {
-        .outer = p->scope, .name = p->token.text, .slot = p->names->count + p->loops};
-    if (p->token.kind != CEL_TOKEN_NAME) {
-        return fail(p, "argument must be a simple name", TT_STR(""));
-    }
-    int r = next(p);
-    r = r ? r : expect(p, ",");
-    if (r == TT_OK && has_two_variables(p, op)) {
-        return fail_as(p, TT_ENOTFOUND, at, "loops with two variables are not supported",
-                       TT_STR(""));
-    }
-    r = r ? r : wrap(p, op, node);
+    size_t at = p->token.at, count = 1;
+    struct scope scopes[2] = {0};
+    int r = read_variables(p, macro, scopes, &count);
+    r = r ? r : wrap(p, macro->op, node);
     if (r) {
         return r;
     }
-    (*node)->slot = scope.slot;
-    p->scope = &scope;
-    p->loops++;
-    p->slot_count = scope.slot + 1 > p->slot_count ? scope.slot + 1 : p->slot_count;
+    (*node)->slot = scopes[0].slot;
+    (*node)->has_two_variables = count == 2;
+    p->scope = &scopes[count - 1];
+    p->loops += count;
+    p->slot_count = p->scope->slot >= p->slot_count ? p->scope->slot + 1 : p->slot_count;
     r = read_children(p, *node, ")");
-    p->loops--;
-    p->scope = scope.outer;
-    if (r == TT_OK && (*node)->count != 2 && !(op == CEL_MAPPED && (*node)->count == 3)) {
+    p->loops -= count;
+    p->scope = scopes[0].outer;
+    if (r == TT_OK && (*node)->count != 2 && !(macro->allows_predicate && (*node)->count == 3)) {
         return fail_at(p, at, "found no matching overload for this macro", TT_STR(""));
     }
     return r;
@@ -336,6 +379,10 @@ static int read_call(struct parser *p, struct tt_str name, size_t at, struct cel
     int r = next(p);
     r = r ? r : node_new(p, CEL_CALL, ret);
     r = r ? r : read_children(p, *ret, ")");
+    const struct cel_library_function *function = p->has_library ? cel_library_find(name) : NULL;
+    if (r == TT_OK && function != NULL) {
+        return resolve_in_library(p, at, function, *ret);
+    }
     return r ? r : resolve(p, at, name, false, *ret);
 }
 
@@ -421,9 +468,9 @@ static int read_primary(struct parser *p, struct cel_node **ret)
 
 static int read_method(struct parser *p, struct tt_str name, size_t at, struct cel_node **node)
 {
-    enum cel_op loop;
+    const struct macro *loop = find_loop(name);
     int r = next(p);
-    if (r == TT_OK && find_loop(name, &loop)) {
+    if (r == TT_OK && loop != NULL) {
         return read_loop(p, loop, node);
     }
     /* Reject early: its arguments may bind variables. */
@@ -607,13 +654,14 @@ static int read_expr(struct parser *p, struct cel_node **ret)
     return r;
 }
 
-int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
-                   struct tt_cel **ret_cel, struct tt_err *err)
+static int compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
+                   bool has_library, struct tt_cel **ret_cel, struct tt_err *err)
 {
     struct parser p = {.reader = {.arena = arena, .text = text},
                        .arena = arena,
                        .names = names,
                        .slot_count = names->count,
+                       .has_library = has_library,
                        .err = err};
     struct tt_cel *cel = tt_arena_alloc(arena, sizeof *cel);
     struct cel_node *root = NULL;
@@ -629,6 +677,19 @@ int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_c
         (struct tt_cel){.root = root, .slot_count = p.slot_count, .declared_count = names->count};
     *ret_cel = cel;
     return r;
+}
+
+int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_cel_names *names,
+                   struct tt_cel **ret_cel, struct tt_err *err)
+{
+    return compile(arena, text, names, false, ret_cel, err);
+}
+
+int tt_cel_compile_with_library(struct tt_arena *arena, struct tt_str text,
+                                const struct tt_cel_names *names, struct tt_cel **ret_cel,
+                                struct tt_err *err)
+{
+    return compile(arena, text, names, true, ret_cel, err);
 }
 
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)

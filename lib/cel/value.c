@@ -50,21 +50,35 @@ void cel_cursor_init(struct cel_cursor *cursor, const struct tt_cel_value *of)
     }
 }
 
-bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item)
+bool cel_next_entry(struct cel_cursor *cursor, struct tt_cel_value *ret_key,
+                    struct tt_cel_value *ret_value)
 {
-    bool is_list = cursor->of.type == TT_CEL_LIST;
-    if (cursor->of.json != NULL) {
-        yyjson_mut_val *json = is_list ? yyjson_mut_arr_iter_next(&cursor->items)
-                                       : yyjson_mut_obj_iter_next(&cursor->fields);
-        *ret_item = tt_cel_json(json);
-        return json != NULL;
-    }
-    if (cursor->index >= cursor->of.count) {
+    const struct tt_cel_value *of = &cursor->of;
+    size_t index = cursor->index;
+    if (index >= cel_count(of)) {
         return false;
     }
-    *ret_item = cursor->of.items[cursor->index];
-    cursor->index += is_list ? 1 : 2;
+    cursor->index++;
+    if (of->type == TT_CEL_LIST) {
+        *ret_key = cel_int((int64_t)index);
+        *ret_value = of->json != NULL ? tt_cel_json(yyjson_mut_arr_iter_next(&cursor->items))
+                                      : of->items[index];
+    } else if (of->json != NULL) {
+        yyjson_mut_val *key = yyjson_mut_obj_iter_next(&cursor->fields);
+        *ret_key = tt_cel_json(key);
+        *ret_value = tt_cel_json(yyjson_mut_obj_iter_get_val(key));
+    } else {
+        *ret_key = of->items[2 * index];
+        *ret_value = of->items[2 * index + 1];
+    }
     return true;
+}
+
+bool cel_next(struct cel_cursor *cursor, struct tt_cel_value *ret_item)
+{
+    struct tt_cel_value unused;
+    return cursor->of.type == TT_CEL_LIST ? cel_next_entry(cursor, &unused, ret_item)
+                                          : cel_next_entry(cursor, ret_item, &unused);
 }
 
 size_t cel_count(const struct tt_cel_value *value)
@@ -125,7 +139,7 @@ bool cel_is_number(const struct tt_cel_value *value)
     return value->type == TT_CEL_INT || value->type == TT_CEL_UINT || value->type == TT_CEL_DOUBLE;
 }
 
-static double to_double(const struct tt_cel_value *value)
+double cel_to_double(const struct tt_cel_value *value)
 {
     return value->type == TT_CEL_INT    ? (double)value->i
            : value->type == TT_CEL_UINT ? (double)value->u
@@ -141,7 +155,7 @@ static bool compare_numbers(const struct tt_cel_value *a, const struct tt_cel_va
                             int *ret_order)
 {
     if (a->type == TT_CEL_DOUBLE || b->type == TT_CEL_DOUBLE) {
-        double x = to_double(a), y = to_double(b);
+        double x = cel_to_double(a), y = cel_to_double(b);
         *ret_order = sign(x<y, x> y);
         return !isnan(x) && !isnan(y);
     }
@@ -204,8 +218,8 @@ static int equal_maps(struct cel_run *run, const struct tt_cel_value *a,
     return r;
 }
 
-int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
-              bool *ret_equal)
+static int equal_values(struct cel_run *run, const struct tt_cel_value *a,
+                        const struct tt_cel_value *b, bool *ret_equal)
 {
     int order = 1;
     int r = cel_spend(run, 1 + a->text.len / 64);
@@ -228,4 +242,14 @@ int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt
                  (a->type == TT_CEL_TYPE && tt_str_eq(a->text, b->text)) ||
                  (cel_compare(a, b, &order) && order == 0);
     return TT_OK;
+}
+
+int cel_equal(struct cel_run *run, const struct tt_cel_value *a, const struct tt_cel_value *b,
+              bool *ret_equal)
+{
+    if (a->type == TT_CEL_FAILED || b->type == TT_CEL_FAILED) {
+        *ret_equal = false;
+        return cel_raise(run, a->type == TT_CEL_FAILED ? a : b);
+    }
+    return equal_values(run, a, b, ret_equal);
 }
