@@ -12,8 +12,10 @@
 #include "base/file.h"
 #include "ctl/common/output.h"
 #include "ctl/common/resources.h"
+#include "ctl/stack/import_arguments.h"
 #include "ctl/stack/terraform_state.h"
 #include "lib/json/build.h"
+#include "model/crd/terraform_kind.h"
 
 enum {
     STATE_SIZE_MAX = 64 << 20,
@@ -39,6 +41,7 @@ struct import {
     yyjson_mut_val **objects;       /* object for each state resource; NULL: skipped */
     yyjson_mut_val *resources;      /* spec.resources of the Stack */
     size_t adopted_count;           /* number of resources imported */
+    size_t unchecked_count;         /* those whose arguments no provider has validated */
     struct tt_buf report;           /* skipped resources, for standard error */
 };
 
@@ -60,7 +63,11 @@ static int skip_resource(struct import *import, const struct ctl_tf_resource *re
 /* Reports whether `kind` corresponds to `type`, as AwsInstance does to aws_instance. */
 static bool is_same_kind(struct tt_str kind, struct tt_str type)
 {
+    char generated[TT_TERRAFORM_KIND_SIZE];
     size_t at = 0;
+    if (tt_str_eq(kind, tt_terraform_kind(type, generated))) {
+        return true; /* also if the kind's name is abbreviated */
+    }
     for (size_t i = 0; i < type.len; i++) {
         if (type.ptr[i] == '_') {
             continue;
@@ -258,6 +265,9 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
     }
     *ret_object = TT_JSON_BUILD(import->doc, "{apiVersion: %, kind: %, spec: %}",
                                 TT_IN(CLOUD_GROUP "/v1"), TT_IN(kind->kind), TT_IN(spec));
+    if (*ret_object && !ctl_import_correct_arguments(import->session, *ret_object)) {
+        import->unchecked_count++;
+    }
     return *ret_object ? TT_OK : fail_too_large(err);
 }
 
@@ -448,6 +458,12 @@ static void print_report(const struct import *import)
                       "Not imported: %zu data sources, %zu outputs (add outputs to spec.outputs as "
                       "references).\n",
                       import->state.data_count, import->state.output_count);
+    }
+    if (import->unchecked_count > 0) {
+        (void)fprintf(stderr,
+                      "The provider could not validate the arguments of %zu resources. If the plan "
+                      "rejects them, check that the Provider is ready and import again.\n",
+                      import->unchecked_count);
     }
     if (import->adopted_count > 0) {
         (void)fprintf(

@@ -251,34 +251,49 @@ static bool add_settable(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *ke
            tt_json_put(doc, to, tt_json_str_of(key), settable(doc, value, schema));
 }
 
+/* Reports whether the schema accepts any fields and has this type, which is "" for any value. */
+static bool is_open(yyjson_val *schema, const char *type)
+{
+    return yyjson_is_true(yyjson_obj_get(schema, "x-kubernetes-preserve-unknown-fields")) &&
+           tt_str_eq_c(tt_json_get_str(schema, "type"), type);
+}
+
+static yyjson_mut_val *settable_items(yyjson_mut_doc *doc, yyjson_val *value, yyjson_val *schema)
+{
+    size_t i, n;
+    yyjson_val *item;
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    bool ok = list != NULL;
+    yyjson_arr_foreach(value, i, n, item)
+    {
+        ok = ok && yyjson_mut_arr_append(list, settable(doc, item, schema));
+    }
+    return ok ? list : NULL;
+}
+
 static yyjson_mut_val *settable(yyjson_mut_doc *doc, yyjson_val *value, yyjson_val *schema)
 {
     yyjson_val *properties = yyjson_obj_get(schema, "properties"), *key, *item;
     yyjson_val *items = yyjson_obj_get(schema, "items");
     size_t i, n;
-    if (yyjson_is_true(yyjson_obj_get(schema, "x-kubernetes-preserve-unknown-fields")) &&
-        yyjson_is_obj(value) && yyjson_obj_get(value, "type")) {
+    /* The schema of a large type ends at an open object, which stands for everything below. */
+    yyjson_val *rest = is_open(schema, "object") ? schema : NULL;
+    items = rest ? rest : items;
+    if (is_open(schema, "") && yyjson_obj_get(value, "type")) {
         return ctl_tf_literal(doc, yyjson_obj_get(value, "value")); /* a dynamically typed value */
     }
     if (yyjson_is_arr(value) && items) {
-        yyjson_mut_val *list = yyjson_mut_arr(doc);
-        bool ok = list != NULL;
-        yyjson_arr_foreach(value, i, n, item)
-        {
-            ok = ok && yyjson_mut_arr_append(list, settable(doc, item, items));
-        }
-        return ok ? list : NULL;
+        return settable_items(doc, value, items);
     }
-    if (!yyjson_is_obj(value) || !properties) {
+    if (!yyjson_is_obj(value) || !(properties || rest)) {
         return ctl_tf_literal(doc, value);
     }
     yyjson_mut_val *object = yyjson_mut_obj(doc);
     bool ok = object != NULL;
     yyjson_obj_foreach(value, i, n, key, item)
     {
-        ok = ok &&
-             add_settable(doc, object, key, item,
-                          yyjson_obj_getn(properties, yyjson_get_str(key), yyjson_get_len(key)));
+        yyjson_val *member = yyjson_obj_getn(properties, yyjson_get_str(key), yyjson_get_len(key));
+        ok = ok && add_settable(doc, object, key, item, rest ? rest : member);
     }
     return ok ? object : NULL;
 }

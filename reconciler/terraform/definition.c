@@ -1,50 +1,83 @@
 /* A type's schema is generated twice: `spec.arguments` has the settable fields, and
- * `status.attributes` all visible ones, so that Stacks can validate references to them. */
+ * `status.attributes` all visible ones, so that Stacks can validate references to them. A
+ * definition that is too large is generated again with less detail. */
 #include "reconciler/terraform/definition.h"
 
+#include "base/elided.h"
 #include "lib/json/build.h"
+#include "model/crd/terraform_kind.h"
 #include "model/object/renames.h"
 
-enum { NAME_SIZE_MAX = 200 }; /* of a type; leaves space for the group */
+enum {
+    PLURAL_SIZE = TT_TERRAFORM_KIND_SIZE + 2,
+    NAME_SHOWN_MAX = 200,
+    DEPTH_MAX = 44,  /* JSON levels of a type's schema; the definition must stay storable */
+    BLOCK_DEPTH = 3, /* JSON levels of a list of blocks */
+    ARENA_CHUNK = 64 << 10,
+    SCHEMA_ARENA_MAX = 64 << 20,
+    DEFINITION_ARENA_MAX = 4 << 20,
+};
 
-enum part { ARGUMENTS, ATTRIBUTES };
+/* Selects what a schema contains. Depths count JSON levels below the current schema. */
+struct detail {
+    bool is_arguments; /* otherwise the attributes */
+    int depth;         /* deeper objects accept any fields, which the effector checks */
+    int doc_depth;     /* deeper fields have no description */
+};
 
-static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type, enum part part);
+static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type,
+                                 struct detail detail);
 
-static bool is_settable(const struct tf_field *field)
+static struct detail below(struct detail detail, int levels)
 {
-    return (field->is_required || field->is_optional || !field->is_computed) &&
-           !field->is_write_only;
+    return (struct detail){detail.is_arguments, detail.depth - levels, detail.doc_depth - levels};
 }
 
-static bool is_shown(const struct tf_field *field, enum part part)
+static bool is_shown(const struct tf_field *field, struct detail detail)
 {
-    return part == ARGUMENTS ? is_settable(field) : !field->is_sensitive && !field->is_write_only;
+    return detail.is_arguments ? field->is_required || field->is_optional || !field->is_computed
+                               : !field->is_sensitive;
+}
+
+static bool add_description(yyjson_mut_doc *doc, yyjson_mut_val *schema,
+                            const struct tf_field *field)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, DEFINITION_ARENA_MAX);
+    if (field->is_deprecated) {
+        tt_buf_printf(&text, "Deprecated. %.*s%s", TT_STR_ARG(field->deprecation),
+                      field->deprecation.len > 0 ? " " : "");
+    }
+    if (field->is_write_only) {
+        tt_buf_c(&text, "Write-only: not stored in the state. Set it with spec.argumentSecrets. ");
+    }
+    tt_buf_str(&text, field->doc);
+    return text.len == 0 ||
+           tt_json_put_str(doc, schema, TT_STR("description"), tt_str_trim(tt_buf_view(&text)));
 }
 
 static bool add_member(yyjson_mut_doc *doc, yyjson_mut_val *members, const struct tf_field *field,
-                       enum part part)
+                       struct detail detail)
 {
-    yyjson_mut_val *schema = schema_of(doc, field->type, part);
-    return (field->doc.len == 0 || schema == NULL ||
-            tt_json_put_str(doc, schema, TT_STR("description"), field->doc)) &&
+    yyjson_mut_val *schema = schema_of(doc, field->type, below(detail, 2));
+    return schema != NULL && (detail.doc_depth <= 0 || add_description(doc, schema, field)) &&
            tt_json_put(doc, members, field->name, schema);
 }
 
 /* Sensitive fields are never required, because they may come from a Secret. Only the provider can
  * detect that one is missing. */
 static yyjson_mut_val *object_schema(yyjson_mut_doc *doc, const struct tf_type *type,
-                                     enum part part)
+                                     struct detail detail)
 {
     yyjson_mut_val *members = yyjson_mut_obj(doc), *required = yyjson_mut_arr(doc);
     bool ok = members != NULL && required != NULL;
     for (size_t i = 0; ok && i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
-        if (type->has_schema && !is_shown(field, part)) {
+        if (type->has_schema && !is_shown(field, detail)) {
             continue;
         }
-        ok = add_member(doc, members, field, part);
-        if (ok && part == ARGUMENTS && field->is_required && !field->is_sensitive) {
+        ok = add_member(doc, members, field, detail);
+        if (ok && detail.is_arguments && field->is_required && !field->is_sensitive) {
             ok = yyjson_mut_arr_add_strncpy(doc, required, field->name.ptr, field->name.len);
         }
     }
@@ -66,7 +99,15 @@ static yyjson_mut_val *free_schema(yyjson_mut_doc *doc)
                : NULL;
 }
 
-static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type, enum part part)
+static yyjson_mut_val *open_schema(yyjson_mut_doc *doc)
+{
+    yyjson_mut_val *schema = free_schema(doc);
+    return schema != NULL && tt_json_put_str(doc, schema, TT_STR("type"), TT_STR("object")) ? schema
+                                                                                            : NULL;
+}
+
+static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type,
+                                 struct detail detail)
 {
     switch (type->kind) {
     case TF_STRING:
@@ -78,14 +119,14 @@ static yyjson_mut_val *schema_of(yyjson_mut_doc *doc, const struct tf_type *type
     case TF_LIST:
     case TF_SET:
         return TT_JSON_BUILD(doc, "{type: %, items: %}", TT_IN("array"),
-                             TT_IN(schema_of(doc, type->item, part)));
+                             TT_IN(schema_of(doc, type->item, below(detail, 1))));
     case TF_TUPLE:
         return TT_JSON_BUILD(doc, "{type: %, items: %}", TT_IN("array"), TT_IN(free_schema(doc)));
     case TF_MAP:
         return TT_JSON_BUILD(doc, "{type: %, additionalProperties: %}", TT_IN("object"),
-                             TT_IN(schema_of(doc, type->item, part)));
+                             TT_IN(schema_of(doc, type->item, below(detail, 1))));
     case TF_OBJECT:
-        return object_schema(doc, type, part);
+        return detail.depth > 0 ? object_schema(doc, type, detail) : open_schema(doc);
     case TF_ANY:
         break;
     }
@@ -122,7 +163,9 @@ static const char managed_text[] =
     "\"Retain\"], \"default\": \"Delete\", \"description\": \"Whether the resource is deleted or "
     "retained when this object is deleted.\"}}";
 static const char status_text[] =
-    "{\"type\": \"object\", \"properties\": {\"observedGeneration\": {\"type\": \"integer\", "
+    "{\"type\": \"object\", \"properties\": {\"warning\": {\"type\": \"string\", "
+    "\"description\": \"Deprecated type or arguments that the object uses.\"},"
+    "\"observedGeneration\": {\"type\": \"integer\", "
     "\"description\": \"Most recent generation observed by the controller.\"},\"pending\": "
     "{\"type\": \"string\", \"description\": \"Pending operation: Create, Update or "
     "Replace.\"},\"changes\": {\"type\": \"array\", \"description\": \"Attributes that the "
@@ -162,12 +205,12 @@ static yyjson_mut_val *constant(yyjson_mut_doc *doc, struct tt_str text)
 }
 
 static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
-                                   const struct tf_type *type)
+                                   const struct tf_type *type, struct detail detail)
 {
     bool is_data = tt_str_starts(name, TT_STR(TF_DATA_PREFIX));
     yyjson_mut_val *spec = constant(doc, TT_STR(spec_text)), *key, *item;
     yyjson_mut_val *managed = is_data ? NULL : constant(doc, TT_STR(managed_text));
-    yyjson_mut_val *arguments = schema_of(doc, type, ARGUMENTS), *only = yyjson_mut_arr(doc);
+    yyjson_mut_val *arguments = schema_of(doc, type, detail), *only = yyjson_mut_arr(doc);
     struct tt_str description = TT_STR("Arguments, as described in the provider's documentation.");
     bool ok = arguments != NULL &&
               tt_json_put_str(doc, arguments, TT_STR("description"), description) &&
@@ -186,54 +229,68 @@ static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
     return ok ? spec : NULL;
 }
 
-static yyjson_mut_val *status_schema(yyjson_mut_doc *doc, const struct tf_type *type)
+static yyjson_mut_val *status_schema(yyjson_mut_doc *doc, const struct tf_type *type,
+                                     struct detail detail)
 {
     yyjson_mut_val *status = constant(doc, TT_STR(status_text));
-    return tt_json_set(doc, status, "properties.attributes", schema_of(doc, type, ATTRIBUTES))
-               ? status
-               : NULL;
+    return tt_json_set(doc, status, "properties.attributes", schema_of(doc, type, detail)) ? status
+                                                                                           : NULL;
 }
 
-/* Converts "time_static" to "TimeStatic", or to "timestatic" if `is_lower`. */
-static struct tt_str kind_name(struct tt_str type_name, bool is_lower, char out[NAME_SIZE_MAX + 1])
+/* ---- names ---- */
+
+static struct tt_str singular_name(struct tt_str type_name, char out[TT_TERRAFORM_KIND_SIZE])
 {
-    size_t size = 0;
-    bool is_start = true;
-    for (size_t i = 0; i < type_name.len && size < NAME_SIZE_MAX; i++) {
-        char c = type_name.ptr[i];
-        bool is_letter = c >= 'a' && c <= 'z';
-        if (c != '_' && c != '.' && c != '-') {
-            out[size++] = is_letter && is_start && !is_lower ? (char)(c - 'a' + 'A') : c;
-        }
-        is_start = c == '_' || c == '.' || c == '-';
+    struct tt_str name = tt_terraform_kind(type_name, out);
+    for (size_t i = 0; i < name.len; i++) {
+        out[i] = out[i] >= 'A' && out[i] <= 'Z' ? (char)(out[i] - 'A' + 'a') : out[i];
     }
-    out[size] = '\0';
-    return tt_str(out, size);
+    return name;
 }
 
-static const char *plural_name(struct tt_str type_name, char out[NAME_SIZE_MAX + 8])
+static const char *plural_name(struct tt_str type_name, char out[PLURAL_SIZE])
 {
-    char lower[NAME_SIZE_MAX + 1];
-    bool ends_in_s = tt_str_ends(kind_name(type_name, true, lower), TT_STR("s"));
-    (void)snprintf(out, NAME_SIZE_MAX + 8, "%s%s", lower, ends_in_s ? "es" : "s");
+    char lower[TT_TERRAFORM_KIND_SIZE];
+    bool ends_in_s = tt_str_ends(singular_name(type_name, lower), TT_STR("s"));
+    (void)snprintf(out, PLURAL_SIZE, "%s%s", lower, ends_in_s ? "es" : "s");
     return out;
+}
+
+/* Reports whether the type's name is the plural of another type, as data.aws_vpcs is. */
+static bool is_plural_of_other(const struct tf_description *description, struct tt_str name)
+{
+    return (tt_str_ends(name, TT_STR("s")) &&
+            tf_description_has(description, tt_str_head(name, name.len - 1))) ||
+           (tt_str_ends(name, TT_STR("ses")) &&
+            tf_description_has(description, tt_str_head(name, name.len - 2)));
 }
 
 void tf_definition_name(struct tt_str type_name, char out[TF_DEFINITION_NAME_SIZE])
 {
-    char plural[NAME_SIZE_MAX + 8];
+    char plural[PLURAL_SIZE];
     (void)snprintf(out, TF_DEFINITION_NAME_SIZE, "%s.%s", plural_name(type_name, plural), TF_GROUP);
 }
 
-yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,
-                              const struct tf_type *type)
+/* ---- the definition ---- */
+
+struct subject {
+    struct tt_str name;
+    const struct tf_type *type;
+    bool has_no_singular; /* another kind has it as its plural */
+};
+
+static yyjson_mut_val *definition_of(yyjson_mut_doc *doc, const struct subject *subject,
+                                     struct detail arguments, struct detail attributes)
 {
-    char kind[NAME_SIZE_MAX + 1], singular[NAME_SIZE_MAX + 1], plural[NAME_SIZE_MAX + 8];
+    char kind[TT_TERRAFORM_KIND_SIZE], singular[TT_TERRAFORM_KIND_SIZE], plural[PLURAL_SIZE];
     char name[TF_DEFINITION_NAME_SIZE];
+    struct tt_str type_name = subject->name;
     tf_definition_name(type_name, name);
+    (void)plural_name(type_name, plural);
     yyjson_mut_val *schema =
         TT_JSON_BUILD(doc, "{type: %, properties: {spec: %, status: %}}", TT_IN("object"),
-                      TT_IN(spec_schema(doc, type_name, type)), TT_IN(status_schema(doc, type)));
+                      TT_IN(spec_schema(doc, type_name, subject->type, arguments)),
+                      TT_IN(status_schema(doc, subject->type, attributes)));
     yyjson_mut_val *version =
         TT_JSON_BUILD(doc,
                       "{name: %, served: true, storage: true, schema: {openAPIV3Schema: %},"
@@ -250,8 +307,52 @@ yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,
         "{metadata: {name: %}, spec: {group: %, scope: %, names: {kind: %, plural: %, singular: %,"
         " categories: %}, versions: %}}",
         TT_IN((const char *)name), TT_IN(TF_GROUP), TT_IN("Namespaced"),
-        TT_IN(kind_name(type_name, false, kind)), TT_IN(plural_name(type_name, plural)),
-        TT_IN(kind_name(type_name, true, singular)), TT_IN(categories), TT_IN(versions));
+        TT_IN(tt_terraform_kind(type_name, kind)), TT_IN((const char *)plural),
+        TT_IN(subject->has_no_singular ? tt_str_c(plural) : singular_name(type_name, singular)),
+        TT_IN(categories), TT_IN(versions));
+}
+
+/* Writes the definition, and reports whether it fits. Attempt 0 is complete. Attempt 1 omits the
+ * descriptions of attributes, and 2 also those of nested arguments. Each further attempt omits one
+ * more level of blocks. */
+static bool write_attempt(const struct subject *subject, int attempt, struct tt_buf *text)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, DEFINITION_ARENA_MAX);
+    int depth = DEPTH_MAX - (attempt > 2 ? (attempt - 2) * BLOCK_DEPTH : 0);
+    const struct detail arguments = {true, depth, attempt < 2 ? depth : 1};
+    const struct detail attributes = {false, depth, attempt < 1 ? depth : 0};
+    yyjson_mut_val *definition = definition_of(tt_json_new(arena), subject, arguments, attributes);
+    tt_buf_reset(text);
+    if (definition != NULL) {
+        tt_json_mut_write(text, definition);
+    }
+    return definition != NULL && tt_buf_ok(text);
+}
+
+int tf_definition_write(const struct tf_description *description, struct tt_str type_name,
+                        struct tt_buf *text, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, SCHEMA_ARENA_MAX);
+    struct tf_schema schema;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = type_name.len > 0
+                ? tf_description_schema(description, type_name, arena, &schema, &cause)
+                : TT_FAIL(&cause, TT_ENOTFOUND, "a type name is empty");
+    if (r != TT_OK) {
+        struct tt_str name = tt_utf8_head(type_name, r == TT_ENOTFOUND ? 0 : NAME_SHOWN_MAX);
+        return TT_FAIL(err, r, "%.*s%s%s", TT_STR_ARG(name), name.len > 0 ? ": " : "",
+                       tt_err_cause(&cause));
+    }
+    const struct subject subject = {type_name, schema.type,
+                                    is_plural_of_other(description, type_name)};
+    for (int attempt = 0; attempt <= 2 + DEPTH_MAX / BLOCK_DEPTH; attempt++) {
+        if (write_attempt(&subject, attempt, text)) {
+            return TT_OK;
+        }
+    }
+    return TT_FAIL(err, TT_ETOOLARGE, "the schema of %.*s is too large for a kind",
+                   TT_STR_ARG(TT_ELIDED(type_name, NAME_SHOWN_MAX)));
 }
 
 yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *spec)

@@ -16,10 +16,11 @@
 /* Buffer size for a definition's name, such as "timestatics.terraform.tutti.dev". */
 enum { TF_DEFINITION_NAME_SIZE = 256 };
 void tf_definition_name(struct tt_str type_name, char out[TF_DEFINITION_NAME_SIZE]);
-/* Builds, in `doc`, the CustomResourceDefinition for the Terraform type `type_name`, whose schema
- * is `type`. Returns NULL if the arena is full. */
-yyjson_mut_val *tf_definition(yyjson_mut_doc *doc, struct tt_str type_name,
-                              const struct tf_type *type);
+/* Writes the CustomResourceDefinition for the provider's type `type_name` to `text`, as JSON. Omits
+ * descriptions and then deeply nested fields until it fits the buffer's limit. Returns
+ * TT_ENOTFOUND, TT_EPROTO or TT_ETOOLARGE, with a message that names the type. */
+int tf_definition_write(const struct tf_description *description, struct tt_str type_name,
+                        struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
 
 /* Builds the `provider` member of an effect request from a Provider's spec: its program, sha256,
  * configuration and secrets. Requests are stored and compared, so renamed fields keep their stored

@@ -93,6 +93,20 @@ static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *e
                             : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large");
 }
 
+/* Writes the member `key` if the operation uses a deprecated type or argument. */
+static void write_warning(const struct tf_operation *op, struct tt_json_writer *w, const char *key,
+                          const char *prefix)
+{
+    TT_AUTO_BUF struct tt_buf warning;
+    tt_buf_init(&warning, HEAD_SIZE_MAX);
+    tf_deprecations(&op->schema, op->arguments, &warning);
+    const char *text =
+        tt_arena_printf(op->arena, "%s%.*s", prefix, TT_STR_ARG(tt_buf_view(&warning)));
+    if (warning.len > 0 && text != NULL) {
+        tt_json_c(w, key, text);
+    }
+}
+
 /* Writes the result. `with_attributes` includes the visible attributes, which can be read again
  * later. */
 static int write_result(struct work *work, bool with_attributes, struct tt_buf *buf,
@@ -127,6 +141,7 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
         tt_json_raw(&w, "arguments", TT_STR(""));
         tt_json_mut_write(buf, op->derived);
     }
+    write_warning(op, &w, "warning", "");
     tt_json_c(&w, "action", actions[op->action]);
     tt_json_object_end(&w);
     return tt_buf_ok(buf)
@@ -161,6 +176,8 @@ static void report_preview(struct work *work)
     }
     if (op->action == TF_REPLACE) {
         tt_json_str(&w, "why", tt_buf_view(&why));
+    } else {
+        write_warning(op, &w, "why", "warning: ");
     }
     tt_json_object_end(&w);
     finish(work, TT_OK, TT_STR(""), tt_buf_view(&result));
@@ -214,28 +231,11 @@ static void done(struct tf_operation *op, const struct tt_err *err)
 
 /* ---- describing ---- */
 
-static int define(struct work *work, struct tt_str name, struct tt_buf *text, struct tt_err *err)
-{
-    const struct tf_description *description = tf_session_description(work->member.session);
-    struct tf_schema schema;
-    int r = tf_description_schema(description, name, work->arena, &schema, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    yyjson_mut_val *definition = tf_definition(work->doc, name, schema.type);
-    if (definition != NULL) {
-        tt_json_mut_write(text, definition);
-    }
-    return definition != NULL && tt_buf_ok(text)
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "the schema of %.*s is too large for a kind",
-                         TT_STR_ARG(name));
-}
-
 /* Writes definitions until one does not fit. A provider may have thousands, and the controller
  * requests the rest again. A failing type does not block the others. */
-static void write_definitions(struct work *work, struct tt_json_writer *w, struct tt_err *err)
+static void write_definitions(struct work *work, struct tt_json_writer *w, struct tt_buf *unusable)
 {
+    const struct tf_description *description = tf_session_description(work->member.session);
     size_t i, n;
     yyjson_val *item;
     yyjson_arr_foreach(yyjson_obj_get(work->call->request, "types"), i, n, item)
@@ -244,14 +244,14 @@ static void write_definitions(struct work *work, struct tt_json_writer *w, struc
         TT_AUTO_BUF struct tt_buf text;
         tt_err_init(&own);
         tt_buf_init(&text, DEFINITIONS_SIZE_MAX);
-        int r = define(work, tt_json_str_of(item), &text, &own);
+        int r = tf_definition_write(description, tt_json_str_of(item), &text, &own);
         if (r == TT_OK && text.len + w->buf->len > DEFINITIONS_SIZE_MAX + HEAD_SIZE_MAX) {
             return;
         }
         if (r == TT_OK) {
             tt_json_raw(w, NULL, tt_buf_view(&text));
-        } else if (err->code == TT_OK) {
-            *err = own;
+        } else if (unusable->len < HEAD_SIZE_MAX / 4) {
+            tt_buf_printf(unusable, "%s%s", unusable->len > 0 ? "; " : "", tt_err_cause(&own));
         }
     }
 }
@@ -260,17 +260,20 @@ static void describe(struct work *work, const struct tt_err *rejection)
 {
     TT_AUTO_BUF struct tt_buf result;
     struct tt_json_writer w;
-    struct tt_err problem;
-    tt_err_init(&problem);
+    TT_AUTO_BUF struct tt_buf unusable;
+    tt_buf_init(&unusable, HEAD_SIZE_MAX);
     tt_buf_init(&result, TT_EFFECT_RESULT_SIZE_MAX);
     tt_json_begin(&w, &result);
     tt_json_object(&w, NULL);
     tt_json_u64(&w, "types", tf_description_count(tf_session_description(work->member.session)));
     tt_json_array(&w, "definitions");
-    write_definitions(work, &w, &problem);
+    write_definitions(work, &w, &unusable);
     tt_json_array_end(&w);
-    if (rejection != NULL || problem.code != TT_OK) {
-        tt_json_c(&w, "problem", tt_err_cause(rejection != NULL ? rejection : &problem));
+    if (unusable.len > 0) {
+        tt_json_str(&w, "unusable", tt_buf_view(&unusable));
+    }
+    if (rejection != NULL) {
+        tt_json_c(&w, "problem", tt_err_cause(rejection));
     }
     tt_json_object_end(&w);
     finish(work, tt_buf_ok(&result) ? TT_OK : TT_ETOOLARGE, TT_STR(""),

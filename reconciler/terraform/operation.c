@@ -131,24 +131,28 @@ static int send_read(struct request_ctx *ctx)
  * secrets. */
 static int derive_arguments(struct tf_operation *op, struct tt_err *err)
 {
-    yyjson_mut_val *all = tt_json_copy(op->doc, op->arguments), *derived = yyjson_mut_obj(op->doc);
-    size_t i, n;
+    size_t i, n = op->schema.type->field_count + 1;
     yyjson_mut_val *key, *item;
-    if (all == NULL || derived == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
-    }
-    int r = tf_settings_derive(op->doc, op->schema.type, op->state, all, err);
-    yyjson_mut_obj_foreach(all, i, n, key, item)
-    {
-        struct tt_str name = tt_json_mut_str_of(key);
-        if (r == TT_OK && tt_json_member(op->arguments, name) == NULL &&
-            !tt_json_put(op->doc, derived, name, tt_json_copy(op->doc, item))) {
+    if (op->derivation.doc == NULL) {
+        unsigned char *choices = tt_arena_alloc(op->arena, n);
+        if (choices == NULL) {
             return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
         }
+        op->derivation = (struct tf_derivation){op->doc, op->schema.type, op->state, op->arguments,
+                                                memset(choices, 0, n)};
     }
-    op->arguments = all;
-    op->derived = derived;
-    return r;
+    int r = tf_derive_arguments(&op->derivation, &op->derived, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    op->arguments = tt_json_copy(op->doc, op->derived);
+    bool ok = op->arguments != NULL;
+    yyjson_mut_obj_foreach(op->derivation.given, i, n, key, item)
+    {
+        ok = ok && tt_json_put(op->doc, op->arguments, tt_json_mut_str_of(key),
+                               tt_json_copy(op->doc, item));
+    }
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
 }
 
 /* Sends a request that has only the configuration: a validation, or a data source read. */
@@ -168,6 +172,10 @@ static int send_config(struct request_ctx *ctx)
     tutti__tfplugin__type_config__init(&request);
     request.type_name = ctx->type_name;
     request.config = &config;
+    Tutti__Tfplugin__ClientCapabilities capabilities;
+    tutti__tfplugin__client_capabilities__init(&capabilities);
+    capabilities.write_only_attributes_allowed = true;
+    request.client_capabilities = ctx->step == VALIDATE ? &capabilities : NULL;
     return send_call(ctx,
                      ctx->step == VALIDATE        ? TF_RPC_VALIDATE
                      : ctx->step == VALIDATE_DATA ? TF_RPC_VALIDATE_DATA
@@ -273,9 +281,21 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
     return r;
 }
 
+/* Reports whether the diagnostics reject derived arguments, and a corrected guess is ready. */
+static bool corrects_arguments(struct tf_operation *op,
+                               Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count)
+{
+    return op->derivation.doc != NULL && tf_diagnose(diagnostics, count, NULL) != TT_OK &&
+           tf_derive_after_errors(&op->derivation, diagnostics, count);
+}
+
 static int handle_validate(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__DiagnosticsResponse *reply = (const void *)op->call.reply;
+    if (corrects_arguments(op, reply->diagnostics, reply->n_diagnostics)) {
+        *ret_next = VALIDATE;
+        return TT_OK;
+    }
     *ret_next = op->goal == TF_READ_DATA ? DATA : PLAN;
     return tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
 }
@@ -351,6 +371,26 @@ static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_e
     return TT_OK;
 }
 
+/* Handles a plan, unless it shows that the derived arguments need a correction. */
+static int check_plan(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+{
+    const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
+    bool is_corrected = corrects_arguments(op, reply->diagnostics, reply->n_diagnostics);
+    if (op->derivation.doc != NULL &&
+        tf_diagnose(reply->diagnostics, reply->n_diagnostics, NULL) == TT_OK) {
+        yyjson_mut_val *planned = NULL;
+        int r = read_value(op, reply->planned_state, &op->planned, &planned, err);
+        if (r == TT_OK) {
+            r = tf_derive_after_plan(&op->derivation, planned, &is_corrected, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    *ret_next = VALIDATE;
+    return is_corrected ? TT_OK : handle_plan(op, ret_next, err);
+}
+
 static int handle_plan_deletion(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
@@ -395,7 +435,7 @@ static const struct {
 } steps[DONE] = {
     [IMPORT] = {send_import, handle_import}, [UPGRADE] = {send_upgrade, handle_upgrade},
     [READ] = {send_read, handle_read},       [VALIDATE] = {send_config, handle_validate},
-    [PLAN] = {send_plan, handle_plan},       [PLAN_DELETION] = {send_plan, handle_plan_deletion},
+    [PLAN] = {send_plan, check_plan},        [PLAN_DELETION] = {send_plan, handle_plan_deletion},
     [APPLY] = {send_apply, handle_apply},    [VALIDATE_DATA] = {send_config, handle_validate},
     [DATA] = {send_config, handle_data},
 };

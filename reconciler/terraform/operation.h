@@ -1,6 +1,7 @@
 /* Runs one operation on a resource or data source through its provider.
  *
  *   resource  [import] → upgrade → read → validate → plan → [apply]
+ *             (validate and plan repeat while derived arguments are corrected)
  *   deletion  upgrade → read → [plan] → apply
  *   data      validate → read
  *
@@ -12,8 +13,8 @@
 #ifndef RECONCILER_TERRAFORM_OPERATION_H
 #define RECONCILER_TERRAFORM_OPERATION_H
 
+#include "reconciler/terraform/derive.h"
 #include "reconciler/terraform/host.h"
-#include "reconciler/terraform/settings.h"
 
 enum tf_goal { TF_REFRESH, TF_APPLY, TF_DELETE, TF_READ_DATA };
 enum tf_action { TF_NOTHING, TF_CREATE, TF_UPDATE, TF_REPLACE };
@@ -42,14 +43,15 @@ struct tf_operation {
     bool is_applied;         /* an apply request was sent */
     bool is_lost;            /* a call got no response: exited or cancelled */
     /* Private. */
-    yyjson_mut_doc *doc;           /* owns all values */
-    int step;                      /* enum step in operation.c */
-    struct tt_unary call;          /* the current step's RPC */
-    yyjson_mut_val *settings;      /* the complete configuration value */
-    struct tt_str config;          /* settings as MessagePack */
-    struct tt_str state_bytes;     /* MessagePack, as returned by the provider */
-    struct tt_str planned;         /* the planned state, as MessagePack */
-    struct tt_str planned_private; /* the planned private state */
+    yyjson_mut_doc *doc;             /* owns all values */
+    int step;                        /* enum step in operation.c */
+    struct tt_unary call;            /* the current step's RPC */
+    yyjson_mut_val *settings;        /* the complete configuration value */
+    struct tt_str config;            /* settings as MessagePack */
+    struct tt_str state_bytes;       /* MessagePack, as returned by the provider */
+    struct tt_str planned;           /* the planned state, as MessagePack */
+    struct tt_str planned_private;   /* the planned private state */
+    struct tf_derivation derivation; /* if arguments are derived; otherwise `doc` is NULL */
 };
 /* Starts op->goal (refresh, apply, delete or data source read) through the Terraform provider.
  * op->done is called once, later, with the outcome, unless this function fails. TF_APPLY does not

@@ -9,7 +9,7 @@
  * that would delete its objects and their external resources.
  *
  * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
- * from RETRY_MS. */
+ * from RETRY_MS. A type that cannot become a kind affects only the KindsReady condition. */
 #include "lib/json/build.h"
 #include "model/crd/crd.h"
 #include "reconciler/engine/condition.h"
@@ -22,6 +22,7 @@ enum {
     RETRY_MS = 10000,
     TIMEOUT_MS = 180000,
     SOON_MS = 50, /* until new definitions are visible */
+    MESSAGE_SIZE_MAX = 2 << 10,
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/provider"
@@ -30,7 +31,7 @@ enum {
  * same schema yields a different definition. */
 #define OWNER         "terraform.tutti.dev/provider"
 #define SOURCE        "terraform.tutti.dev/source"
-#define SOURCE_FORMAT "3."
+#define SOURCE_FORMAT "4."
 
 struct provider_pass {
     struct tt_pass *pass;     /* borrowed */
@@ -38,9 +39,20 @@ struct provider_pass {
     struct tt_object object;  /* mutable copy, for the status */
     struct tt_effect_row run; /* latest run */
     yyjson_mut_val *missing;  /* types whose definition is missing or outdated */
+    struct tt_buf unusable;   /* why types have no kind */
 };
 
 /* ---- definitions ---- */
+
+/* Records why a type has no kind. `name` may be empty if `why` names the type. */
+static void note_unusable(struct provider_pass *prov, struct tt_str name, struct tt_str why)
+{
+    if (why.len > 0 && prov->unusable.len < MESSAGE_SIZE_MAX) {
+        tt_buf_printf(&prov->unusable, "%s%.*s%s%.*s", prov->unusable.len > 0 ? "; " : "",
+                      TT_STR_ARG(name), name.len > 0 ? ": " : "",
+                      TT_STR_ARG(tt_utf8_head(why, MESSAGE_SIZE_MAX)));
+    }
+}
 
 static int find_definition(struct provider_pass *prov, struct tt_str name, struct tt_view *ret,
                            struct tt_err *err)
@@ -124,7 +136,7 @@ static int create(struct provider_pass *prov, yyjson_val *text, struct tt_err *e
     return tt_pass_create(prov->pass, kind, TT_STR(""), doc, err);
 }
 
-/* Updates a definition's versions, the only part that depends on the executable. */
+/* Updates a definition's versions and singular name, which depend on the executable. */
 static int change(struct provider_pass *prov, const struct tt_view *definition, yyjson_val *text,
                   struct tt_err *err)
 {
@@ -138,6 +150,8 @@ static int change(struct provider_pass *prov, const struct tt_view *definition, 
     return tt_json_put_str(object.doc, annotations, TT_STR(OWNER), prov->view.ref.name) &&
                    tt_json_put_str(object.doc, annotations, TT_STR(SOURCE),
                                    tt_str_c(source_of(prov))) &&
+                   tt_json_set_str(object.doc, object.root, "spec.names.singular",
+                                   tt_json_get_str(text, "spec.names.singular")) &&
                    tt_json_set(object.doc, object.root, "spec.versions", versions)
                ? tt_pass_update_admitted(prov->pass, definition, &object, err)
                : TT_TOO_LARGE(err, "the provider status");
@@ -148,6 +162,22 @@ static bool is_current_program(const struct provider_pass *prov)
 {
     yyjson_val *provider = yyjson_obj_get(prov->run.request, "provider");
     return tt_str_eq(tt_json_get_str(provider, "sha256"), tt_view_str(&prov->view, "spec.sha256"));
+}
+
+/* Creates or updates a definition. One that admission rejects does not block the others. */
+static int write_definition(struct provider_pass *prov, const struct tt_view *definition,
+                            yyjson_val *text, bool *ret_wrote, struct tt_err *err)
+{
+    struct tt_err own;
+    tt_err_init(&own);
+    int r =
+        definition->item == NULL ? create(prov, text, &own) : change(prov, definition, text, &own);
+    if (r == TT_EINVALID || r == TT_EFORBIDDEN) {
+        note_unusable(prov, tt_json_get_str(text, "spec.names.kind"), tt_str_c(tt_err_cause(&own)));
+        return TT_OK;
+    }
+    *ret_wrote = true;
+    return r == TT_OK ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&own));
 }
 
 /* Writes the definitions in the last result that are still missing or outdated. */
@@ -162,9 +192,7 @@ static int write_definitions(struct provider_pass *prov, bool *ret_wrote, struct
         int r = find_definition(prov, tt_json_get_str(text, "metadata.name"), &definition, err);
         r = r == TT_OK ? needs_write(prov, &definition, &is_missing, err) : r;
         if (r == TT_OK && is_missing) {
-            *ret_wrote = true;
-            r = definition.item == NULL ? create(prov, text, err)
-                                        : change(prov, &definition, text, err);
+            r = write_definition(prov, &definition, text, ret_wrote, err);
         }
         if (r != TT_OK) {
             return r;
@@ -199,16 +227,45 @@ static uint64_t left_ms(const struct provider_pass *prov)
     return prov->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
 
-/* Reports whether the last run is recent, is for the current spec, and either failed or left no
- * definition missing. */
+/* Reports whether the last run is recent, is for the current spec, and either failed or left only
+ * unusable types without a definition. */
 static bool is_up_to_date(const struct provider_pass *prov)
 {
-    bool has_failed =
-        prov->run.code != TT_OK || yyjson_obj_get(prov->run.result, "problem") != NULL;
     return left_ms(prov) > 0 &&
            tt_json_get_i64(prov->run.request, "generation", 0) ==
                tt_view_i64(&prov->view, "metadata.generation", 0) &&
-           (yyjson_mut_arr_size(prov->missing) == 0 || has_failed);
+           (yyjson_mut_arr_size(prov->missing) == 0 || prov->run.code != TT_OK ||
+            tt_json_same(prov->missing, yyjson_obj_get(prov->run.request, "types")));
+}
+
+/* Sets the KindsReady condition, once the server has loaded the definitions. */
+static bool update_kinds_ready(struct provider_pass *prov)
+{
+    size_t i, n, loaded = yyjson_mut_arr_size(prov->missing);
+    yyjson_val *item, *types = tt_json_get(prov->view.root, "spec.resources");
+    char name[TF_DEFINITION_NAME_SIZE];
+    note_unusable(prov, TT_STR(""), tt_json_get_str(prov->run.result, "unusable"));
+    yyjson_arr_foreach(types, i, n, item)
+    {
+        const char *problem = "";
+        tf_definition_name(tt_json_str_of(item), name);
+        if (tt_kinds_defined(prov->pass->kinds, tt_str_c(name), &problem)) {
+            loaded++;
+            note_unusable(prov, tt_json_str_of(item), tt_str_c(problem));
+        }
+    }
+    if (loaded < yyjson_arr_size(types)) {
+        prov->pass->requeue_after_ms = SOON_MS;
+        return true;
+    }
+    bool is_ready = prov->unusable.len == 0;
+    const struct tt_condition condition = {
+        .type = "KindsReady",
+        .status = is_ready ? "True" : "False",
+        .reason = is_ready ? "Established" : "UnusableTypes",
+        .message = is_ready ? TT_STR("every type in spec.resources is a kind")
+                            : tt_buf_view(&prov->unusable)};
+    return tt_pass_set_condition(prov->pass, &prov->view, &prov->object, &condition);
 }
 
 static int update_status(struct provider_pass *prov, struct tt_err *err)
@@ -233,6 +290,7 @@ static int update_status(struct provider_pass *prov, struct tt_err *err)
         ok = tt_json_set(doc, prov->object.root, "status.types", yyjson_mut_sint(doc, types));
     }
     prov->pass->requeue_after_ms = left_ms(prov);
+    ok = ok && (prov->run.code != TT_OK || update_kinds_ready(prov));
     return ok ? tt_pass_update_status(prov->pass, &prov->view, &prov->object, err)
               : TT_TOO_LARGE(err, "the provider status");
 }
@@ -272,7 +330,13 @@ static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass,
     (void)self; /* the controller has no state */
     int r = tt_pass_edit(pass, &prov.view, &prov.object, err);
     r = r == TT_OK ? tt_effect_get(pass, &prov.view, RUN, &prov.run, err) : r;
-    return r != TT_OK || prov.run.state == TT_EFFECT_OPEN ? r : sync_provider(&prov, err);
+    if (r != TT_OK || prov.run.state == TT_EFFECT_OPEN) {
+        return r;
+    }
+    tt_buf_init(&prov.unusable, 4 * MESSAGE_SIZE_MAX);
+    r = sync_provider(&prov, err);
+    tt_buf_fini(&prov.unusable);
+    return r;
 }
 
 static const struct tt_controller declaration = {

@@ -352,6 +352,17 @@ static bool write_drift(struct resource_pass *res)
     return ok && tt_drift_write(res->pass, &res->view, &res->object, &drift);
 }
 
+/* Copies the result's deprecation warning to the status, and records a new one in an Event. */
+static bool write_warning(struct resource_pass *res)
+{
+    struct tt_str warning = tt_json_get_str(res->run.result, "warning");
+    if (warning.len > 0 && !tt_str_eq(warning, tt_view_str(&res->view, "status.warning"))) {
+        tt_pass_event(res->pass, &res->view, TT_EVENT_WARNING, "Deprecated", "%.*s",
+                      TT_STR_ARG(warning));
+    }
+    return copy_result(res, "warning", "status.warning");
+}
+
 static int update_status(struct resource_pass *res, struct tt_err *err)
 {
     yyjson_mut_doc *doc = res->object.doc;
@@ -362,7 +373,7 @@ static int update_status(struct resource_pass *res, struct tt_err *err)
     if (ok && res->run.result != NULL && yyjson_is_obj(res->run.result)) {
         ok = copy_result(res, "attributes", "status.attributes") &&
              copy_result(res, "changes", "status.changes") &&
-             copy_result(res, "action", "status.pending");
+             copy_result(res, "action", "status.pending") && write_warning(res);
     }
     ok = ok && record_import(res) && write_drift(res) &&
          tt_pass_set_condition(res->pass, &res->view, &res->object, &ready);

@@ -9,6 +9,7 @@
 
 enum { PROVIDER = 1, RESOURCES, DATA_SOURCES, DIAGNOSTICS, CAPABILITIES = 6 }; /* field numbers */
 enum { ERRORS_SIZE_MAX = 64 << 20, NAME_SHOWN_MAX = 200, TAG_TYPE_BITS = 3, TAG_TYPE_MASK = 7 };
+enum { ADVICE_SIZE_MAX = 400, WARNING_SIZE_MAX = 700, WARNINGS_SIZE_MAX = 2000 };
 
 /* Reads the next length-delimited field. Returns false at the end or if the message is
  * malformed. */
@@ -54,8 +55,7 @@ static int decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
 /* Appends the diagnostic to the list `errors` if it is an error. */
 static void append_error(struct tt_buf *errors, const Tutti__Tfplugin__Diagnostic *diagnostic)
 {
-    enum { SEVERITY_ERROR = 1 };
-    if (diagnostic->severity != SEVERITY_ERROR) {
+    if (diagnostic->severity != TF_SEVERITY_ERROR) {
         return;
     }
     const char *where = diagnostic->attribute != NULL && diagnostic->attribute->n_steps > 0
@@ -181,9 +181,64 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
     if (r == TT_OK) {
         const Tutti__Tfplugin__Schema *schema = (const void *)message;
         ret_schema->version = schema->version;
+        ret_schema->is_deprecated = schema->block != NULL && schema->block->deprecated;
+        ret_schema->deprecation =
+            tt_str_c(ret_schema->is_deprecated ? schema->block->deprecation_message : "");
         r = tf_type_new(arena, schema->block, &ret_schema->type, err);
     }
     return r;
+}
+
+bool tf_description_has(const struct tf_description *description, struct tt_str name)
+{
+    struct tt_str bytes;
+    return name.len > 0 && find(description, name, &bytes);
+}
+
+static void append_deprecation(struct tt_buf *text, const char *what, struct tt_str name,
+                               struct tt_str advice)
+{
+    char warning[WARNING_SIZE_MAX];
+    advice = tt_utf8_head(tt_str_trim(advice), ADVICE_SIZE_MAX);
+    (void)snprintf(warning, sizeof warning, "%s%.*s is deprecated%s%.*s", what,
+                   TT_STR_ARG(tt_utf8_head(name, NAME_SHOWN_MAX)), advice.len > 0 ? ": " : "",
+                   TT_STR_ARG(advice));
+    if (text->len < WARNINGS_SIZE_MAX &&
+        tt_str_find_str(tt_buf_view(text), tt_str_c(warning)) < 0) {
+        tt_buf_printf(text, "%s%s", text->len > 0 ? "; " : "", warning);
+    }
+}
+
+static void find_deprecated(const struct tf_type *type, yyjson_mut_val *value, struct tt_buf *text)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    if (tf_type_nested(type) == NULL) {
+        return;
+    }
+    yyjson_mut_val *items = type->item != NULL ? value : NULL;
+    yyjson_mut_arr_foreach(items, i, n, item)
+    {
+        find_deprecated(type->item, item, text);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        const struct tf_field *field = tf_type_field(type, tt_json_mut_str_of(key));
+        if (field != NULL && field->is_deprecated && !yyjson_mut_is_null(item)) {
+            append_deprecation(text, "the argument ", field->name, field->deprecation);
+        }
+        if (field != NULL || type->item != NULL) {
+            find_deprecated(field != NULL ? field->type : type->item, item, text);
+        }
+    }
+}
+
+void tf_deprecations(const struct tf_schema *schema, yyjson_mut_val *arguments, struct tt_buf *text)
+{
+    if (schema->is_deprecated) {
+        append_deprecation(text, "this type", TT_STR(""), schema->deprecation);
+    }
+    find_deprecated(schema->type, arguments, text);
 }
 
 size_t tf_description_count(const struct tf_description *description)

@@ -29,6 +29,8 @@ void tf_description_free(void *description); /* accepts NULL */
 struct tf_schema {
     const struct tf_type *type;
     int64_t version; /* schema version of stored states */
+    bool is_deprecated;
+    struct tt_str deprecation; /* the provider's advice; may be empty */
 };
 /* Decodes, into the arena, the schema of the resource type `name`, of a data source
  * ("data.aws_ami") or, for "", of the provider's configuration. Returns TT_ENOTFOUND if the
@@ -36,8 +38,15 @@ struct tf_schema {
 int tf_description_schema(const struct tf_description *description, struct tt_str name,
                           struct tt_arena *arena, struct tf_schema *ret_schema,
                           struct tt_err *err) TT_MUST_USE;
+/* Reports whether the provider has the resource type or data source `name`. */
+bool tf_description_has(const struct tf_description *description, struct tt_str name);
 /* Returns the number of resource and data source types in the provider's schema. */
 size_t tf_description_count(const struct tf_description *description);
+
+/* Appends a warning for a deprecated type and for each deprecated argument that `arguments` sets,
+ * separated by "; ". The text comes only from the schema, so it cannot contain a secret. */
+void tf_deprecations(const struct tf_schema *schema, yyjson_mut_val *arguments,
+                     struct tt_buf *text);
 
 /* Converts all errors among a Terraform provider's diagnostics to TT_EINVALID with their text in
  * `err`. Returns TT_OK if none is an error. */

@@ -1,4 +1,4 @@
-/* Four walks over a type and its values. The recursion is bounded by the type (type.c) or, for
+/* Three walks over a type and its values. The recursion is bounded by the type (type.c) or, for
  * dynamic types, by the document's depth. */
 #include "reconciler/terraform/settings.h"
 
@@ -233,79 +233,12 @@ int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val 
     return set_value(&s, type, given != NULL ? given : yyjson_mut_obj(doc), ret_value);
 }
 
-/* ---- deriving arguments from state ---- */
+/* ---- the proposed new state ---- */
 
 static bool is_null(yyjson_mut_val *value)
 {
     return value == NULL || yyjson_mut_is_null(value);
 }
-
-static int derive_items(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
-                        yyjson_mut_val **ret, struct tt_err *err)
-{
-    size_t i, n;
-    yyjson_mut_val *key, *item;
-    bool is_list = yyjson_mut_is_arr(state), ok = true;
-    yyjson_mut_val *all = is_list ? yyjson_mut_arr(doc) : yyjson_mut_obj(doc);
-    int r = TT_OK;
-    yyjson_mut_arr_foreach(state, i, n, item)
-    {
-        yyjson_mut_val *set = yyjson_mut_obj(doc);
-        ok = ok && yyjson_mut_arr_append(all, set);
-        r = r == TT_OK && ok ? tf_settings_derive(doc, type, item, set, err) : r;
-    }
-    yyjson_mut_obj_foreach(is_list ? NULL : state, i, n, key, item)
-    {
-        yyjson_mut_val *set = yyjson_mut_obj(doc);
-        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key), set);
-        r = r == TT_OK && ok ? tf_settings_derive(doc, type, item, set, err) : r;
-    }
-    *ret = all;
-    return r != TT_OK || ok ? r : TT_FAIL(err, TT_ETOOLARGE, "the values are too large");
-}
-
-static int derive_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjson_mut_val *state,
-                        yyjson_mut_val **ret, struct tt_err *err)
-{
-    const struct tf_type *ruled = tf_type_nested(field->type);
-    if (field->is_sensitive) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "%.*s is sensitive and cannot be stored in the spec: provide it with "
-                       "spec.argumentSecrets",
-                       TT_STR_ARG(TT_ELIDED(field->name, NAME_SHOWN_MAX)));
-    }
-    if (ruled == field->type) {
-        *ret = yyjson_mut_obj(doc);
-        return tf_settings_derive(doc, ruled, state, *ret, err);
-    }
-    if (ruled != NULL) {
-        return derive_items(doc, ruled, state, ret, err);
-    }
-    *ret = tf_redact(doc, field->type, state);
-    return *ret != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the values are too large");
-}
-
-int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
-                       yyjson_mut_val *given, struct tt_err *err)
-{
-    for (size_t i = 0; i < type->field_count; i++) {
-        const struct tf_field *field = &type->fields[i];
-        yyjson_mut_val *part = tt_json_member(state, field->name), *set = NULL;
-        if (field->is_computed || is_null(part) || tt_json_member(given, field->name) != NULL) {
-            continue;
-        }
-        int r = derive_field(doc, field, part, &set, err);
-        if (r != TT_OK) {
-            return r;
-        }
-        if (!tt_json_put(doc, given, field->name, set)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "the values are too large");
-        }
-    }
-    return TT_OK;
-}
-
-/* ---- the proposed new state ---- */
 
 static bool could_match(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set);
 

@@ -15,11 +15,6 @@
  * typed argument, but not for a missing required one. */
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err) TT_MUST_USE;
-/* Completes the user's arguments `given` in place, from a resource's Terraform state: adds each
- * non-computed, non-null attribute that `given` lacks. Returns TT_EINVALID, naming the attribute,
- * if a missing one is sensitive, because a spec cannot store it. */
-int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
-                       yyjson_mut_val *given, struct tt_err *err) TT_MUST_USE;
 /* Returns Terraform's proposed new state, the input of a plan: `settings` (from tf_settings), with
  * unset computed attributes taken from the state `prior`, which is NULL for a new resource. Returns
  * NULL if the arena is full. */

@@ -3,11 +3,11 @@
  * The effector of class "terraform" serves both controllers. Each request has `provider` {program,
  * sha256, configuration, secrets} and one of these values of `do`:
  *
- *   "describe"  types → definitions (as many CustomResourceDefinitions as fit) and
- *               `problem`, the Provider's first error
+ *   "describe"  types → definitions (as many CustomResourceDefinitions as fit), `unusable`
+ *               (why types have none) and `problem` (why the configuration is rejected)
  *   "look"      refreshes a resource: type, namespace, arguments, argumentSecrets, import,
  *               importSecret and the last `state` → state, attributes, action (pending),
- *               changes, and derived arguments for an import without any
+ *               changes, warning, and derived arguments for an import without any
  *   "apply"     refreshes and applies; `again` allows repeating an unconfirmed create
  *   "delete"    deletes; takes no arguments
  *   "read"      reads a data source → attributes

@@ -3,6 +3,9 @@
  * arbitrarily. */
 #include "reconciler/terraform/type.h"
 
+#include "base/wire.h"
+#include "lib/http/unary.h"
+
 enum { DEPTH_MAX = 32, FIELDS_MAX = 4096 };
 /* The nesting modes of blocks and nested attributes, as numbered in the protocol. */
 enum { NESTING_SINGLE = 1, NESTING_LIST, NESTING_SET, NESTING_MAP, NESTING_GROUP };
@@ -108,7 +111,7 @@ static int build_compound(struct builder *b, yyjson_val *json, const struct tf_t
     return fail_invalid(b);
 }
 
-static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type **ret)
+static const struct tf_type *find_scalar(struct tt_str name)
 {
     static const struct {
         const char *name;
@@ -118,10 +121,18 @@ static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type
                    {"bool", {.kind = TF_BOOL}},
                    {"dynamic", {.kind = TF_ANY}}};
     for (size_t i = 0; i < sizeof scalars / sizeof scalars[0]; i++) {
-        if (tt_str_eq_c(tt_json_str_of(json), scalars[i].name)) {
-            *ret = &scalars[i].type;
-            return TT_OK;
+        if (tt_str_eq_c(name, scalars[i].name)) {
+            return &scalars[i].type;
         }
+    }
+    return NULL;
+}
+
+static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type **ret)
+{
+    *ret = find_scalar(tt_json_str_of(json));
+    if (*ret != NULL) {
+        return TT_OK;
     }
     if (!yyjson_is_arr(json) || b->depth == DEPTH_MAX) {
         return fail_invalid(b);
@@ -177,6 +188,30 @@ static int build_nested(struct builder *b, const Tutti__Tfplugin__NestedObject *
     return r == TT_OK ? wrap(b, nested->nesting, object, ret) : r;
 }
 
+/* Reads the fields that protocols 5 and 6 number differently (proto/tfplugin.proto). Their wire
+ * types tell them apart. Returns the encoded nested type, whose `ptr` is NULL if there is none. */
+static struct tt_str read_versioned(const Tutti__Tfplugin__Attribute *attribute,
+                                    struct tf_field *field)
+{
+    enum { FIRST = 10, SECOND, THIRD };
+    struct tt_str nested = TT_STR_NONE, bytes;
+    for (unsigned i = 0; i < attribute->base.n_unknown_fields; i++) {
+        const ProtobufCMessageUnknownField *raw = &attribute->base.unknown_fields[i];
+        struct tt_wire in = tt_wire_of(tt_str((const char *)raw->data, raw->len));
+        uint64_t number = 0;
+        if (raw->tag < FIRST || raw->tag > THIRD) {
+            continue;
+        }
+        if (raw->wire_type == PROTOBUF_C_WIRE_TYPE_VARINT && raw->tag != THIRD) {
+            field->is_write_only = tt_wire_varint(&in, &number) && number != 0;
+        } else if (raw->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED &&
+                   tt_wire_bytes(&in, &bytes)) {
+            *(raw->tag == FIRST ? &nested : &field->deprecation) = bytes;
+        }
+    }
+    return nested;
+}
+
 static int build_attribute(struct builder *b, const Tutti__Tfplugin__Attribute *attribute,
                            struct tf_field *field)
 {
@@ -185,12 +220,25 @@ static int build_attribute(struct builder *b, const Tutti__Tfplugin__Attribute *
     *field = (struct tf_field){.is_required = attribute->required,
                                .is_optional = attribute->optional,
                                .is_computed = attribute->computed,
-                               .is_sensitive = attribute->sensitive,
-                               .is_write_only = attribute->write_only};
-    int r = copy_text(b, tt_str_c(attribute->name), &field->name);
-    r = r == TT_OK ? copy_text(b, tt_str_c(attribute->description), &field->doc) : r;
-    if (r != TT_OK || attribute->nested_type != NULL) {
-        return r == TT_OK ? build_nested(b, attribute->nested_type, &field->type) : r;
+                               .is_deprecated = attribute->deprecated};
+    struct tt_str nested = read_versioned(attribute, field);
+    field->is_sensitive = attribute->sensitive || field->is_write_only;
+    if (copy_text(b, tt_str_c(attribute->name), &field->name) != TT_OK ||
+        copy_text(b, tt_str_c(attribute->description), &field->doc) != TT_OK ||
+        copy_text(b, field->deprecation, &field->deprecation) != TT_OK) {
+        return fail_too_large(b);
+    }
+    if (nested.ptr != NULL) {
+        const void *object =
+            tt_unary_decode(&tutti__tfplugin__nested_object__descriptor, nested, b->arena);
+        return object != NULL ? build_nested(b, object, &field->type) : fail_invalid(b);
+    }
+    /* Most of the tens of thousands of attributes in a large schema need no JSON document. */
+    field->type = type.len > 2 && type.ptr[0] == '"' && type.ptr[type.len - 1] == '"'
+                      ? find_scalar(tt_str(type.ptr + 1, type.len - 2))
+                      : NULL;
+    if (field->type != NULL) {
+        return TT_OK;
     }
     return tt_json_read(b->arena, type, &doc, NULL) == TT_OK
                ? build_plain(b, yyjson_doc_get_root(doc), &field->type)
@@ -221,6 +269,10 @@ static int build_inner(struct builder *b, const Tutti__Tfplugin__NestedBlock *in
     int r = copy_text(b, tt_str_c(inner->type_name), &field->name);
     if (r == TT_OK && inner->block != NULL) {
         r = copy_text(b, tt_str_c(inner->block->description), &field->doc);
+    }
+    if (r == TT_OK && inner->block != NULL && inner->block->deprecated) {
+        field->is_deprecated = true;
+        r = copy_text(b, tt_str_c(inner->block->deprecation_message), &field->deprecation);
     }
     b->depth++;
     r = r == TT_OK ? build_block(b, inner->block, object) : r;

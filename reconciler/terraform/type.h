@@ -24,6 +24,8 @@ enum tf_kind {
     TF_MAP,
     TF_OBJECT,
 };
+enum { TF_SEVERITY_ERROR = 1 }; /* of a diagnostic */
+
 struct tf_type {
     enum tf_kind kind;
     const struct tf_type *item;    /* element type of a list, set or map */
@@ -39,9 +41,11 @@ struct tf_field {
     bool is_optional;
     bool is_computed;   /* the provider sets it if the user does not */
     bool is_sensitive;  /* never displayed */
-    bool is_write_only; /* never stored in the state */
-    bool is_block;      /* if absent, an empty collection instead of null */
-    bool is_group;      /* a single block that is always present */
+    bool is_write_only; /* never stored in the state; implies is_sensitive */
+    bool is_deprecated;
+    struct tt_str deprecation; /* the provider's advice; may be empty */
+    bool is_block;             /* if absent, an empty collection instead of null */
+    bool is_group;             /* a single block that is always present */
 };
 
 /* Converts the schema block of a Terraform resource, data source or provider configuration to a

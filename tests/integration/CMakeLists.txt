@@ -89,8 +89,12 @@ tt_integration_test(cpu_share 30 FULL)
 tt_integration_test(stack 20)
 tt_integration_test(stack_reuse 10)
 tt_integration_test(terraform 70 ISOLATED NEEDS terraform)
+tt_integration_test(terraform_all_types 600 FULL)
+tt_integration_test(terraform_aws 120 FULL NEEDS moto)
+tt_integration_test(terraform_azure 60 FULL ISOLATED)
 tt_integration_test(terraform_plans 30 NEEDS terraform)
 tt_integration_test(terraform_state 30 ISOLATED NEEDS terraform)
+tt_integration_test(terraform_types 10)
 
 # Workflows
 tt_integration_test(finished 30)

@@ -16,18 +16,19 @@ class Providers(ProvidersTest):
     def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 
-        def message():
-            conditions = self.cluster.call("GET", path)["status"].get("conditions", [{}])
-            return conditions[0].get("message")
+        def conditions():
+            found = self.cluster.call("GET", path)["status"].get("conditions", [])
+            return {each["type"]: (each["status"], each["message"]) for each in found}
 
         self.provide("time", ["time_statik", "time_static"], "typo")
-        wait_for("the error is reported",
-                 lambda: message() == "the provider has no type time_statik")
+        wait_for("the error is reported", lambda: conditions().get("KindsReady") == (
+            "False", "the provider has no type time_statik"))  # fmt: skip
+        self.assertEqual(conditions()["Ready"][0], "True")
         wait_for("the other is there", lambda: self.call(
             "GET", "timestatics", codes=(200, 404))["kind"] != "Status")  # fmt: skip
         self.cluster.call("PATCH", path, {"spec": {"resources": ["time_static"]}},
                           headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
-        wait_for("all is well", lambda: "accepts" in message())
+        wait_for("all is well", lambda: conditions()["KindsReady"][0] == "True")
         self.cluster.call("DELETE", path)
 
     def test_a_kind_changes_only_after_the_new_provider_returns_its_schema(self):
@@ -155,7 +156,7 @@ class Providers(ProvidersTest):
         path = self.make("FixtureFile", "known", None, importSecret="known")
         self.wait_ready(path)
         self.assertEqual(self.call("GET", path)["spec"]["arguments"],
-                         {"name": "known", "content": "theirs", "disk": []})  # fmt: skip
+                         {"name": "known", "content": "theirs"})  # fmt: skip
         self.assertIsNone(self.read("known.made"))
         self.remove(path)
         self.assertIsNone(self.read("known"))

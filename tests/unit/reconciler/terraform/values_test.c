@@ -1,5 +1,5 @@
 /* Tests provider values: wire round trips, configuration, proposed state and display. */
-#include "reconciler/terraform/settings.h"
+#include "reconciler/terraform/derive.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -229,6 +229,13 @@ static void sensitive_values_are_hidden(void **state)
         "{\"name\":\"b\",\"extra\":[1],\"disk\":[],\"port\":[]}");
 }
 
+static void assert_derived(const struct tf_derivation *derivation, const char *expected)
+{
+    yyjson_mut_val *derived = NULL;
+    assert_int_equal(tf_derive_arguments(derivation, &derived, NULL), TT_OK);
+    assert_json(derived, expected);
+}
+
 static void settings_are_derived_from_existing_state(void **state)
 {
     struct fixture *f = *state;
@@ -236,11 +243,51 @@ static void settings_are_derived_from_existing_state(void **state)
         f, "{\"id\":\"i-1\",\"name\":\"a\",\"zone\":\"z1\",\"on\":true,\"secret\":\"x\","
            "\"groups\":null,\"tags\":{\"k\":\"v\"},\"extra\":{\"type\":\"number\",\"value\":1},"
            "\"disk\":[{\"size\":1,\"path\":\"/dev/a\"}],\"port\":[]}");
-    yyjson_mut_val *given = json(f, "{\"secret\":\"known\"}"), *none = json(f, "{}");
-    assert_int_equal(tf_settings_derive(f->doc, &server, existing, given, NULL), TT_OK);
-    assert_json(given, "{\"secret\":\"known\",\"name\":\"a\",\"on\":true,\"tags\":{\"k\":\"v\"},"
-                       "\"extra\":1,\"disk\":[{\"size\":1}],\"port\":[]}");
-    assert_int_equal(tf_settings_derive(f->doc, &server, existing, none, NULL), TT_EINVALID);
+    unsigned char choices[sizeof fields / sizeof fields[0]] = {0};
+    struct tf_derivation d = {f->doc, &server, existing, json(f, "{\"secret\":\"known\"}"),
+                              choices};
+    assert_derived(&d, "{\"name\":\"a\",\"zone\":\"z1\",\"on\":true,\"tags\":{\"k\":\"v\"},"
+                       "\"extra\":1,\"disk\":[{\"size\":1}]}");
+    d.given = json(f, "{}");
+    assert_int_equal(tf_derive_arguments(&d, &existing, NULL), TT_EINVALID);
+}
+
+/* Reports whether a correction follows an error about the argument `name`. */
+static bool reject(struct tf_derivation *d, char *name)
+{
+    Tutti__Tfplugin__PathStep step = {.attribute_name = name}, *steps = &step;
+    Tutti__Tfplugin__AttributePath path = {.n_steps = 1, .steps = &steps};
+    Tutti__Tfplugin__Diagnostic error = {.severity = TF_SEVERITY_ERROR, .attribute = &path};
+    Tutti__Tfplugin__Diagnostic *errors = &error;
+    return tf_derive_after_errors(d, &errors, 1);
+}
+
+static void derived_arguments_are_corrected(void **state)
+{
+    struct fixture *f = *state;
+    unsigned char choices[sizeof fields / sizeof fields[0]] = {0};
+    char zone[] = "zone", tags_name[] = "tags", name[] = "name";
+    bool is_changed = false;
+    struct tf_derivation d = {
+        f->doc, &server,
+        json(f,
+             "{\"name\":\"a\",\"zone\":\"z\",\"on\":false,\"secret\":\"\",\"tags\":{\"k\":\"v\"}}"),
+        NULL, choices};
+    assert_true(reject(&d, zone));
+    assert_derived(&d, "{\"name\":\"a\",\"tags\":{\"k\":\"v\"}}");
+    assert_false(reject(&d, name));
+
+    /* The default of `on` is true, so its zero value is needed. */
+    yyjson_mut_val *planned =
+        json(f, "{\"name\":\"a\",\"zone\":\"z\",\"on\":true,\"tags\":{\"k\":\"v\"}}");
+    assert_int_equal(tf_derive_after_plan(&d, planned, &is_changed, NULL), TT_OK);
+    assert_true(is_changed);
+    assert_derived(&d, "{\"name\":\"a\",\"on\":false,\"tags\":{\"k\":\"v\"}}");
+
+    /* An import must not remove the tags just because the provider rejects them. */
+    assert_true(reject(&d, tags_name));
+    planned = json(f, "{\"name\":\"a\",\"zone\":\"z\",\"on\":false}");
+    assert_int_equal(tf_derive_after_plan(&d, planned, &is_changed, NULL), TT_EINVALID);
 }
 
 static void type_without_members_is_rejected(void **state)
@@ -268,6 +315,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(unresolved_references_are_unknown, set_up, tear_down),
         cmocka_unit_test_setup_teardown(settings_are_derived_from_existing_state, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(derived_arguments_are_corrected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(sensitive_values_are_hidden, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,19 @@
+/* Removes the arguments that a provider rejects from an object that `tuttictl import` generates.
+ * A Terraform state has zero values for unset arguments, and computed values that exclude each
+ * other.
+ *
+ * Ownership: the object is edited in place.
+ * Thread: the command's.
+ * Errors: none; `tuttictl plan` reports what remains wrong. */
+#ifndef CTL_STACK_IMPORT_ARGUMENTS_H
+#define CTL_STACK_IMPORT_ARGUMENTS_H
+
+#include "ctl/common/session.h"
+#include "lib/json/json.h"
+
+/* Plans the creation of a resource with the object's arguments, which changes nothing, and removes
+ * rejected arguments until the provider accepts the rest. Returns false if the provider could not
+ * be asked. */
+bool ctl_import_correct_arguments(struct ctl_session *session, yyjson_mut_val *object);
+
+#endif
