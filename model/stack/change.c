@@ -7,6 +7,7 @@
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
+#include "model/stack/sensitive.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
@@ -120,6 +121,14 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
     return r;
 }
 
+/* Finds an object as find_value does, including its sensitive attributes. */
+static int find_sensitive(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
+                          struct tt_err *err)
+{
+    int r = find_value(ctx, ref, ret_root, err);
+    return r == TT_OK ? tt_sensitive_reveal(ctx, ref, ret_root, err) : r;
+}
+
 /* ---- the desired object ---- */
 
 static bool is_plain(const struct tt_stack_world *world)
@@ -183,11 +192,12 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
                          struct tt_err *err)
 {
     struct tt_object *desired = &change->desired;
-    struct tt_interpolate interp = {.graph = world->graph,
-                                    .doc = tt_json_new(world->arena),
-                                    .is_literal = is_plain(world),
-                                    .find = find_value,
-                                    .ctx = (void *)(uintptr_t)world};
+    struct tt_interpolate interp = {
+        .graph = world->graph,
+        .doc = tt_json_new(world->arena),
+        .is_literal = is_plain(world),
+        .find = tt_kind_holds_secrets(change->resource->kind) ? find_sensitive : find_value,
+        .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("object")};
     *desired = (struct tt_object){
         .kind = change->resource->kind, .arena = world->arena, .doc = interp.doc, .root = NULL};

@@ -7,6 +7,7 @@
 #include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
+#include "model/stack/sensitive.h"
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
@@ -185,6 +186,11 @@ static const char *leak_of(const struct source *source, const struct target *tar
         return is_named && tt_str_eq_c(first, "status")
                    ? NULL
                    : "only the status of a Stack can be referenced";
+    }
+    if (tt_path_is_sensitive(source->kind, source->path) &&
+        (target->kind == NULL || !tt_kind_holds_secrets(target->kind))) {
+        return "a sensitive attribute can only be used in a Secret; other resources can read that "
+               "Secret, for example with spec.argumentSecrets";
     }
     if (!tt_kind_strategy(source->kind)->is_encrypted ||
         (target->kind != NULL && tt_kind_holds_secrets(target->kind))) {

@@ -1,6 +1,7 @@
 /* A type's schema is generated twice: `spec.arguments` has the settable fields, and
- * `status.attributes` all visible ones, so that Stacks can validate references to them. A
- * definition that is too large is generated again with less detail. */
+ * `status.attributes` all fields, so that Stacks can validate references to them. Sensitive
+ * fields have the format "password". A definition that is too large is generated again with less
+ * detail. */
 #include "reconciler/terraform/definition.h"
 
 #include "base/elided.h"
@@ -35,8 +36,7 @@ static struct detail below(struct detail detail, int levels)
 
 static bool is_shown(const struct tf_field *field, struct detail detail)
 {
-    return detail.is_arguments ? field->is_required || field->is_optional || !field->is_computed
-                               : !field->is_sensitive;
+    return !detail.is_arguments || field->is_required || field->is_optional || !field->is_computed;
 }
 
 static bool add_description(yyjson_mut_doc *doc, yyjson_mut_val *schema,
@@ -61,6 +61,8 @@ static bool add_member(yyjson_mut_doc *doc, yyjson_mut_val *members, const struc
 {
     yyjson_mut_val *schema = schema_of(doc, field->type, below(detail, 2));
     return schema != NULL && (detail.doc_depth <= 0 || add_description(doc, schema, field)) &&
+           (!field->is_sensitive ||
+            tt_json_put_str(doc, schema, TT_STR("format"), TT_STR("password"))) &&
            tt_json_put(doc, members, field->name, schema);
 }
 
@@ -142,9 +144,16 @@ static const char spec_text[] =
     "resource.\"},\"argumentSecrets\": {\"type\": \"array\", \"description\": \"Arguments whose "
     "values are read from Secrets in the same namespace.\", \"items\": {\"type\": \"object\", "
     "\"required\": [\"argument\", \"secret\", \"key\"], \"properties\": {\"argument\": "
-    "{\"type\": \"string\", \"description\": \"Name of the argument. Use dots for arguments in "
-    "nested blocks.\"},\"secret\": {\"type\": \"string\", \"description\": \"Name of the "
+    "{\"type\": \"string\", \"description\": \"Path of the argument, such as password or "
+    "user[0].password.\"},\"secret\": {\"type\": \"string\", \"description\": \"Name of the "
     "Secret.\"},\"key\": {\"type\": \"string\", \"description\": \"Key within the Secret.\"}}}}}}";
+static const char connection_text[] =
+    "{\"type\": \"object\", \"description\": \"Secret in the same namespace to which attributes "
+    "are written. The object owns it.\", \"required\": [\"name\"], \"properties\": {\"name\": "
+    "{\"type\": \"string\", \"minLength\": 1, \"maxLength\": 253, \"description\": \"Name of the "
+    "Secret.\"},\"keys\": {\"type\": \"object\", \"maxProperties\": 64, \"description\": \"Path of "
+    "the attribute for each key of the Secret. Defaults to all sensitive attributes, under their "
+    "own names.\", \"additionalProperties\": {\"type\": \"string\"}}}}";
 static const char managed_text[] =
     "{\"import\": {\"type\": \"string\", \"description\": \"ID of an existing resource to "
     "import, in the format given under Import in the provider's "
@@ -171,7 +180,11 @@ static const char status_text[] =
     "Replace.\"},\"changes\": {\"type\": \"array\", \"description\": \"Attributes that the "
     "pending operation changes.\", \"items\": {\"type\": \"string\"}},\"imported\": {\"type\": "
     "\"string\", \"description\": \"ID or Secret from which the resource was "
-    "imported.\"},\"appliedGeneration\": {\"type\": \"integer\", \"description\": \"Most recent "
+    "imported.\"},"
+    "\"sensitiveVersion\": {\"type\": \"integer\", \"description\": \"Number that changes when "
+    "the sensitive attributes change.\"},\"connectionSecret\": {\"type\": \"string\", "
+    "\"description\": \"Secret to which the attributes were last written.\"},"
+    "\"appliedGeneration\": {\"type\": \"integer\", \"description\": \"Most recent "
     "generation that was applied successfully.\"},\"appliedHash\": {\"type\": \"string\", "
     "\"description\": \"Hash of the spec that was last applied successfully. It distinguishes a "
     "spec change from drift.\"},\"drift\": {\"type\": \"object\", \"description\": \"Differences "
@@ -215,6 +228,8 @@ static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
     bool ok = arguments != NULL &&
               tt_json_put_str(doc, arguments, TT_STR("description"), description) &&
               tt_json_set(doc, spec, "properties.arguments", arguments) &&
+              tt_json_set(doc, spec, "properties.writeConnectionSecretToRef",
+                          constant(doc, TT_STR(connection_text))) &&
               yyjson_mut_arr_add_strncpy(doc, only, name.ptr, name.len) &&
               tt_json_set(doc, spec, "properties.type",
                           TT_JSON_BUILD(doc, "{type: %, enum: %, default: %, description: %}",

@@ -7,10 +7,12 @@
  * cannot determine whether it happened. */
 #include "base/json.h"
 #include "lib/json/build.h"
+#include "model/stack/interpolate.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/operation.h"
 #include "reconciler/terraform/resource.h"
+#include "reconciler/terraform/sensitive.h"
 #include "reconciler/terraform/terraform.h"
 
 enum {
@@ -19,7 +21,9 @@ enum {
     STARTS_PER_S = 100000, /* providers apply their own rate limits */
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
-    HEAD_SIZE_MAX = 4 << 10, /* of a describe result, without its definitions */
+    MESSAGE_SIZE_MAX = 64 << 10,
+    SENSITIVE_SIZE_MAX = 64 << 10, /* they must fit into a request, next to the state */
+    HEAD_SIZE_MAX = 4 << 10,       /* of a describe result, without its definitions */
     DEFINITIONS_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX - 2 * HEAD_SIZE_MAX,
 };
 
@@ -34,6 +38,7 @@ struct work {
     struct tt_arena *arena;      /* owned; holds secrets */
     yyjson_mut_doc *doc;         /* holds the arguments and configuration */
     struct tf_member member;     /* membership in the session */
+    struct tf_secrets secrets;   /* values that no result may show */
     struct tf_operation op;      /* once the session is ready */
     bool is_running;             /* op is in progress */
     bool is_cancelled;           /* the dispatcher cancelled the call */
@@ -52,7 +57,15 @@ static const char *const actions[] = {[TF_NOTHING] = "None",
 
 static void finish(struct work *work, int code, struct tt_str message, struct tt_str result)
 {
-    const struct tt_effect_end end = {.code = code, .message = message, .result = result};
+    TT_AUTO_BUF struct tt_buf redacted;
+    tt_buf_init(&redacted, MESSAGE_SIZE_MAX);
+    if (message.len > 0) {
+        tf_secrets_add_results(&work->secrets, work->op.schema.type, work->op.state);
+    }
+    tf_secrets_redact(&work->secrets, message, &redacted);
+    const struct tt_effect_end end = {.code = code,
+                                      .message = message.len > 0 ? tt_buf_view(&redacted) : message,
+                                      .result = result};
     tt_effect_done(work->call, &end);
     if (work->member.session != NULL) {
         tf_session_leave(&work->member);
@@ -70,7 +83,7 @@ static void fail_call(struct work *work, const struct tt_err *err)
            TT_STR_NONE);
 }
 
-/* Encrypts the state for the next request: {version, private, state}. */
+/* Encrypts the state for the next request: {version, private, secrets, state}. */
 static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
@@ -78,7 +91,8 @@ static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *e
     struct tt_json_writer w;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     char *base64 = tt_arena_alloc(work->arena, tt_base64_encoded_size(op->private_bytes.len) + 1);
-    if (base64 == NULL) {
+    yyjson_mut_val *retained = tf_secrets_retained(&work->secrets, op->state);
+    if (base64 == NULL || retained == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large");
     }
     size_t size = tt_base64_encode(op->private_bytes.ptr, op->private_bytes.len, base64);
@@ -86,6 +100,8 @@ static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *e
     tt_json_object(&w, NULL);
     tt_json_i64(&w, "version", op->schema.version);
     tt_json_str(&w, "private", tt_str(base64, size));
+    tt_json_raw(&w, "secrets", TT_STR(""));
+    tt_json_mut_write(&text, retained);
     tt_json_raw(&w, "state", TT_STR(""));
     tt_json_mut_write(&text, op->state);
     tt_json_object_end(&w);
@@ -104,6 +120,38 @@ static void write_warning(const struct tf_operation *op, struct tt_json_writer *
         tt_arena_printf(op->arena, "%s%.*s", prefix, TT_STR_ARG(tt_buf_view(&warning)));
     if (warning.len > 0 && text != NULL) {
         tt_json_c(w, key, text);
+    }
+}
+
+/* Writes the sensitive attributes, encrypted, with a version that changes when they do. */
+static void write_sensitive(struct work *work, yyjson_mut_val *sensitive, struct tt_json_writer *w)
+{
+    yyjson_val *request = work->call->request;
+    struct tt_str before = tt_json_get_str(request, "sensitive"), encrypted;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, SENSITIVE_SIZE_MAX);
+    tt_json_mut_write(&text, sensitive);
+    /* A data source works without an encryption key. */
+    if (yyjson_mut_obj_size(sensitive) == 0 || !tt_buf_ok(&text) ||
+        tt_effect_seal(work->call, tt_buf_view(&text), &encrypted, NULL) != TT_OK) {
+        return;
+    }
+    bool is_same = before.len > 0 && tt_effect_unseal(work->call, before, &before, NULL) == TT_OK &&
+                   tt_str_eq(before, tt_buf_view(&text));
+    tt_json_str(w, "sensitive", encrypted);
+    tt_json_i64(w, "sensitiveVersion", tt_json_get_i64(request, "sensitiveVersion", 0) + !is_same);
+}
+
+static void write_attributes(struct work *work, struct tt_json_writer *w)
+{
+    const struct tf_operation *op = &work->op;
+    struct tf_attributes attributes;
+    tf_secrets_add_results(&work->secrets, op->schema.type, op->state);
+    if (tf_secrets_split(&work->secrets, op->schema.type, op->state,
+                         yyjson_obj_get(work->call->request, "argumentSecrets"), &attributes)) {
+        tt_json_raw(w, "attributes", TT_STR(""));
+        tt_json_mut_write(w->buf, attributes.visible);
+        write_sensitive(work, attributes.sensitive, w);
     }
 }
 
@@ -126,8 +174,7 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
         tt_json_str(&w, "state", encrypted);
     }
     if (exists && with_attributes) {
-        tt_json_raw(&w, "attributes", TT_STR(""));
-        tt_json_mut_write(buf, tf_redact(op->doc, op->schema.type, op->state));
+        write_attributes(work, &w);
     }
     if (op->changes != NULL) {
         tt_json_raw(&w, "changes", TT_STR(""));
@@ -210,8 +257,17 @@ static void report_outcome(struct work *work, const struct tt_err *why)
 static void done(struct tf_operation *op, const struct tt_err *err)
 {
     struct work *work = op->ctx;
+    struct tt_err own;
     work->is_running = false;
-    if (err == NULL && work->is_preview) {
+    struct tt_str exposed = tf_secrets_find(&work->secrets, op->derived);
+    if (exposed.len > 0 && !op->is_applied && !op->is_lost) {
+        tt_err_init(&own);
+        TT_IGNORE(TT_FAIL(&own, TT_EINVALID,
+                          "the imported argument %.*s contains the value of a Secret: provide it "
+                          "with spec.argumentSecrets",
+                          TT_STR_ARG(exposed)));
+        fail_call(work, &own);
+    } else if (err == NULL && work->is_preview) {
         report_preview(work);
     } else if (err == NULL || (op->is_applied && !op->is_lost)) {
         report_outcome(work, err);
@@ -273,7 +329,10 @@ static void describe(struct work *work, const struct tt_err *rejection)
         tt_json_str(&w, "unusable", tt_buf_view(&unusable));
     }
     if (rejection != NULL) {
-        tt_json_c(&w, "problem", tt_err_cause(rejection));
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, MESSAGE_SIZE_MAX);
+        tf_secrets_redact(&work->secrets, tt_str_c(tt_err_cause(rejection)), &text);
+        tt_json_str(&w, "problem", tt_buf_view(&text));
     }
     tt_json_object_end(&w);
     finish(work, tt_buf_ok(&result) ? TT_OK : TT_ETOOLARGE, TT_STR(""),
@@ -295,13 +354,17 @@ static int add_secrets(struct work *work, yyjson_val *list, yyjson_mut_val *to, 
         int r =
             tt_effect_secret(work->call, ns.len > 0 ? ns : own_ns, tt_json_get_str(item, "secret"),
                              tt_json_get_str(item, "entry"), &text, err);
-        const char *path = tt_arena_strndup(work->arena, argument.ptr, argument.len);
-        if (r != TT_OK) {
+        bool is_argument = list == yyjson_obj_get(work->call->request, "argumentSecrets");
+        if (r == TT_OK) {
+            tf_secrets_add(&work->secrets, is_argument ? TF_FROM_ARGUMENT : TF_FROM_PROVIDER, text);
+        } else if (is_argument && work->is_preview && work->op.state_json.len == 0) {
+            text = TT_STR(TT_UNKNOWN); /* the same apply may create the Secret */
+        } else {
             return r;
         }
-        if (path == NULL || !tt_json_set_str(work->doc, to, path, text)) {
-            return TT_FAIL(err, TT_EINVALID, "%.*s cannot be set from a Secret",
-                           TT_STR_ARG(argument));
+        r = tf_argument_set(work->doc, to, argument, text, err);
+        if (r != TT_OK) {
+            return r;
         }
     }
     return TT_OK;
@@ -355,6 +418,7 @@ static int load_stored_state(struct work *work, struct tt_str encrypted, struct 
         return r;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
+    tf_secrets_restore(&work->secrets, yyjson_obj_get(root, "secrets"));
     tt_json_write(&text, yyjson_obj_get(root, "state"));
     char *state = tt_buf_ok(&text) ? tt_arena_strndup(work->arena, text.ptr, text.len) : NULL;
     if (state == NULL) {
@@ -478,6 +542,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     work->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(work->arena);
     work->doc = tt_json_new(work->arena);
+    work->secrets.doc = work->doc;
     if (may_exist(call)) {
         finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"),
                TT_STR_NONE);

@@ -31,7 +31,7 @@ enum {
  * same schema yields a different definition. */
 #define OWNER         "terraform.tutti.dev/provider"
 #define SOURCE        "terraform.tutti.dev/source"
-#define SOURCE_FORMAT "4."
+#define SOURCE_FORMAT "5."
 
 struct provider_pass {
     struct tt_pass *pass;     /* borrowed */

@@ -18,6 +18,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/terraform/connection_secret.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/terraform.h"
@@ -197,13 +198,27 @@ static bool carry_state(struct resource_pass *res, bool is_refresh)
             tt_json_set(doc, res->request, "again", yyjson_mut_true(doc)));
 }
 
+/* Carries the sensitive attributes into the next request, so that Stacks can read them while it
+ * runs. Their version continues from the status after a replacement. */
+static bool carry_sensitive(struct resource_pass *res)
+{
+    yyjson_val *last = yyjson_is_obj(res->run.result) ? res->run.result : res->run.request;
+    struct tt_str sensitive = tt_json_get_str(last, "sensitive");
+    int64_t version = tt_json_get_i64(last, "sensitiveVersion",
+                                      tt_view_i64(&res->view, "status.sensitiveVersion", 0));
+    yyjson_mut_doc *doc = res->object.doc;
+    return (sensitive.len == 0 || tt_json_set_str(doc, res->request, "sensitive", sensitive)) &&
+           (version == 0 ||
+            tt_json_put_i64(doc, res->request, TT_STR("sensitiveVersion"), version));
+}
+
 static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
 {
     yyjson_mut_doc *doc = res->object.doc;
     bool is_refresh = strcmp(verb, "look") == 0 || strcmp(verb, "read") == 0;
     bool ok = tt_json_set_str(doc, res->request, "do", tt_str_c(verb)) &&
               tt_json_set_str(doc, res->request, "by", resource_provider_name(res)) &&
-              carry_state(res, is_refresh) && record_import(res);
+              carry_state(res, is_refresh) && carry_sensitive(res) && record_import(res);
     int64_t timeout_s = tt_view_i64(&res->provider, "spec.timeoutSeconds", REFRESH_TIMEOUT_S);
     const struct tt_effect effect = {.name = TF_RUN,
                                      .class = "terraform",
@@ -240,11 +255,12 @@ static struct tt_condition needs_replacement(const struct resource_pass *res)
 {
     TT_AUTO_BUF struct tt_buf forces;
     tt_buf_init(&forces, FORCES_SIZE_MAX);
+    struct tt_str names = forces_of(res, &forces);
     const char *text =
         tt_arena_printf(res->pass->arena,
                         "the resource cannot be updated in place (see status.changes): %.*s forces "
                         "a replacement. Set spec.replace: WhenNeeded to allow it",
-                        TT_STR_ARG(forces_of(res, &forces)));
+                        TT_STR_ARG(names));
     char *taint =
         res->taint.len == 0
             ? NULL
@@ -297,6 +313,9 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
     }
     if (res->state.pending == PENDING_REPLACE) {
         return needs_replacement(res);
+    }
+    if (res->secret_problem.len > 0) {
+        return (struct tt_condition){"Ready", "False", "Failed", res->secret_problem};
     }
     return (struct tt_condition){.type = "Ready",
                                  .status = "True",
@@ -367,11 +386,16 @@ static int update_status(struct resource_pass *res, struct tt_err *err)
 {
     yyjson_mut_doc *doc = res->object.doc;
     int64_t generation = tt_view_i64(&res->view, "metadata.generation", 0);
+    int r = resource_write_secret(res, &res->secret_problem, err);
+    if (r != TT_OK) {
+        return r;
+    }
     const struct tt_condition ready = ready_condition(res);
     bool ok = tt_json_set(doc, res->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
     if (ok && res->run.result != NULL && yyjson_is_obj(res->run.result)) {
         ok = copy_result(res, "attributes", "status.attributes") &&
+             copy_result(res, "sensitiveVersion", "status.sensitiveVersion") &&
              copy_result(res, "changes", "status.changes") &&
              copy_result(res, "action", "status.pending") && write_warning(res);
     }

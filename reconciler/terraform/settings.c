@@ -392,8 +392,11 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
 
 /* ---- redacting ---- */
 
-static yyjson_mut_val *redact_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
-                                    yyjson_mut_val *value)
+static yyjson_mut_val *show(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value,
+                            bool with_sensitive);
+
+static yyjson_mut_val *show_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
+                                  yyjson_mut_val *value, bool with_sensitive)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
@@ -401,16 +404,18 @@ static yyjson_mut_val *redact_items(yyjson_mut_doc *doc, const struct tf_type *i
     bool ok = all != NULL;
     yyjson_mut_arr_foreach(value, i, n, item)
     {
-        ok = ok && yyjson_mut_arr_append(all, tf_redact(doc, item_type, item));
+        ok = ok && yyjson_mut_arr_append(all, show(doc, item_type, item, with_sensitive));
     }
     yyjson_mut_obj_foreach(value, i, n, key, item)
     {
-        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key), tf_redact(doc, item_type, item));
+        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key),
+                               show(doc, item_type, item, with_sensitive));
     }
     return ok ? all : NULL;
 }
 
-yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value)
+static yyjson_mut_val *show(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value,
+                            bool with_sensitive)
 {
     const struct tf_type *ruled = tf_type_nested(type);
     if (is_null(value)) {
@@ -423,16 +428,26 @@ yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjso
         return tt_json_copy(doc, value);
     }
     if (ruled != type) {
-        return redact_items(doc, ruled, value);
+        return show_items(doc, ruled, value, with_sensitive);
     }
     yyjson_mut_val *object = yyjson_mut_obj(doc);
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
         yyjson_mut_val *part = tt_json_member(value, field->name);
-        if (!field->is_sensitive && !is_null(part) &&
-            !tt_json_put(doc, object, field->name, tf_redact(doc, field->type, part))) {
+        if ((with_sensitive || !field->is_sensitive) && !is_null(part) &&
+            !tt_json_put(doc, object, field->name, show(doc, field->type, part, with_sensitive))) {
             return NULL;
         }
     }
     return object;
+}
+
+yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value)
+{
+    return show(doc, type, value, false);
+}
+
+yyjson_mut_val *tf_reveal(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value)
+{
+    return show(doc, type, value, true);
 }

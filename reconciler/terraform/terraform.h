@@ -13,6 +13,9 @@
  *   "read"      reads a data source → attributes
  *   "preview"   refreshes for a plan (preview.c) → {action, why}; nothing is stored
  *
+ * A result with attributes also has `sensitive`, the encrypted sensitive attributes, if there are
+ * any, and their `sensitiveVersion`. The next request repeats both. Stacks read them from the row.
+ *
  * An error with a result means that the change was partly applied. TT_ETIMEOUT means that the
  * outcome is unknown.
  *

@@ -53,6 +53,25 @@ static int authorize_spec(const struct checker *checker, yyjson_mut_val *spec, s
     return authorize(checker, playbook.len > 0 ? "installers" : "serverproviders", provider, err);
 }
 
+/* Authorizes the Secret to which the controller writes a Terraform resource's attributes. */
+static int authorize_connection_secret(const struct checker *checker, struct tt_str name,
+                                       struct tt_err *err)
+{
+    static const char *const verbs[] = {"get", "create", "update", "delete"};
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
+                                      tt_object_namespace(checker->object), name};
+    for (size_t i = 0; name.len > 0 && i < sizeof verbs / sizeof verbs[0]; i++) {
+        if (!admission_writer_may(checker->admission, verbs[i], &ref)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "%s is forbidden: the user needs permission to %s secrets \"%.*s\" in "
+                           "the namespace %.*s",
+                           admission_title(checker->object, checker->admission->arena), verbs[i],
+                           TT_STR_ARG(name), TT_STR_ARG(ref.ns));
+        }
+    }
+    return TT_OK;
+}
+
 /* Authorizes the Secrets of a Terraform resource. Its Provider lists the allowed namespaces. */
 static int authorize_terraform(const struct checker *checker, yyjson_mut_val *spec,
                                struct tt_err *err)
@@ -66,7 +85,11 @@ static int authorize_terraform(const struct checker *checker, yyjson_mut_val *sp
             return r;
         }
     }
-    return authorize(checker, "secrets", tt_json_mut_get_str(spec, "importSecret"), err);
+    int r = authorize(checker, "secrets", tt_json_mut_get_str(spec, "importSecret"), err);
+    return r != TT_OK
+               ? r
+               : authorize_connection_secret(
+                     checker, tt_json_mut_get_str(spec, "writeConnectionSecretToRef.name"), err);
 }
 
 static int infrastructure_create(struct tt_admission *admission, struct tt_object *object,

@@ -1,0 +1,453 @@
+/* An attribute is hidden if it contains a whole secret value. A message is redacted wherever it
+ * shares WINDOW bytes with one, because messages are quoted, wrapped and truncated. Recursion is
+ * bounded by the depth of the values. */
+#include "reconciler/terraform/sensitive.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/elided.h"
+#include "lib/http/uri.h"
+#include "model/stack/interpolate.h"
+
+enum {
+    WINDOW = sizeof(uint64_t), /* shorter values match only as whole words */
+    WORD_SIZE_MIN = 4,         /* shorter values hide only the attributes that equal them */
+    /* Shorter values of a Provider or a result hide no attribute: they are often a region or a
+     * user name, which most attributes contain. */
+    CREDENTIAL_SIZE_MIN = 16,
+    RETAINED_SIZE_MAX = 2048,
+    MESSAGE_SIZE_MAX = 2048,
+    SEARCHED_SIZE_MAX = 256 << 20, /* bytes per search of a state */
+    COMPARISON_SIZE = 32,          /* charged for each comparison */
+    PATH_DEPTH_MAX = 24,
+    PATH_SHOWN_MAX = 100,
+};
+#define REDACTED "(sensitive value)"
+
+/* ---- recording ---- */
+
+static void add_text(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str text)
+{
+    yyjson_mut_val **list = &secrets->values[origin];
+    *list = *list != NULL ? *list : yyjson_mut_arr(secrets->doc);
+    secrets->is_full |=
+        text.len > 0 && !yyjson_mut_arr_add_strncpy(secrets->doc, *list, text.ptr, text.len);
+}
+
+static void add_encoded(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str plain,
+                        struct tt_str encoded)
+{
+    if (!tt_str_eq(plain, encoded)) {
+        add_text(secrets, origin, encoded);
+    }
+}
+
+void tf_secrets_add(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str value)
+{
+    struct tt_str text = tt_str_trim(value);
+    add_text(secrets, origin, text);
+    if (text.len < WORD_SIZE_MIN) {
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, 2 * TF_VALUE_SIZE_MAX);
+    tt_uri_encode(&buf, text);
+    add_encoded(secrets, origin, text, tt_buf_view(&buf));
+    tt_buf_reset(&buf);
+    tt_json_mut_write(&buf, yyjson_mut_strn(secrets->doc, text.ptr, text.len));
+    if (tt_buf_ok(&buf)) { /* without the quotes */
+        add_encoded(secrets, origin, text, tt_str(buf.ptr + 1, buf.len - 2));
+    }
+    tt_buf_reset(&buf);
+    char *base64 = tt_buf_reserve(&buf, tt_base64_encoded_size(value.len) + 1);
+    if (base64 != NULL) {
+        add_text(secrets, origin, tt_str(base64, tt_base64_encode(value.ptr, value.len, base64)));
+    }
+}
+
+/* Records the strings of `all` that `visible` lacks. */
+static void add_missing(struct tf_secrets *secrets, yyjson_mut_val *all, yyjson_mut_val *visible)
+{
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(visible);
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(visible);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    if (visible == NULL && yyjson_mut_is_str(all)) {
+        tf_secrets_add(secrets, TF_FROM_RESULT, tt_json_mut_str_of(all));
+    }
+    yyjson_mut_arr_foreach(all, i, n, item)
+    {
+        add_missing(secrets, item, yyjson_mut_arr_iter_next(&items));
+    }
+    yyjson_mut_obj_foreach(all, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        add_missing(secrets, item, yyjson_mut_obj_iter_getn(&members, name.ptr, name.len));
+    }
+}
+
+void tf_secrets_add_results(struct tf_secrets *secrets, const struct tf_type *type,
+                            yyjson_mut_val *state)
+{
+    if (type == NULL || !yyjson_mut_is_obj(state)) {
+        return;
+    }
+    yyjson_mut_val *all = tf_reveal(secrets->doc, type, state);
+    yyjson_mut_val *visible = tf_redact(secrets->doc, type, state);
+    secrets->is_full |= all == NULL || visible == NULL;
+    add_missing(secrets, all, visible);
+}
+
+void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(retained, i, n, item)
+    {
+        add_text(secrets, TF_FROM_ARGUMENT, tt_json_str_of(item));
+    }
+}
+
+/* ---- searching ---- */
+
+/* Returns the position of the first match of `secret` in `text` at or after `from`, or -1. */
+static ptrdiff_t find_secret(struct tt_str text, size_t from, struct tt_str secret)
+{
+    while (from + secret.len <= text.len) {
+        const char *found = memmem(text.ptr + from, text.len - from, secret.ptr, secret.len);
+        if (found == NULL) {
+            return -1;
+        }
+        size_t at = (size_t)(found - text.ptr), end = at + secret.len;
+        if (secret.len >= WINDOW || ((at == 0 || !isalnum((unsigned char)found[-1])) &&
+                                     (end == text.len || !isalnum((unsigned char)text.ptr[end])))) {
+            return (ptrdiff_t)at;
+        }
+        from = at + 1;
+    }
+    return -1;
+}
+
+static bool contains(struct tt_str text, struct tt_str secret)
+{
+    return secret.len < WORD_SIZE_MIN ? tt_str_eq(text, secret) : find_secret(text, 0, secret) >= 0;
+}
+
+struct search {
+    struct tf_secrets *secrets;
+    enum tf_origin last; /* the last origin whose values count */
+    size_t size;         /* bytes searched so far */
+};
+
+static bool spend(struct search *search, size_t size)
+{
+    search->size += size + COMPARISON_SIZE;
+    search->secrets->is_full |= search->size > SEARCHED_SIZE_MAX;
+    return !search->secrets->is_full;
+}
+
+/* Reports whether `value`, a scalar or a key, contains a secret value. */
+static bool is_secret(struct search *search, yyjson_mut_val *value)
+{
+    TT_AUTO_BUF struct tt_buf number;
+    struct tt_str text = tt_json_mut_str_of(value);
+    yyjson_mut_val *item;
+    size_t i, n, size_min = 1;
+    tt_buf_init(&number, MESSAGE_SIZE_MAX);
+    if (tt_json_is_number(value)) {
+        tt_json_mut_write(&number, value);
+        text = tt_buf_view(&number);
+    }
+    for (unsigned origin = 0; origin <= search->last; origin++) {
+        yyjson_mut_arr_foreach(search->secrets->values[origin], i, n, item)
+        {
+            struct tt_str secret = tt_json_mut_str_of(item);
+            if (!spend(search, text.len) || (secret.len >= size_min && contains(text, secret))) {
+                return true;
+            }
+        }
+        size_min = CREDENTIAL_SIZE_MIN;
+    }
+    return false;
+}
+
+/* Removes the members that contain a secret value. Returns true if the caller must remove `value`
+ * itself, which includes a list with such an item, so that no index changes its meaning. */
+static bool prune(struct search *search, yyjson_mut_val *value)
+{
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(value);
+    yyjson_mut_val *item;
+    size_t i, n;
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+        /* A short value such as "user" must not hide the attribute user_data. */
+        bool is_secret_key = yyjson_mut_get_len(key) >= WINDOW && is_secret(search, key);
+        if (is_secret_key || prune(search, yyjson_mut_obj_iter_get_val(key))) {
+            (void)yyjson_mut_obj_iter_remove(&members);
+        }
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        if (prune(search, item)) {
+            return true;
+        }
+    }
+    return !yyjson_mut_is_ctn(value) && is_secret(search, value);
+}
+
+/* Removes the argument at `path`, which the provider may have normalized, from every item of the
+ * lists on the way, because sets are reordered. Returns true as prune does. */
+static bool prune_path(yyjson_mut_val *value, struct tt_str path)
+{
+    struct tt_str rest = path, name;
+    yyjson_mut_val *item;
+    uint64_t index;
+    size_t i, n;
+    if (value == NULL || !tt_path_next(&rest, &name)) {
+        return value != NULL;
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        if (prune_path(item, tt_str_to_u64(name, &index) ? rest : path)) {
+            return true;
+        }
+    }
+    if (yyjson_mut_is_obj(value) && prune_path(tt_json_member(value, name), rest)) {
+        (void)tt_json_remove(value, name);
+    }
+    return false;
+}
+
+bool tf_secrets_split(struct tf_secrets *secrets, const struct tf_type *type, yyjson_mut_val *state,
+                      yyjson_val *argument_secrets, struct tf_attributes *ret)
+{
+    yyjson_mut_val *all = tf_reveal(secrets->doc, type, state);
+    yyjson_val *entry;
+    size_t i, n;
+    *ret = (struct tf_attributes){tf_redact(secrets->doc, type, state), all};
+    yyjson_arr_foreach(argument_secrets, i, n, entry)
+    {
+        (void)prune_path(all, tt_json_get_str(entry, "argument"));
+        (void)prune_path(ret->visible, tt_json_get_str(entry, "argument"));
+    }
+    (void)prune(&(struct search){secrets, TF_FROM_PROVIDER, 0}, all);
+    (void)prune(&(struct search){secrets, TF_FROM_RESULT, 0}, ret->visible);
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(all);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
+        if (tt_json_equal(yyjson_mut_obj_iter_get_val(key),
+                          tt_json_member(ret->visible, tt_json_mut_str_of(key)))) {
+            (void)yyjson_mut_obj_iter_remove(&members);
+        }
+    }
+    return all != NULL && ret->visible != NULL && !secrets->is_full;
+}
+
+struct tt_str tf_secrets_find(struct tf_secrets *secrets, yyjson_mut_val *arguments)
+{
+    struct search search = {secrets, TF_FROM_PROVIDER, 0};
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    yyjson_mut_obj_foreach(arguments, i, n, key, item)
+    {
+        yyjson_mut_val *copy = tt_json_copy_values(secrets->doc, item);
+        if (prune(&search, copy) || !tt_json_equal(copy, item)) {
+            return tt_json_mut_str_of(key);
+        }
+    }
+    return TT_STR("");
+}
+
+static bool occurs(struct search *search, yyjson_mut_val *value, struct tt_str secret)
+{
+    struct tt_str text = tt_json_mut_str_of(value);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    bool is_found = !spend(search, text.len) || contains(text, secret);
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        is_found = is_found || occurs(search, item, secret);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        is_found = is_found || occurs(search, key, secret) || occurs(search, item, secret);
+    }
+    return is_found;
+}
+
+static bool is_listed(struct search *search, yyjson_mut_val *list, struct tt_str text)
+{
+    yyjson_mut_val *item;
+    size_t i, n;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        if (!spend(search, text.len) || tt_str_eq(tt_json_mut_str_of(item), text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+yyjson_mut_val *tf_secrets_retained(struct tf_secrets *secrets, yyjson_mut_val *state)
+{
+    struct search search = {.secrets = secrets};
+    yyjson_mut_val *list = yyjson_mut_arr(secrets->doc), *item;
+    size_t i, n;
+    yyjson_mut_arr_foreach(secrets->values[TF_FROM_ARGUMENT], i, n, item)
+    {
+        struct tt_str secret = tt_json_mut_str_of(item);
+        struct tt_str head = tt_utf8_head(secret, RETAINED_SIZE_MAX);
+        uint64_t number; /* `occurs` searches only strings */
+        if (tt_utf8_valid(head) && !is_listed(&search, list, head) &&
+            (occurs(&search, state, secret) || tt_str_to_u64(secret, &number)) &&
+            !yyjson_mut_arr_add_strn(secrets->doc, list, head.ptr, head.len)) {
+            return NULL;
+        }
+    }
+    return list;
+}
+
+/* ---- messages ---- */
+
+struct window {
+    uint64_t bytes; /* first, so that a pointer to the bytes is a key for bsearch */
+    bool is_secret;
+};
+struct message {
+    struct tt_str text;
+    struct window windows[MESSAGE_SIZE_MAX]; /* its distinct substrings of WINDOW bytes, sorted */
+    size_t window_count;
+    bool is_hidden[MESSAGE_SIZE_MAX]; /* by position */
+};
+
+static int compare_windows(const void *a, const void *b)
+{
+    return memcmp(a, b, WINDOW);
+}
+
+static struct window *find_window(struct message *message, const char *bytes)
+{
+    return bsearch(bytes, message->windows, message->window_count, sizeof message->windows[0],
+                   compare_windows);
+}
+
+static void index_windows(struct message *message)
+{
+    struct window *windows = message->windows;
+    size_t count = 0;
+    for (; count + WINDOW <= message->text.len; count++) {
+        memcpy(&windows[count].bytes, message->text.ptr + count, WINDOW);
+    }
+    qsort(windows, count, sizeof windows[0], compare_windows);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || windows[i].bytes != windows[message->window_count - 1].bytes) {
+            windows[message->window_count++] = windows[i];
+        }
+    }
+}
+
+static void mark(struct message *message, struct tt_str secret)
+{
+    for (size_t i = 0; i + WINDOW <= secret.len; i++) {
+        struct window *window = find_window(message, secret.ptr + i);
+        if (window != NULL) {
+            window->is_secret = true;
+        }
+    }
+    ptrdiff_t at = -1;
+    while (secret.len < WINDOW &&
+           (at = find_secret(message->text, (size_t)(at + 1), secret)) >= 0) {
+        memset(message->is_hidden + at, true, secret.len);
+    }
+}
+
+void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, struct tt_buf *buf)
+{
+    yyjson_mut_val *item;
+    size_t i, n;
+    if (text.len == 0 || secrets->is_full) {
+        tt_buf_c(buf, text.len > 0 ? "the resource has too many sensitive values" : "");
+        return;
+    }
+    struct message *message = TT_NEW(struct message);
+    message->text = text = tt_utf8_head(text, MESSAGE_SIZE_MAX);
+    index_windows(message);
+    for (unsigned origin = 0; origin < TF_ORIGIN_COUNT; origin++) {
+        yyjson_mut_arr_foreach(secrets->values[origin], i, n, item)
+        {
+            mark(message, tt_json_mut_str_of(item));
+        }
+    }
+    for (i = 0; i + WINDOW <= text.len; i++) {
+        if (find_window(message, text.ptr + i)->is_secret) {
+            memset(message->is_hidden + i, true, WINDOW);
+        }
+    }
+    bool was_hidden = false;
+    for (i = 0; i < text.len; i += n) { /* by character, so that the result is valid UTF-8 */
+        n = tt_utf8_sequence(tt_str_skip(text, i));
+        n = n > 0 ? n : 1;
+        bool is_hidden = message->is_hidden[i] || message->is_hidden[i + n - 1];
+        tt_buf_str(buf, !is_hidden   ? tt_str(text.ptr + i, n)
+                        : was_hidden ? TT_STR("")
+                                     : TT_STR(REDACTED));
+        was_hidden = is_hidden;
+    }
+    tt_free(message);
+}
+
+/* ---- arguments ---- */
+
+/* Creates the container in which `path` starts. */
+static yyjson_mut_val *new_container(yyjson_mut_doc *doc, struct tt_str path)
+{
+    struct tt_str name;
+    uint64_t index;
+    return tt_path_next(&path, &name) && tt_str_to_u64(name, &index) ? yyjson_mut_arr(doc)
+                                                                     : yyjson_mut_obj(doc);
+}
+
+/* Returns the child `name` of `parent`, or NULL if it cannot have one. Sets the child to `fresh`
+ * first if it is missing or `is_last` is set. */
+static yyjson_mut_val *descend(yyjson_mut_doc *doc, yyjson_mut_val *parent, struct tt_str name,
+                               yyjson_mut_val *fresh, bool is_last)
+{
+    uint64_t index = 0;
+    size_t count = yyjson_mut_arr_size(parent);
+    if (yyjson_mut_is_arr(parent) && tt_str_to_u64(name, &index)) {
+        if (index >= count) {
+            return index == count && yyjson_mut_arr_append(parent, fresh) ? fresh : NULL;
+        }
+        return !is_last || yyjson_mut_arr_replace(parent, index, fresh) != NULL
+                   ? yyjson_mut_arr_get(parent, index)
+                   : NULL;
+    }
+    parent = count == 1 ? yyjson_mut_arr_get_first(parent) : parent;
+    yyjson_mut_val *child = is_last ? NULL : tt_json_member(parent, name);
+    if (child != NULL && !yyjson_mut_is_null(child)) {
+        return child;
+    }
+    return tt_json_put(doc, parent, name, fresh) ? fresh : NULL;
+}
+
+int tf_argument_set(yyjson_mut_doc *doc, yyjson_mut_val *arguments, struct tt_str path,
+                    struct tt_str value, struct tt_err *err)
+{
+    struct tt_str rest = path, name;
+    yyjson_mut_val *at = arguments;
+    for (unsigned depth = 0; at != NULL && depth < PATH_DEPTH_MAX && tt_path_next(&rest, &name);
+         depth++) {
+        bool is_last = rest.len == 0;
+        at = descend(doc, at, name,
+                     is_last ? yyjson_mut_strncpy(doc, value.ptr, value.len)
+                             : new_container(doc, rest),
+                     is_last);
+        /* In a plan, the enclosing value may be known only after apply. */
+        if (at != NULL && (is_last || tt_str_starts(tt_json_mut_str_of(at), TT_STR(TT_UNKNOWN)))) {
+            return TT_OK;
+        }
+    }
+    return TT_FAIL(err, TT_EINVALID,
+                   "%.*s cannot be set from a Secret: use a path such as block[0].name, in which "
+                   "an index is at most the length of its list",
+                   TT_STR_ARG(TT_ELIDED(path, PATH_SHOWN_MAX)));
+}

@@ -1,0 +1,58 @@
+/* Keeps secret values out of what an operation reports: attributes and error messages.
+ *
+ * A provider marks only some attributes as sensitive, and may repeat any input in another attribute
+ * or in an error. The values themselves are therefore searched for (ADR 0359).
+ *
+ * Ownership: everything is allocated in the document, whose arena must hold secrets.
+ * Thread: the document's.
+ * Errors: once `is_full` is set, no attribute or message is reported. */
+#ifndef RECONCILER_TERRAFORM_SENSITIVE_H
+#define RECONCILER_TERRAFORM_SENSITIVE_H
+
+#include "reconciler/terraform/settings.h"
+
+enum tf_origin {
+    TF_FROM_ARGUMENT, /* a Secret in spec.argumentSecrets */
+    TF_FROM_PROVIDER, /* a Secret in the Provider's spec.secrets */
+    TF_FROM_RESULT,   /* an attribute that the provider marks as sensitive */
+    TF_ORIGIN_COUNT,
+};
+struct tf_secrets {
+    yyjson_mut_doc *doc;                     /* borrowed */
+    yyjson_mut_val *values[TF_ORIGIN_COUNT]; /* lists of strings, with their encodings, or NULL */
+    bool is_full;                            /* a value could not be recorded or searched for */
+};
+
+/* Records a secret value, and the forms in which providers commonly repeat it. */
+void tf_secrets_add(struct tf_secrets *secrets, enum tf_origin origin, struct tt_str value);
+/* Records the sensitive attributes in `state`, which may be NULL. */
+void tf_secrets_add_results(struct tf_secrets *secrets, const struct tf_type *type,
+                            yyjson_mut_val *state);
+/* Returns the list of argument values that occur in `state`. They are stored with the encrypted
+ * state, so that they stay hidden after their Secret changes. Returns NULL if the arena is full. */
+yyjson_mut_val *tf_secrets_retained(struct tf_secrets *secrets, yyjson_mut_val *state);
+/* Records the values in a list that tf_secrets_retained returned. */
+void tf_secrets_restore(struct tf_secrets *secrets, yyjson_val *retained);
+/* Appends `message` to `buf`, with "(sensitive value)" in place of each secret value or part of
+ * one. */
+void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str message, struct tt_buf *buf);
+
+struct tf_attributes {
+    yyjson_mut_val *visible;   /* for status.attributes */
+    yyjson_mut_val *sensitive; /* the top-level attributes that have sensitive parts, complete */
+};
+/* Splits `state` into its visible and its sensitive attributes. Neither has the arguments that
+ * `argument_secrets` lists, or any value that contains the value of a Secret. Call
+ * tf_secrets_add_results first. Returns false if the arena is full. */
+bool tf_secrets_split(struct tf_secrets *secrets, const struct tf_type *type, yyjson_mut_val *state,
+                      yyjson_val *argument_secrets, struct tf_attributes *ret) TT_MUST_USE;
+/* Returns the name of a member of `arguments` that contains the value of a Secret, or "". */
+struct tt_str tf_secrets_find(struct tf_secrets *secrets, yyjson_mut_val *arguments);
+
+/* Sets the argument at `path`, such as "user[0].password" or "tags[example.com/key]", to `value`,
+ * and creates the blocks, lists and maps on the way. An index may be the length of its list, which
+ * appends an item. The index of a list with one block may be omitted. Returns TT_EINVALID. */
+int tf_argument_set(yyjson_mut_doc *doc, yyjson_mut_val *arguments, struct tt_str path,
+                    struct tt_str value, struct tt_err *err) TT_MUST_USE;
+
+#endif
