@@ -19,6 +19,8 @@ struct table {
     X(NULL, ctl_wait_commands)                                                                     \
     X("Stacks and plans", ctl_plan_commands)                                                       \
     X(NULL, ctl_graph_commands)                                                                    \
+    X(NULL, ctl_diff_commands)                                                                     \
+    X(NULL, ctl_output_commands)                                                                   \
     X(NULL, ctl_render_commands)                                                                   \
     X(NULL, ctl_rollback_commands)                                                                 \
     X("Terraform", ctl_terraform_commands)                                                         \

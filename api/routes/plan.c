@@ -100,6 +100,21 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);
 }
 
+static int admit_delete(void *ctx, struct tt_object *object, const struct tt_item *item,
+                        struct tt_err *err)
+{
+    struct planning *planning = ctx;
+    const struct tt_kind *kind = object->kind;
+    const struct tt_object_ref ref = {kind->group, kind->plural,
+                                      kind->namespaced ? tt_object_namespace(object) : TT_STR(""),
+                                      tt_object_name(object)};
+    const struct tt_delete_options options = {.dry_run = true};
+    enum tt_deletion outcome;
+    int r = authorize_verb(planning, &ref, "delete", err);
+    struct tt_admission admission = planning->admission; /* discards the writes that it collects */
+    return r ? r : tt_admit_delete(&admission, object, item->mod_revision, &options, &outcome, err);
+}
+
 static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_mut_val *line,
                        struct tt_err *err)
 {
@@ -134,6 +149,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
     } fields[] = {{"namespace", YYJSON_TYPE_STR, "a string"},
                   {"objects", YYJSON_TYPE_ARR, "a list of objects"},
                   {"stacks", YYJSON_TYPE_ARR, "a list of names"},
+                  {"destroy", YYJSON_TYPE_BOOL, "true or false"},
                   {"whole", YYJSON_TYPE_BOOL, "true or false"}};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         if (tt_str_eq_c(name, fields[i].name)) {
@@ -143,10 +159,10 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
                                  fields[i].what);
         }
     }
-    return TT_FAIL(
-        err, TT_EBADREQUEST,
-        "unknown field \"%.*s\": supported fields are objects, stacks, namespace and whole",
-        TT_STR_ARG(tt_utf8_head(name, 64)));
+    return TT_FAIL(err, TT_EBADREQUEST,
+                   "unknown field \"%.*s\": supported fields are objects, stacks, namespace, "
+                   "destroy and whole",
+                   TT_STR_ARG(tt_utf8_head(name, 64)));
 }
 
 static int check_body(yyjson_val *body, struct tt_err *err)
@@ -311,6 +327,9 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
                                           .convert = convert,
                                           .may_read = may_read,
                                           .admit = admit,
+                                          .admit_delete = admit_delete,
+                                          .is_destroy =
+                                              yyjson_is_true(yyjson_obj_get(body, "destroy")),
                                           .preview = add_preview,
                                           .ctx = &planning};
     r = r ? r : tt_plan_create(&source, doc, &plan, err);

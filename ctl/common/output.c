@@ -109,3 +109,10 @@ void ctl_print_error(const char *prefix, const struct tt_err *err)
     (void)fprintf(stderr, "%s%s%s\n", prefix != NULL ? prefix : "", prefix != NULL ? ": " : "",
                   text);
 }
+
+int ctl_format_parse_data(const char *text, enum ctl_format *ret, struct tt_err *err)
+{
+    int r = ctl_format_parse(text, ret, err);
+    bool is_known = *ret == CTL_FORMAT_TABLE || *ret == CTL_FORMAT_JSON || *ret == CTL_FORMAT_YAML;
+    return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
+}

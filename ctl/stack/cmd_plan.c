@@ -7,6 +7,7 @@
 #include "ctl/common/status_error.h"
 #include "ctl/stack/drift.h"
 #include "ctl/stack/plan.h"
+#include "ctl/stack/repair.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
@@ -18,6 +19,8 @@ struct planning {
     const char *output_text;         /* -o; NULL: text */
     const char *out;                 /* --out; NULL: do not save */
     bool all_namespaces;             /* -A; drift only */
+    bool is_destroy;                 /* --destroy; plan only */
+    bool wants_repair;               /* --repair; drift only */
     enum ctl_format format;          /* parsed from output_text */
 };
 
@@ -32,14 +35,6 @@ static int show(const struct planning *planning, yyjson_val *plan)
         ctl_print_buf(&text);
     }
     return ctl_plan_exit_code(plan);
-}
-
-static int parse_format(struct planning *planning, struct tt_err *err)
-{
-    int r = ctl_format_parse(planning->output_text, &planning->format, err);
-    bool is_known = planning->format == CTL_FORMAT_TABLE || planning->format == CTL_FORMAT_JSON ||
-                    planning->format == CTL_FORMAT_YAML;
-    return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
 }
 
 /* Prints the file and line of each impossible change to standard error. */
@@ -66,11 +61,17 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     struct ctl_plan_sources *sources = &planning->sources;
     struct ctl_manifest manifest;
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
-    const struct ctl_plan_request request = {.manifest = &manifest};
+    struct tt_str stack =
+        tt_str_c(args->word_count > 0 ? ctl_plain_name(args->words[0], "stack") : "");
+    const struct ctl_plan_request request = {.manifest = &manifest,
+                                             .stacks = &stack,
+                                             .stack_count = args->word_count,
+                                             .is_destroy = planning->is_destroy};
     sources->namespace = args->common.namespace;
     ctl_manifest_init(&manifest);
-    int r = ctl_sources_read(args, &sources->files, sources->recursive, &sources->values, &manifest,
-                             err);
+    int r = args->word_count > 0 ? ctl_values_check_used(&sources->values, false, err)
+                                 : ctl_sources_read(args, &sources->files, sources->recursive,
+                                                    &sources->values, &manifest, err);
     if (r == TT_OK) {
         r = ctl_plan_fetch(args->session, &request, &response, err);
     }
@@ -89,11 +90,18 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
 static int prepare_plan(const struct ctl_args *args, struct tt_err *err)
 {
     struct planning *planning = args->state;
-    if (planning->sources.files.count == 0) {
+    if (args->word_count > 0 && (!planning->is_destroy || planning->sources.files.count > 0)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "use either -f PATH or --destroy STACK");
+    }
+    if (planning->is_destroy && planning->out != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--out cannot be used with --destroy: use \"tuttictl delete\" to delete");
+    }
+    if (planning->sources.files.count + args->word_count == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "no manifests given: use -f FILE, -f DIRECTORY or -f -");
     }
-    return parse_format(planning, err);
+    return ctl_format_parse_data(planning->output_text, &planning->format, err);
 }
 
 /* Prints the plan of the Stacks and the drift that objects report. `plan` is NULL if it could not
@@ -211,6 +219,9 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
                 : show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL,
                              &drift);
     warn_unchecked(&drift);
+    if (r == CTL_CHANGES && found == TT_OK && planning->wants_repair) {
+        r = ctl_drift_repair(session, yyjson_doc_get_root(response.doc), &drift, err);
+    }
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
         ctl_print_error("Stacks were not checked", &cause);
@@ -227,7 +238,7 @@ static int prepare_drift(const struct ctl_args *args, struct tt_err *err)
     if (planning->all_namespaces && args->word_count > 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "-A cannot be used with the name of a Stack");
     }
-    return parse_format(planning, err);
+    return ctl_format_parse_data(planning->output_text, &planning->format, err);
 }
 
 /* Returns TT_ENOTFOUND if the session's namespace is known not to exist. A misspelled namespace
@@ -263,6 +274,8 @@ static const struct ctl_option plan_options[] = {
     CTL_VALUES_OPTIONS(struct planning, sources.values),
     CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
                "Output format: json or yaml"),
+    CTL_OPTION(struct planning, is_destroy, "destroy", 0, NULL,
+               "Show what deleting the manifests' objects, or STACK, would destroy"),
     CTL_OPTION(struct planning, out, "out", 0, "FILE",
                "Save the plan to a file for \"tuttictl apply FILE\""),
     {.name = NULL},
@@ -271,6 +284,8 @@ static const struct ctl_option plan_options[] = {
 static const struct ctl_option drift_options[] = {
     CTL_OPTION(struct planning, all_namespaces, "all-namespaces", 'A', NULL,
                "Check all namespaces"),
+    CTL_OPTION(struct planning, wants_repair, "repair", 0, NULL,
+               "Repair the drift once, whatever the driftPolicy, and exit with 0"),
     CTL_OPTION(struct planning, output_text, "output", 'o', "FORMAT",
                "Output format: json or yaml"),
     {.name = NULL},
@@ -279,7 +294,7 @@ static const struct ctl_option drift_options[] = {
 const struct ctl_command ctl_plan_commands[] = {
     {
         .name = "plan",
-        .usage = "-f PATH… [OPTIONS]",
+        .usage = "-f PATH… | --destroy STACK [OPTIONS]",
         .summary = "Show the changes that apply would make.",
         .help = "Prints a summary and then each changed field. Values that are known only after\n"
                 "apply are marked. The plan of a Stack includes all its resources and those it\n"
@@ -289,8 +304,11 @@ const struct ctl_command ctl_plan_commands[] = {
                 "Examples:\n"
                 "  tuttictl plan -f shop.yaml\n"
                 "  tuttictl plan -f shop/ --out shop.plan && tuttictl apply shop.plan\n"
+                "  tuttictl plan -f shop.yaml --values production.yaml\n"
+                "  tuttictl plan --destroy shop\n"
                 "  tuttictl plan -f shop.yaml -o json | jq .summary",
         .options = plan_options,
+        .args_max = 1,
         .state = CTL_ZERO_STATE(struct planning),
         .needs_session = true,
         .has_detailed_exit_code = true,
@@ -310,6 +328,7 @@ const struct ctl_command ctl_plan_commands[] = {
                 "Examples:\n"
                 "  tuttictl drift -n prod\n"
                 "  tuttictl drift -A\n"
+                "  tuttictl drift shop --repair\n"
                 "  tuttictl drift shop -o json | jq .outside",
         .options = drift_options,
         .state = CTL_ZERO_STATE(struct planning),

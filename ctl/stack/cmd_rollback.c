@@ -5,19 +5,10 @@
  * conflict with a status update is retried. If the spec was changed meanwhile, the command fails,
  * because "the previous revision" is then another one. */
 #include "ctl/common/output.h"
-#include "ctl/common/session.h"
-#include "lib/http/uri.h"
-#include "lib/json/json.h"
+#include "ctl/stack/stored.h"
 #include "model/object/placeholder.h"
 
-enum {
-    TRIES_MAX = 10,
-    PATH_SIZE_MAX = 4096,
-    BODY_SIZE_MAX = 8 << 20,
-    ARENA_CHUNK = 64 << 10,
-    ARENA_MAX = 64 << 20
-};
-#define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
+enum { TRIES_MAX = 10, BODY_SIZE_MAX = 8 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 64 << 20 };
 
 struct rollback {
     uint64_t to_generation;        /* --to-revision; 0: the previous generation */
@@ -27,21 +18,11 @@ struct rollback {
     struct ctl_response revisions; /* owned; all revisions in the namespace */
 };
 
-static void write_path(const struct rollback *rollback, const char *plural, struct tt_str name,
-                       struct tt_buf *path)
-{
-    tt_buf_init(path, PATH_SIZE_MAX);
-    tt_buf_c(path, GROUP);
-    tt_uri_encode(path, ctl_session_namespace(rollback->session));
-    tt_buf_printf(path, "/%s%s", plural, name.len > 0 ? "/" : "");
-    tt_uri_encode(path, name);
-}
-
 static int get(struct rollback *rollback, const char *plural, struct tt_str name,
                struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    write_path(rollback, plural, name, &path);
+    ctl_infra_path(&path, ctl_session_namespace(rollback->session), plural, name);
     return ctl_get(rollback->session, tt_buf_view(&path), ret, err);
 }
 
@@ -107,7 +88,7 @@ static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct 
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(revision, "spec"));
-    write_path(rollback, "stacks", rollback->name, &path);
+    ctl_infra_path(&path, ctl_session_namespace(rollback->session), "stacks", rollback->name);
     tt_buf_init(&body, BODY_SIZE_MAX);
     if (!tt_json_put(doc, root, TT_STR("spec"), spec)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Stack is too large");
@@ -195,7 +176,7 @@ const struct ctl_command ctl_rollback_commands[] = {
         .help =
             "Restores the most recent earlier spec that became fully ready. A second rollback\n"
             "reverts the first. To preview the change, use \"tuttictl get stackrevisions\" and\n"
-            "\"tuttictl plan\".\n\n"
+            "\"tuttictl diff\".\n\n"
             "Examples:\n"
             "  tuttictl rollback shop\n"
             "  tuttictl rollback shop --to-revision 4",

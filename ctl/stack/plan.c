@@ -39,6 +39,9 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
     tt_json_str(&w, "namespace",
                 request->ns.len > 0 ? request->ns : ctl_session_namespace(session));
     tt_json_bool(&w, "whole", request->is_whole);
+    if (request->is_destroy) {
+        tt_json_bool(&w, "destroy", true);
+    }
     tt_json_array(&w, "stacks");
     for (size_t i = 0; i < request->stack_count; i++) {
         tt_json_str(&w, NULL, request->stacks[i]);
@@ -150,7 +153,7 @@ static void show_value(yyjson_val *val, struct tt_buf *text)
     tt_buf_c(text, shown.len > VALUE_SHOWN_MAX ? "…" : "");
 }
 
-static void show_field(yyjson_val *field, struct tt_buf *text)
+void ctl_plan_show_field(yyjson_val *field, struct tt_buf *text)
 {
     yyjson_val *before = yyjson_obj_get(field, "before"), *after = yyjson_obj_get(field, "after");
     struct tt_str unknown = tt_json_get_str(field, "unknown");
@@ -205,7 +208,7 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
     tt_buf_char(text, '\n');
     yyjson_arr_foreach(yyjson_obj_get(change, "fields"), i, n, field)
     {
-        show_field(field, text);
+        ctl_plan_show_field(field, text);
     }
     if (more > 0) {
         tt_buf_printf(text, "      and %lld more fields\n", (long long)more);

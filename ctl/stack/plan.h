@@ -17,6 +17,7 @@ struct ctl_plan_request {
     const struct tt_str *stacks;         /* names of stored Stacks to plan */
     size_t stack_count;
     struct tt_str ns; /* empty: the session's namespace */
+    bool is_destroy;  /* plan the deletion of the objects and Stacks */
     bool is_whole;    /* include unchanged resources and dependencies */
 };
 /* Requests a plan (the changes that applying the request's objects and Stacks would make) from the
@@ -33,6 +34,8 @@ int ctl_plan_exit_code(yyjson_val *plan);
 /* Appends the plan to `text` in human-readable form: the summary, then each change field by field,
  * then the objects that would be destroyed. */
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text);
+/* Appends one entry of a change's `fields` as a line. */
+void ctl_plan_show_field(yyjson_val *field, struct tt_buf *text);
 
 struct ctl_plan_sources {
     struct tt_option_values files; /* paths */

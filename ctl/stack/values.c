@@ -45,18 +45,18 @@ static bool text_uses(struct tt_str text, struct tt_str name)
     return false;
 }
 
-bool ctl_uses_parameter(yyjson_mut_val *val, struct tt_str name)
+static bool uses_parameter(yyjson_mut_val *val, struct tt_str name)
 {
     bool is_used = yyjson_mut_is_str(val) && text_uses(tt_json_mut_str_of(val), name);
     yyjson_mut_val *key, *item;
     size_t i, n;
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        is_used = is_used || ctl_uses_parameter(item, name);
+        is_used = is_used || uses_parameter(item, name);
     }
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
-        is_used = is_used || ctl_uses_parameter(item, name);
+        is_used = is_used || uses_parameter(item, name);
     }
     return is_used;
 }
@@ -64,10 +64,10 @@ bool ctl_uses_parameter(yyjson_mut_val *val, struct tt_str name)
 /* Reports whether `val` uses the parameter, or may do so through a local. */
 static bool may_contain(yyjson_mut_val *spec, yyjson_mut_val *val, struct tt_str name)
 {
-    if (ctl_uses_parameter(val, name)) {
+    if (uses_parameter(val, name)) {
         return true;
     }
-    if (!ctl_uses_parameter(yyjson_mut_obj_get(spec, "locals"), name)) {
+    if (!uses_parameter(yyjson_mut_obj_get(spec, "locals"), name)) {
         return false;
     }
     TT_AUTO_BUF struct tt_buf text;
@@ -96,6 +96,45 @@ bool ctl_parameter_is_hidden(yyjson_mut_val *spec, struct tt_str name)
         }
     }
     return is_hidden;
+}
+
+/* Reports whether a string in `val` contains `part`. */
+static bool contains_text(yyjson_mut_val *val, struct tt_str part)
+{
+    bool is_found = tt_str_find_str(tt_json_mut_str_of(val), part) >= 0;
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        is_found = is_found || contains_text(item, part);
+    }
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        is_found = is_found || contains_text(item, part);
+    }
+    return is_found;
+}
+
+bool ctl_output_is_hidden(yyjson_mut_val *spec, struct tt_str name, yyjson_mut_val *value)
+{
+    static const char *const lists[] = {"parameters", "parameterDefinitions"};
+    yyjson_mut_val *expression = tt_json_member(yyjson_mut_obj_get(spec, "outputs"), name);
+    yyjson_mut_val *key, *val;
+    size_t i, n;
+    for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++) {
+        yyjson_mut_obj_foreach(yyjson_mut_obj_get(spec, lists[list]), i, n, key, val)
+        {
+            struct tt_str parameter = tt_json_mut_str_of(key);
+            struct tt_str text = tt_json_mut_str_of(value_of(spec, parameter));
+            /* The value may also arrive through a resource. */
+            if ((may_contain(spec, expression, parameter) ||
+                 (text.len > 0 && contains_text(value, text))) &&
+                ctl_parameter_is_hidden(spec, parameter)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* Returns the parameter that the assignment "NAME.FIELD=VALUE" changes. */
@@ -128,7 +167,7 @@ static bool takes(const struct ctl_object *object, struct tt_str name)
     }
     return yyjson_mut_obj_size(yyjson_mut_obj_get(spec, "parameterDefinitions")) > 0
                ? definition_of(spec, name) != NULL
-               : value_of(spec, name) != NULL || ctl_uses_parameter(object->root, name);
+               : value_of(spec, name) != NULL || uses_parameter(object->root, name);
 }
 
 static bool set_parameter(const struct ctl_object *stack, struct tt_str name, yyjson_mut_val *val)

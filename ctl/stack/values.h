@@ -32,7 +32,7 @@ int ctl_values_check_used(const struct ctl_values *values, bool has_manifests,
 bool ctl_parameter_is_hidden(yyjson_mut_val *spec, struct tt_str name);
 /* Reports whether the assignment "NAME=VALUE" sets a hidden parameter of any Stack. */
 bool ctl_assignment_is_hidden(const struct ctl_manifest *manifest, const char *assignment);
-/* Reports whether a string in `val` contains an expression that uses the parameter `name`. */
-bool ctl_uses_parameter(yyjson_mut_val *val, struct tt_str name);
+/* Reports whether the output `name`, which has this value, may reveal a hidden parameter. */
+bool ctl_output_is_hidden(yyjson_mut_val *spec, struct tt_str name, yyjson_mut_val *value);
 
 #endif

@@ -551,6 +551,41 @@ static int find_object_change(struct planner *planner, const struct tt_stack_wor
     return check_new(planner, ret_change, err);
 }
 
+/* Plans the deletion of an object, if it exists, and of everything that a Stack manages. */
+static int plan_deletion(struct planner *planner, const struct tt_stack_resource *resource,
+                         struct tt_err *err)
+{
+    const struct tt_graph empty = {.kinds = planner->source->kinds, .ns = planner->source->ns};
+    const struct tt_stack_world world = world_of(planner, &empty);
+    struct tt_stack_change change = {.resource = resource};
+    struct tt_object object;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (reject_unreadable(planner, &world, resource, &change)) {
+        return tt_plan_output_add_change(&planner->output, &world, &change, err);
+    }
+    int r = tt_world_get(&world, &resource->ref, &change.item, &change.stored, err);
+    if (r != TT_OK || change.item == NULL || (r = count_compared(planner, &change, err)) != TT_OK ||
+        (r = tt_object_parsed(resource->kind, planner->scratch, change.stored, 0, &object, err)) !=
+            TT_OK) {
+        return r;
+    }
+    if (planner->source->admit_delete(planner->source->ctx, &object, change.item, &cause) !=
+        TT_OK) {
+        reject(planner, &change, &cause);
+        return tt_plan_output_add_change(&planner->output, &world, &change, err);
+    }
+    const struct tt_plan_line line = {.action = TT_ACTION_DELETE,
+                                      .api_version = resource->kind->api_version,
+                                      .kind = resource->kind->kind,
+                                      .ref = &resource->ref,
+                                      .item = change.item};
+    r = tt_plan_output_add(&planner->output, &line, err);
+    return r == TT_OK ? report_nested_pruned(
+                            planner, &(struct tt_inventory_entry){.ref = resource->ref}, err)
+                      : r;
+}
+
 static int plan_object(struct planner *planner, const struct tt_stack_resource *resource,
                        struct tt_err *err)
 {
@@ -559,6 +594,9 @@ static int plan_object(struct planner *planner, const struct tt_stack_resource *
     bool is_last = planner->output.object + 1 == yyjson_arr_size(planner->source->objects);
     struct tt_stack_change change;
     struct stack stack = {0};
+    if (planner->source->is_destroy) {
+        return plan_deletion(planner, resource, err);
+    }
     if (reject_unreadable(planner, &world, resource, &change)) {
         return tt_plan_output_add_change(&planner->output, &world, &change, err);
     }
@@ -595,6 +633,10 @@ static int plan_stored(struct planner *planner, struct tt_str name, struct tt_er
     if (r == TT_OK && item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "stacks." TT_STACK_GROUP " \"%.*s\" not found",
                        TT_STR_ARG(tt_utf8_head(name, 64)));
+    }
+    if (r == TT_OK && source->is_destroy) {
+        return plan_deletion(planner, &(struct tt_stack_resource){.kind = object.kind, .ref = ref},
+                             err);
     }
     r = r == TT_OK ? tt_json_mutable(planner->scratch, stack.root, &object.doc, err) : r;
     object.root = r == TT_OK ? yyjson_mut_doc_get_root(object.doc) : NULL;

@@ -37,6 +37,7 @@ struct tt_plan_source {
     yyjson_val *objects;          /* array of desired objects; borrowed; may be NULL */
     yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
     bool is_full;                 /* also lists unchanged objects and dependencies */
+    bool is_destroy;              /* plans the deletion of the objects and Stacks */
     /* As in tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);
@@ -47,6 +48,9 @@ struct tt_plan_source {
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
     /* Checks that the user may read the object and perform the write. NULL allows everything. */
     int (*admit)(void *ctx, const struct tt_plan_write *write, struct tt_err *err);
+    /* Checks that the user may delete `object`, a copy of `item`. Required with is_destroy. */
+    int (*admit_delete)(void *ctx, struct tt_object *object, const struct tt_item *item,
+                        struct tt_err *err);
     /* Called for each planned object, whether or not it exists. May be NULL. */
     void (*visit)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
     /* Called for each object to be created or updated, to add a preview of its effects to `line`.

@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "lib/json/build.h"
 #include "model/object/renames.h"
+#include "model/object/repair.h"
 
 enum {
     SLOT_TTL_MS = 600000,
@@ -42,7 +43,8 @@ enum tt_drift_policy tt_drift_policy_from(struct tt_str text)
 
 enum tt_drift_policy tt_drift_policy_of(yyjson_val *root)
 {
-    return tt_drift_policy_from(tt_json_get_str(root, "spec.driftPolicy"));
+    enum tt_drift_policy policy = tt_drift_policy_from(tt_json_get_str(root, "spec.driftPolicy"));
+    return policy != TT_DRIFT_REPAIR && tt_repair_is_requested(root) ? TT_DRIFT_REPAIR : policy;
 }
 
 enum tt_drift_action tt_drift_decide(const struct tt_drift_state *state)

@@ -1,6 +1,7 @@
 #include "reconciler/infrastructure/firewall.h"
 
 #include "lib/json/build.h"
+#include "model/object/repair.h"
 
 struct search {
     struct tt_pass *pass;         /* borrowed */
@@ -42,7 +43,8 @@ static int collect_rule(void *ctx, const struct tt_view *rule, struct tt_err *er
         search->doc, "{rule: %, protocol: %, ports: %, from: %?, driftPolicy: %?}",
         TT_IN(firewall_rule_id(search->pass, rule)), TT_IN(yyjson_obj_get(spec, "protocol")),
         TT_IN(yyjson_obj_get(spec, "ports")), TT_IN(yyjson_obj_get(spec, "from")),
-        TT_IN(yyjson_obj_get(spec, "driftPolicy")));
+        TT_IN(tt_repair_is_requested(rule->root) ? TT_STR("Repair")
+                                                 : tt_json_get_str(spec, "driftPolicy")));
     return yyjson_mut_arr_append(search->list, one) ? TT_OK
                                                     : TT_TOO_LARGE(err, "the firewall rule set");
 }

@@ -52,6 +52,9 @@ class RecordSets(RecordTest):
         self.wait_reason("report", "Drifted")
         wait_for("the drift is reported", lambda: self.cluster.drift() == {
             "DNSRecordSet/report": {"values": ('["10.6.6.6"]', '["10.0.0.3"]')}})  # fmt: skip
+        self.cluster.ctl("drift", "--repair")
+        self.wait_applied("report", "10.0.0.3")
+        wait_for("no drift is left", lambda: "No drift" in self.cluster.ctl("drift", code=None))
         self.kubectl("apply", "-f", "-", stdin=objects.replace(", 10.0.0.2]", "]"))
         self.wait_values("www", "10.0.0.1")
         self.kubectl("delete", "dnsrecordset/www")

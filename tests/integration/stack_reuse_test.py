@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import HANG_S, Cluster, run_tests
+from cluster import HANG_S, Cluster, run_tests, wait_for
 
 HEAD = "apiVersion: infra.tutti.dev/v1\nkind: Stack\n"
 FILES = {
@@ -147,6 +147,88 @@ class Reuse(unittest.TestCase):
         self.edit("log.yaml", "{other:", "{prefix:")
         self.ctl("apply p --set token=hunter2 --wait")
         self.assertEqual(self.maps("saved")["settings"]["all"], "1.0 5 2")
+
+    def test_output(self):
+        self.edit("shop.yaml", "  outputs:\n", '  outputs:\n    limits: "${parameters.limits}"\n')
+        options = self.environment("output")
+        self.ctl(f"apply {options} --set replicas=9007199254740993 --wait")
+        self.assertEqual(self.ctl("output shop address --raw -n output"), "shop-back-config:81")
+        self.assertIn("replicas = 9007199254740993\n", self.ctl("output shop -n output"))
+        outputs = json.loads(self.ctl("output shop -n output -o json"))
+        self.assertEqual(outputs["limits"], {"cpu": 2, "disk": 10})
+        self.assertIn("-o json", self.ctl("output shop limits --raw -n output", None))
+        self.assertIn("no output other", self.ctl("output shop other --raw -n output", None))
+
+    def test_output_hides_a_value_that_goes_into_a_secret(self):
+        self.write("s.yaml", HEAD + """\
+metadata: {name: hidden}
+spec:
+  parameters: {key: hunter2}
+  resources:
+  - {name: s, object: {apiVersion: v1, kind: Secret, stringData: {k: "${parameters.key}"}}}
+  outputs: {url: "db://${parameters.key}@host"}
+""")  # fmt: skip
+        self.ctl("apply -f s.yaml --wait")
+        self.assertEqual(self.ctl("output hidden"), "url = (sensitive value)\n")
+        self.assertNotIn("hunter2", self.ctl("output hidden -o json"))
+        self.assertEqual(self.ctl("output hidden url --raw"), "db://hunter2@host")
+
+    def test_diff(self):
+        one, two = self.environment("one"), self.environment("two", "token: hunter2\n")
+        self.ctl(f"apply {one} --wait")
+        self.ctl(f"diff {one}")
+        self.assertIn("no revision before", self.ctl("diff one/shop", 1))
+        self.edit("log.yaml", "{prefix:", "{level: high, prefix:")
+        self.edit("shop.yaml", "stringData: {", "stringData: {pin: hunter2, ")
+        self.ctl(f"apply {one} --set replicas=3 --wait")
+        self.ctl(f"apply {two} --wait")
+        text = self.ctl("diff one/shop", 2)
+        self.assertEqual(text, self.ctl("diff shop@1 shop@2 -n one", 2))
+        self.assertIn("spec.parameters.replicas: 1 → 3", text)
+        self.assertIn('[log].object.spec.resources[config].object.data.level: "high"', text)
+        self.assertIn("spec.resources[login].object.stringData: (sensitive value)", text)
+        for line in "diff one/shop two/shop", f"diff one/shop {two}":
+            self.assertCountEqual(json.loads(self.ctl(f"{line} -o json", 2))["fields"], [
+                {"path": "spec.parameters.environment", "before": "one", "after": "two"},
+                {"path": "spec.parameters.replicas", "before": 3, "after": 1},
+                {"path": "spec.parameters.token", "isSecret": True}])  # fmt: skip
+
+    def test_plan_destroy(self):
+        options = self.environment("destroy")
+        self.ctl(f"plan --destroy {options}")
+        self.edit("shop.yaml", "- name: settings", "- name: settings\n    deletionPolicy: Retain")
+        self.edit("log.yaml", "- name: config", "- name: config\n    protect: true")
+        self.ctl(f"apply {options} --wait")
+        self.assertIn("is protected", self.ctl("plan --destroy shop -n destroy", 1))
+        self.edit("log.yaml", "protect: true", "protect: false")
+        self.ctl(f"apply {options} --wait")
+        text = self.ctl(f"plan --destroy {options}", 2)
+        self.assertIn("Plan: 10 to destroy, 1 to forget.", text)
+        self.assertEqual(text, self.ctl("plan --destroy shop -n destroy", 2))
+        self.assertEqual(len(self.maps("destroy")), 5)
+        self.ctl(f"delete {options} --yes")
+        self.assertEqual(list(self.maps("destroy")), ["settings"])
+
+    def test_reported_drift_is_repaired_once(self):
+        self.edit("shop.yaml", "spec:\n", "spec:\n  driftPolicy: Report\n")
+        self.ctl(f"apply {self.environment('drift')} --wait")
+        desired = self.maps("drift")
+
+        def stacks():
+            return self.ctl("get stacks -n drift -o json")
+
+        for _ in range(2):
+            with self.cluster.client() as client:
+                path = "/api/v1/namespaces/drift/configmaps"
+                self.assertEqual(client.call("DELETE", f"{path}/shop-back-log-config").code, 200)
+                changed = client.call("GET", f"{path}/settings").json
+                changed["data"]["disk"] = "0"
+                self.assertEqual(client.call("PUT", f"{path}/settings", changed).code, 200)
+            wait_for("both are reported", lambda: "does not recreate" in stacks()
+                     and "changed outside" in stacks())  # fmt: skip
+            self.assertIn("repair requested", self.ctl("drift shop -n drift --repair"))
+            wait_for("the requests are removed", lambda: "dev/repair" not in stacks())
+            self.assertEqual(self.maps("drift"), desired)
 
     def test_invalid_values_are_rejected(self):
         self.write("bad.yaml", "version: a\nreplicas: many\n")

@@ -13,6 +13,7 @@
 #include <stdarg.h>
 
 #include "base/elide.h"
+#include "model/object/repair.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -201,7 +202,8 @@ static int record_settled(struct stack_pass *stack, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, SETTLED_SIZE_MAX);
-    if (stack->is_rollback || tt_drift_policy_of(stack->view.root) == TT_DRIFT_IGNORE ||
+    if (stack->is_rollback || tt_repair_is_requested(stack->view.root) ||
+        tt_drift_policy_of(stack->view.root) == TT_DRIFT_IGNORE ||
         stack_check_capacity(stack, NULL) != TT_OK ||
         !tt_settled_renew(&stack->world, stack->view.item, stack->view.root, &json)) {
         return TT_OK;
@@ -288,6 +290,29 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     return r;
 }
 
+/* Removes a request to repair drift once no resource waits for a repair. The removal needs a pass
+ * that writes nothing else. */
+static int finish_repair(struct stack_pass *stack, struct tt_err *err)
+{
+    struct tt_object object;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        if (stack->states[i].is_drifted) {
+            return TT_OK;
+        }
+    }
+    if (stack->pass->write_count > 0) {
+        stack->pass->requeue_after_ms = POLL_MS;
+        return TT_OK;
+    }
+    int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
+                         TT_STR(TT_REPAIR_ANNOTATION));
+    return tt_pass_update(stack->pass, &stack->view, &object, TT_PART_MAIN, err);
+}
+
 /* Reconciles the resources on behalf of the Stack's identity, or pauses the Stack. */
 static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
 {
@@ -317,7 +342,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     }
     r = reconcile_resources(stack, err);
     pass->deputy = NULL;
-    return r;
+    return r == TT_OK && tt_repair_is_requested(stack->view.root) ? finish_repair(stack, err) : r;
 }
 
 /* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot

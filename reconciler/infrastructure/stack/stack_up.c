@@ -10,6 +10,7 @@
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/object/renames.h"
+#include "model/object/repair.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
@@ -539,7 +540,7 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
 {
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
-    if (is_unchanged(stack, resource)) {
+    if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
         set_step(state, STACK_READY, TT_STR(""));
         return TT_OK;
     }
