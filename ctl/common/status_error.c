@@ -89,6 +89,8 @@ static void write_resource_path(struct tt_buf *path, const struct ctl_object *ob
 {
     yyjson_mut_val *entry;
     size_t i, n;
+    ptrdiff_t key_at = tt_str_find(name, '['); /* an instance is named NAME[KEY] */
+    name = key_at < 0 ? name : tt_str_head(name, (size_t)key_at);
     yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.resources"), i, n, entry)
     {
         if (name.len > 0 && tt_str_eq(tt_json_mut_get_str(entry, "name"), name)) {

@@ -30,7 +30,7 @@ enum tt_cel_type {
     TT_CEL_MAP,
     TT_CEL_OPTIONAL,
     TT_CEL_TYPE,
-    TT_CEL_FAILED, /* an error raised on use; for variables only; try() does not catch it */
+    TT_CEL_FAILED, /* an error raised on use; for variables only; try() catches it if `truth` */
 };
 struct tt_cel_value {
     enum tt_cel_type type; /* determines which members are used */

@@ -22,7 +22,7 @@ int cel_fail(struct cel_run *run, const char *fmt, ...)
 
 int cel_raise(struct cel_run *run, const struct tt_cel_value *failed)
 {
-    run->failed_use_count++;
+    run->failed_use_count += !failed->truth;
     return cel_fail(run, "%.*s", TT_STR_ARG(failed->text));
 }
 

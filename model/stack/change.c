@@ -7,6 +7,8 @@
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
+#include "model/stack/evaluate.h"
+#include "model/stack/ignore.h"
 #include "model/stack/sensitive.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
@@ -76,16 +78,6 @@ static int get_resource(const struct tt_stack_world *world,
     return r;
 }
 
-/* Returns the bytes of a parsed object's values and strings, which are contiguous. */
-static size_t parsed_size(yyjson_val *root)
-{
-    size_t size = 0;
-    for (yyjson_val *val = root, *end = unsafe_yyjson_get_next(root); val < end; val++) {
-        size += sizeof *val + (yyjson_is_str(val) ? yyjson_get_len(val) : 0);
-    }
-    return size;
-}
-
 static int find_external(const struct tt_stack_world *world, const struct tt_object_ref *ref,
                          yyjson_val **ret_root, struct tt_err *err)
 {
@@ -116,7 +108,7 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
     int r = resource != NULL ? get_resource(world, resource, &item, ret_root, err)
                              : find_external(world, ref, ret_root, err);
     if (world->read_size != NULL && r == TT_OK && *ret_root != NULL) {
-        *world->read_size += parsed_size(*ret_root);
+        *world->read_size += tt_value_size(*ret_root);
     }
     return r;
 }
@@ -187,6 +179,8 @@ static bool fold_unknown(const struct tt_object *desired)
     return ok;
 }
 
+static bool holds_unknown(yyjson_mut_val *val);
+
 /* Builds the desired object, including its last-applied annotation. */
 static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change,
                          struct tt_err *err)
@@ -196,6 +190,7 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
         .graph = world->graph,
         .doc = tt_json_new(world->arena),
         .is_literal = is_plain(world),
+        .work = world->read_size,
         .find = tt_kind_holds_secrets(change->resource->kind) ? find_sensitive : find_value,
         .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("object")};
@@ -212,7 +207,10 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
     }
     if (r == TT_OK) {
         yyjson_mut_doc_set_root(desired->doc, desired->root);
-        r = tt_applied_set(desired->doc, desired->root, err);
+        r = tt_ignore_apply(change->resource, change->stored, desired, err);
+    }
+    if (r == TT_OK && change->unknown_count > 0 && !holds_unknown(desired->root)) {
+        change->unknown_count = 0; /* only ignored fields were unknown */
     }
     if (r == TT_OK && change->unknown_count > 0 && !fold_unknown(desired)) {
         r = TT_TOO_LARGE(err, "the stack");
@@ -654,8 +652,11 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
                      yyjson_mut_val **ret_outputs, const char **ret_why, struct tt_err *err)
 {
     struct tt_err cause;
-    struct tt_interpolate interp = {
-        .graph = world->graph, .doc = doc, .find = find_value, .ctx = (void *)(uintptr_t)world};
+    struct tt_interpolate interp = {.graph = world->graph,
+                                    .doc = doc,
+                                    .work = world->read_size,
+                                    .find = find_value,
+                                    .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("outputs")};
     yyjson_val *key, *val;
     size_t i, n;

@@ -40,8 +40,6 @@ struct tt_stack_change {
     struct tt_object old;       /* UPDATE, REPLACE: a copy of the stored object */
     struct tt_object desired;   /* CREATE, REPLACE: as specified; UPDATE: merged */
 };
-/* Bytes of parsed objects that references may read in one plan or one pass over a Stack. */
-enum { TT_STACK_READ_SIZE_MAX = 512 << 20 };
 struct tt_stack_world {
     size_t *read_size;          /* borrowed; bytes that references have read; NULL: not limited */
     struct tt_version *version; /* borrowed */

@@ -3,6 +3,7 @@
  * here only if all values are known, and otherwise at apply time. Nested Stacks are checked
  * recursively. Objects are built one at a time in a scratch arena, and issues are copied out of it.
  */
+#include "model/stack/expand.h"
 #include "model/stack/interpolate.h"
 
 enum {
@@ -11,15 +12,20 @@ enum {
     EXPANDED_MAX = 256 << 20, /* total bytes; parameters can expand a Stack 1000-fold */
 };
 
+/* What a Stack has used so far, including its nested Stacks. */
+struct usage {
+    size_t expanded; /* bytes of objects */
+    size_t work;     /* as in struct tt_interpolate */
+};
 struct check {
     const struct tt_graph *graph; /* borrowed */
     struct tt_issues *issues;     /* borrowed */
     struct tt_arena *scratch;     /* owned; holds one object */
-    size_t *expanded;             /* borrowed; bytes so far, including parent Stacks */
+    struct usage *usage;          /* borrowed */
 };
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                       struct tt_issues *issues, size_t *expanded, struct tt_err *err);
+                       struct tt_issues *issues, struct usage *usage, struct tt_err *err);
 
 static void copy_issues(struct check *check, const struct tt_issues *found,
                         const struct tt_field_path *path)
@@ -38,15 +44,16 @@ static void copy_issues(struct check *check, const struct tt_issues *found,
 static int check_nested(struct check *check, const struct tt_stack_resource *resource,
                         struct tt_issues *found, struct tt_err *err)
 {
-    const struct tt_graph_source source = {.arena = check->scratch,
-                                           .kinds = check->graph->kinds,
-                                           .ns = resource->ref.ns,
-                                           .spec = yyjson_obj_get(resource->object, "spec")};
+    struct tt_graph_source source = {.arena = check->scratch, .work = &check->usage->work};
     struct tt_graph nested;
-    int r = tt_graph_read(&source, found, &nested, err);
+    int r = tt_nested_source(check->graph, resource, &source, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = tt_graph_read(&source, found, &nested, err);
     return r != TT_OK ? r
                       : check_graph(&nested, yyjson_obj_get(source.spec, "outputs"), NULL, found,
-                                    check->expanded, err);
+                                    check->usage, err);
 }
 
 /* Checks the object as a create would. It contains placeholders if unknown_count > 0. */
@@ -66,8 +73,10 @@ static int check_object(struct tt_object *object, size_t unknown_count, struct t
 static int check_resource(struct check *check, const struct tt_stack_resource *resource,
                           const struct tt_field_path *path, struct tt_err *err)
 {
-    struct tt_interpolate interp = {
-        .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
+    struct tt_interpolate interp = {.graph = check->graph,
+                                    .doc = tt_json_new(check->scratch),
+                                    .issues = check->issues,
+                                    .work = &check->usage->work};
     struct tt_object object = {.kind = resource->kind, .arena = check->scratch, .doc = interp.doc};
     struct tt_issues found;
     struct tt_err own;
@@ -98,8 +107,10 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path path = {.parent = &spec, .name = TT_STR("outputs")};
-    struct tt_interpolate interp = {
-        .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
+    struct tt_interpolate interp = {.graph = check->graph,
+                                    .doc = tt_json_new(check->scratch),
+                                    .issues = check->issues,
+                                    .work = &check->usage->work};
     yyjson_mut_val *value = NULL;
     return outputs == NULL || interp.doc == NULL
                ? TT_OK
@@ -109,10 +120,10 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
 /* Adds the scratch arena's usage to the total and resets the arena. */
 static int count_expanded(struct check *check, struct tt_err *err)
 {
-    *check->expanded += tt_arena_used(check->scratch);
+    check->usage->expanded += tt_arena_used(check->scratch);
     tt_arena_reset(check->scratch);
     tt_arena_hold_secret(check->scratch); /* the next object may be a Secret too */
-    return *check->expanded <= EXPANDED_MAX
+    return check->usage->expanded <= EXPANDED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,
                          "spec: the stack exceeds %d MiB after parameter interpolation: split it "
@@ -127,7 +138,8 @@ static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint
 {
     const struct tt_stack_resource *resource = &graph->resources[at];
     bool may = is_edited == NULL || is_edited[at] || resource->has_parameters ||
-               resource->has_external_refs || tt_kind_is_stack(resource->kind);
+               resource->is_computed || resource->has_external_refs ||
+               tt_kind_is_stack(resource->kind);
     for (uint32_t n = 0; !may && n < resource->need_count; n++) {
         may = is_edited[resource->needs[n]];
     }
@@ -135,10 +147,10 @@ static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint
 }
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                       struct tt_issues *issues, size_t *expanded, struct tt_err *err)
+                       struct tt_issues *issues, struct usage *usage, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct check check = {graph, issues, scratch, expanded};
+    struct check check = {graph, issues, scratch, usage};
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
     struct tt_field_path item = {.parent = &list};
@@ -149,8 +161,10 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const 
         if (!may_differ(graph, is_edited, i)) {
             continue;
         }
-        item.index = i;
+        size_t before = issues->count;
+        item.index = graph->resources[i].position;
         r = check_resource(&check, &graph->resources[i], &path, err);
+        tt_issues_name_instance(issues, before, graph->resources[i].each);
         r = r == TT_OK ? count_expanded(&check, err) : r;
     }
     r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
@@ -161,6 +175,6 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const 
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
                    struct tt_issues *issues, struct tt_err *err)
 {
-    size_t expanded = 0;
-    return check_graph(graph, outputs, is_edited, issues, &expanded, err);
+    struct usage usage = {0};
+    return check_graph(graph, outputs, is_edited, issues, &usage, err);
 }

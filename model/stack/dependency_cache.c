@@ -2,6 +2,8 @@
  * arena would allocate fresh pages for thousands of objects. */
 #include "model/stack/dependency_cache.h"
 
+#include "model/stack/expand.h"
+
 enum {
     CHUNK = 2 << 10,
     OBJECT_MAX = 64 << 20,
@@ -16,12 +18,16 @@ struct tt_dependency {
 static int count_output(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
     const struct tt_dependency_cache *cache = ctx;
-    struct tt_reference reference;
-    bool is_resource =
-        tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_RESOURCE;
-    const struct tt_stack_resource *resource =
-        is_resource ? tt_graph_find(cache->graph, reference.name) : NULL;
+    struct tt_str name;
     (void)path;
+    if (tt_reference_is_external(text) || !tt_path_next(&text, &name)) {
+        return 0;
+    }
+    const struct tt_stack_resource *resource = tt_graph_find(cache->graph, name);
+    const struct tt_stack_template *template = tt_template_find(cache->graph, name);
+    for (uint32_t i = 0; template != NULL && i < template->count; i++) {
+        cache->needs[template->first + i].waiting_count++;
+    }
     if (resource != NULL) {
         cache->needs[resource - cache->graph->resources].waiting_count++;
     }

@@ -4,6 +4,7 @@
 #include "model/stack/edit.h"
 
 #include "base/map.h"
+#include "model/stack/expand.h"
 
 /* A stored resource. */
 struct item {
@@ -76,7 +77,7 @@ static bool pair_up(struct trimmer *trimmer, const struct tt_type *type, yyjson_
             return false;
         }
         trimmer->next = (size_t)(item - trimmer->items) + 1;
-        if (is_same(type, resource, item->stored)) {
+        if (!tt_may_vary(item->stored) && is_same(type, resource, item->stored)) {
             item->desired = trimmer->kept.len > 0 ? resource : NULL;
             trimmer->kept = trimmer->kept.len > 0 ? trimmer->kept : name;
         }
@@ -190,6 +191,9 @@ const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *b
         struct tt_str name = tt_json_mut_get_str(resource, "name");
         const struct tt_stack_resource *old = tt_graph_find(before, name),
                                        *current = tt_graph_find(after, name);
+        if (current == NULL && tt_template_find(after, name) != NULL) {
+            continue; /* instances are always checked */
+        }
         if (current == NULL) {
             return NULL;
         }

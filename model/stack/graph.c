@@ -6,16 +6,23 @@
 #include "base/elided.h"
 #include "base/siphash.h"
 #include "model/kinds/area.h"
+#include "model/stack/evaluate.h"
+#include "model/stack/expand.h"
+#include "model/stack/ignore.h"
 #include "model/stack/parameters.h"
 
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
+enum { EXPRESSION_CHUNK = 4 << 10, EXPRESSION_ARENA_MAX = 32 << 20, EDGES_MAX = 1000000 };
+
 struct reader {
-    struct tt_graph *graph;     /* under construction */
-    struct tt_issues *issues;   /* borrowed */
-    const struct tt_kind *kind; /* of the last valid resource; often repeats */
-    uint32_t *edges;            /* dependencies of the current resource */
-    uint32_t *seen;             /* resource index → 1 + its latest dependent */
+    const struct tt_expansion *expansion; /* borrowed */
+    size_t *work;                         /* borrowed; the cost so far */
+    struct tt_graph *graph;               /* under construction */
+    struct tt_issues *issues;             /* borrowed */
+    const struct tt_kind *kind;           /* of the last valid resource; often repeats */
+    uint32_t *edges;                      /* dependencies of the current resource */
+    uint32_t *seen;                       /* resource index → 1 + its latest dependent */
     uint32_t edge_count;
     uint32_t index; /* of the current resource */
     bool is_full;   /* the arena is full */
@@ -119,6 +126,9 @@ int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
 
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource)
 {
+    if (resource->base_name.len > 0) {
+        return resource->base_name;
+    }
     struct tt_str name = tt_json_get_str(resource->object, "metadata.name");
     return name.len > 0 ? name : resource->name;
 }
@@ -203,27 +213,22 @@ static void resource_issue(struct reader *reader, enum tt_issue_kind kind, const
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
-    struct tt_field_path item = {.parent = &list, .index = reader->index};
+    struct tt_field_path item = {.parent = &list,
+                                 .index = reader->graph->resources[reader->index].position};
     struct tt_field_path here = {.parent = &item, .name = tt_str_c(field)};
     tt_issues_add(reader->issues, kind, tt_field_path_format(&here, reader->issues->arena),
                   "\"%.*s\": %s", TT_STR_ARG(TT_ELIDED(value, WORD_MAX)), message);
 }
 
-static bool has_references(struct tt_str text)
-{
-    return tt_str_find_str(text, TT_STR("${")) >= 0;
-}
-
-/* Sets the resource's object reference. It must be literal, because permissions on the object are
- * checked when the Stack is written. */
+/* Sets the resource's object reference. It must be known before apply, because permissions on the
+ * object are checked when the Stack is written. */
 static void set_object_ref(struct reader *reader, struct tt_stack_resource *resource)
 {
-    struct tt_str name = tt_stack_resource_base_name(resource);
-    struct tt_str ns = tt_json_get_str(resource->object, "metadata.namespace");
-    if (has_references(name) || has_references(ns)) {
-        resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
-                       "name and namespace cannot contain references", name);
+    struct tt_str ns;
+    if (!tt_expand_identity(reader->expansion, resource, &ns)) {
+        return;
     }
+    struct tt_str name = resource->base_name;
     if (!resource->kind->namespaced && ns.len > 0) {
         resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
                        "this kind is cluster-scoped", ns);
@@ -242,9 +247,11 @@ static void set_object_ref(struct reader *reader, struct tt_stack_resource *reso
     }
 }
 
-static void read_resource(struct reader *reader, yyjson_val *val,
-                          struct tt_stack_resource *resource)
+/* Reads the next resource from `val`, the item of spec.resources at `position`. */
+static void read_resource(struct reader *reader, yyjson_val *val, size_t position,
+                          const struct tt_stack_item *each)
 {
+    struct tt_stack_resource *resource = &reader->graph->resources[reader->index];
     yyjson_val *object = yyjson_obj_get(val, "object");
     struct tt_str version = tt_json_get_str(object, "apiVersion");
     struct tt_str kind = tt_json_get_str(object, "kind");
@@ -253,16 +260,27 @@ static void read_resource(struct reader *reader, yyjson_val *val,
     *resource = (struct tt_stack_resource){
         .name = tt_json_get_str(val, "name"),
         .object = object,
+        .position = (uint32_t)position,
+        .entry = val,
+        .each = each,
         .kind = is_same_kind ? reader->kind : tt_kinds_kind(reader->graph->kinds, version, kind),
         .is_protected = yyjson_is_true(yyjson_obj_get(val, "protect")),
         .is_retained = tt_str_eq_c(tt_json_get_str(val, "deletionPolicy"), "Retain"),
         .may_adopt = yyjson_is_true(yyjson_obj_get(val, "adopt")),
         .creates_first = tt_str_eq_c(tt_json_get_str(val, "replacementPolicy"), "CreateFirst")};
+    const struct tt_stack_template *template = tt_template_find(reader->graph, resource->name);
+    resource->is_computed = template != NULL;
+    if (each != NULL) {
+        const char *name = tt_arena_printf(reader->graph->arena, "%.*s[%s]",
+                                           TT_STR_ARG(resource->name), yyjson_get_str(each->key));
+        reader->is_full |= name == NULL;
+        resource->name = name != NULL ? tt_str_c(name) : resource->name;
+    }
     uint32_t *slot = slot_of(reader->graph, resource->name);
     if (resource->name.len == 0 || tt_str_eq_c(resource->name, "parameters")) {
         resource_issue(reader, TT_ISSUE_INVALID, "name", "must be a name other than \"parameters\"",
                        resource->name);
-    } else if (*slot != 0) {
+    } else if (*slot != 0 || (template != NULL && template->entry != val)) {
         resource_issue(reader, TT_ISSUE_DUPLICATE, "name", "another resource has this name",
                        resource->name);
     } else {
@@ -283,9 +301,55 @@ static void read_resource(struct reader *reader, yyjson_val *val,
         reader->kind = resource->kind;
         set_object_ref(reader, resource);
     }
+    reader->index++;
+}
+
+/* Reads each item of `list` as one resource, as its instances, or not at all. */
+static void read_resources(struct reader *reader, yyjson_val *list)
+{
+    yyjson_val *val;
+    size_t i, n;
+    yyjson_arr_foreach(list, i, n, val)
+    {
+        struct tt_stack_template *template =
+            tt_is_template(val) ? tt_template_find(reader->graph, tt_json_get_str(val, "name"))
+                                : NULL;
+        if (template == NULL) {
+            read_resource(reader, val, i, NULL);
+            continue;
+        }
+        template->first = reader->index;
+        if (!template->is_loop && !template->is_disabled) {
+            read_resource(reader, val, i, NULL);
+        }
+        for (uint32_t k = 0; k < template->item_count; k++) {
+            template->items[k].resource = reader->index;
+            if (template->items[k].is_enabled) {
+                read_resource(reader, val, i, &template->items[k]);
+            }
+        }
+    }
 }
 
 /* ---- edges ---- */
+
+/* A visit of the references in one expression. */
+struct located {
+    const struct tt_reference_visit *visit;
+    const struct tt_field_path *path;
+};
+
+static int visit_reference(void *ctx, struct tt_str reference)
+{
+    const struct located *located = ctx;
+    return located->visit->each(located->visit->ctx, reference, located->path);
+}
+
+static int visit_expression(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    struct located located = {ctx, path};
+    return tt_expression_each(text, visit_reference, &located);
+}
 
 static int visit_text(struct tt_str text, const struct tt_field_path *path,
                       const struct tt_reference_visit *visit)
@@ -325,8 +389,9 @@ static int visit_value(yyjson_val *val, const struct tt_field_path *path,
     return r;
 }
 
-int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
-                       const struct tt_field_path *path, const struct tt_reference_visit *visit)
+/* Calls visit->each with the text of each ${...}. */
+static int each_expression(const struct tt_kind *kind, yyjson_val *object,
+                           const struct tt_field_path *path, const struct tt_reference_visit *visit)
 {
     struct tt_field_path metadata = {.parent = path, .name = TT_STR("metadata")};
     struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
@@ -336,6 +401,13 @@ int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
     }
     int r = visit_value(yyjson_obj_get(object, "metadata"), &metadata, visit);
     return r ? r : visit_value(tt_json_get(object, "spec.parameters"), &parameters, visit);
+}
+
+int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
+                       const struct tt_field_path *path, const struct tt_reference_visit *visit)
+{
+    const struct tt_reference_visit expressions = {visit_expression, (void *)(uintptr_t)visit};
+    return each_expression(kind, object, path, &expressions);
 }
 
 static void add_edge(struct reader *reader, uint32_t needed)
@@ -354,55 +426,96 @@ static void issue_at(struct reader *reader, const struct tt_field_path *path, st
                   TT_STR_ARG(TT_ELIDED(value, WORD_MAX)), message);
 }
 
-static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+static void add_template_edges(struct reader *reader, const struct tt_stack_template *template)
 {
-    struct reader *reader = ctx;
-    struct tt_reference reference;
-    if (!tt_reference_parse(text, &reference)) {
-        issue_at(reader, path, text,
-                 "invalid reference: use NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; write $${ "
-                 "for a literal ${");
-    } else if (reference.kind == TT_REFERENCE_PARAMETER &&
-               yyjson_obj_getn(reader->graph->parameters, reference.name.ptr, reference.name.len) ==
-                   NULL) {
-        issue_at(reader, path, text, "no such parameter in spec.parameters");
-    } else if (reference.kind == TT_REFERENCE_RESOURCE) {
-        const struct tt_stack_resource *resource = tt_graph_find(reader->graph, reference.name);
-        if (resource == NULL) {
-            issue_at(reader, path, text, "no such resource; write $${ for a literal ${");
-        } else {
-            add_edge(reader, (uint32_t)(resource - reader->graph->resources));
-        }
-    } else {
-        struct tt_stack_resource *resource = &reader->graph->resources[reader->index];
-        resource->has_external_refs |= reference.kind == TT_REFERENCE_OBJECT;
-        resource->has_parameters |= reference.kind == TT_REFERENCE_PARAMETER;
+    for (uint32_t i = 0; i < template->count; i++) {
+        add_edge(reader, template->first + i);
     }
-    return 0;
+    TT_IGNORE(tt_work_charge(reader->work, template->count, NULL)); /* read_all_edges checks it */
 }
 
-static void read_edges(struct reader *reader, yyjson_val *val, struct tt_stack_resource *resource)
+static void found_operand(struct reader *reader, const struct tt_interpolate *interp,
+                          const struct tt_operand *operand, const struct tt_field_path *path)
+{
+    struct tt_stack_resource *resource = &reader->graph->resources[reader->index];
+    struct tt_source source;
+    tt_source_find(interp, operand, &source);
+    bool may_be_unset = source.is_parameter && (operand->is_test || operand->is_optional);
+    if (source.type == TT_SOURCE_INVALID && !source.is_external && !may_be_unset) {
+        issue_at(reader, path, operand->written, source.why);
+    } else if (source.type == TT_SOURCE_LOOP) {
+        add_template_edges(reader, source.template);
+    } else if (source.resource != NULL) {
+        add_edge(reader, (uint32_t)(source.resource - reader->graph->resources));
+    }
+    resource->has_external_refs |= source.is_external;
+    resource->has_parameters |= source.is_parameter;
+    resource->is_computed |=
+        source.template != NULL || (source.type == TT_SOURCE_VALUE && !source.is_parameter);
+}
+
+static int found_expression(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    struct reader *reader = ctx;
+    struct tt_stack_resource *resource = &reader->graph->resources[reader->index];
+    struct tt_interpolate interp = {
+        .graph = reader->graph, .is_static = true, .each = resource->each, .work = reader->work};
+    struct tt_expression expression = {0};
+    if (tt_expression_is_plain(text)) {
+        found_operand(reader, &interp, &(struct tt_operand){.text = text, .written = text}, path);
+        return 0;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(EXPRESSION_CHUNK, EXPRESSION_ARENA_MAX);
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_arena_hold_secret(arena);
+    interp.doc = tt_json_new(arena);
+    resource->is_computed = true;
+    if (tt_expression_parse(arena, text, &expression, &cause) != TT_OK) {
+        issue_at(reader, path, TT_STR("${...}"), tt_err_cause(&cause));
+        return 0;
+    }
+    for (size_t i = 0; i < expression.operand_count; i++) {
+        found_operand(reader, &interp, &expression.operands[i], path);
+    }
+    return tt_work_charge(reader->work, tt_arena_used(arena), NULL);
+}
+
+/* Adds the edges for an item of dependsOn: a resource, all its instances, or NAME[KEY]. */
+static void add_named_edges(struct reader *reader, struct tt_str name,
+                            const struct tt_field_path *path)
+{
+    const struct tt_stack_resource *needed = tt_graph_find(reader->graph, name);
+    const struct tt_stack_template *template = tt_template_find(reader->graph, name);
+    if (needed != NULL) {
+        add_edge(reader, (uint32_t)(needed - reader->graph->resources));
+    } else if (template != NULL) {
+        add_template_edges(reader, template);
+    } else if (tt_str_find(name, '[') > 0 && tt_str_ends(name, TT_STR("]"))) {
+        TT_IGNORE(found_expression(reader, name, path)); /* read_all_edges checks the cost */
+    } else {
+        issue_at(reader, path, name, "no such resource");
+    }
+}
+
+static void read_edges(struct reader *reader, struct tt_stack_resource *resource)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
-    struct tt_field_path item = {.parent = &list, .index = reader->index};
+    struct tt_field_path item = {.parent = &list, .index = resource->position};
     struct tt_field_path object = {.parent = &item, .name = TT_STR("object")};
     struct tt_field_path named = {.parent = &item, .name = TT_STR("dependsOn")};
     struct tt_field_path here = {.parent = &named};
-    const struct tt_reference_visit visit = {found_reference, reader};
+    const struct tt_reference_visit visit = {found_expression, reader};
     yyjson_val *name;
     size_t n;
     reader->edge_count = 0;
-    /* Always returns 0. */
-    TT_IGNORE(tt_references_each(resource->kind, resource->object, &object, &visit));
-    yyjson_arr_foreach(yyjson_obj_get(val, "dependsOn"), here.index, n, name)
+    /* read_all_edges checks the cost. */
+    TT_IGNORE(each_expression(resource->kind, resource->object, &object, &visit));
+    tt_ignore_check(resource, &item, reader->issues);
+    yyjson_arr_foreach(yyjson_obj_get(resource->entry, "dependsOn"), here.index, n, name)
     {
-        const struct tt_stack_resource *needed = tt_graph_find(reader->graph, tt_json_str_of(name));
-        if (needed == NULL) {
-            issue_at(reader, &here, tt_json_str_of(name), "no such resource");
-        } else {
-            add_edge(reader, (uint32_t)(needed - reader->graph->resources));
-        }
+        add_named_edges(reader, tt_json_str_of(name), &here);
     }
     size_t size = reader->edge_count * sizeof *reader->edges;
     uint32_t *copy = size > 0 ? tt_arena_alloc(reader->graph->arena, size) : NULL;
@@ -412,6 +525,24 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_stack_r
     reader->is_full |= size > 0 && copy == NULL;
     resource->needs = copy;
     resource->need_count = copy != NULL ? reader->edge_count : 0;
+}
+
+static int read_all_edges(struct reader *reader, struct tt_err *err)
+{
+    size_t edge_count = 0;
+    int r = TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < reader->graph->resource_count; i++) {
+        reader->index = i;
+        read_edges(reader, &reader->graph->resources[i]);
+        edge_count += reader->edge_count;
+        r = edge_count <= EDGES_MAX
+                ? tt_work_charge(reader->work, 0, err)
+                : TT_FAIL(err, TT_EINVALID,
+                          "spec.resources: has more than %d dependencies: refer to single "
+                          "instances, as in NAME[each.key]",
+                          EDGES_MAX);
+    }
+    return r;
 }
 
 /* ---- order ---- */
@@ -547,6 +678,20 @@ static bool alloc_graph(struct reader *reader, uint32_t count)
     return true;
 }
 
+static int read_expanded(struct reader *reader, yyjson_val *list, bool is_refs_only,
+                         struct tt_err *err)
+{
+    read_resources(reader, list);
+    int r = is_refs_only ? TT_OK : read_all_edges(reader, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!is_refs_only && tt_issues_total(reader->issues) == 0) {
+        find_order(reader);
+    }
+    return reader->is_full ? TT_TOO_LARGE(err, "the stack") : tt_issues_fail(reader->issues, err);
+}
+
 enum { NAMED_VALUES_MAX = 1000 }; /* parameters and outputs are searched linearly */
 
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
@@ -554,16 +699,19 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
 {
     yyjson_val *list =
         source->resources != NULL ? source->resources : yyjson_obj_get(source->spec, "resources");
-    yyjson_val *val;
     struct tt_graph graph = {.parameters = yyjson_obj_get(source->spec, "parameters"),
                              .arena = source->arena,
                              .kinds = source->kinds,
                              .ns = source->ns};
-    struct reader reader = {.graph = &graph, .issues = issues};
-    size_t count = yyjson_arr_size(list), i, n;
-    if (count > TT_STACK_RESOURCES_MAX) {
+    size_t work = 0;
+    const struct tt_expansion expansion = {&graph, issues,
+                                           source->work != NULL ? source->work : &work};
+    struct reader reader = {
+        .expansion = &expansion, .work = expansion.work, .graph = &graph, .issues = issues};
+    uint32_t count = 0;
+    if (yyjson_arr_size(list) > TT_STACK_RESOURCES_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed",
-                       count, TT_STACK_RESOURCES_MAX);
+                       yyjson_arr_size(list), TT_STACK_RESOURCES_MAX);
     }
     if (!source->is_refs_only &&
         (yyjson_obj_size(graph.parameters) > NAMED_VALUES_MAX ||
@@ -577,26 +725,14 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     if (r != TT_OK || (r = tt_issues_fail(issues, err)) != TT_OK) {
         return r;
     }
-    if (!alloc_graph(&reader, (uint32_t)count)) {
+    r = tt_expand(&expansion, source->spec, list, &count, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (!alloc_graph(&reader, count)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    yyjson_arr_foreach(list, i, n, val)
-    {
-        reader.index = (uint32_t)i;
-        read_resource(&reader, val, &graph.resources[i]);
-    }
-    if (source->is_refs_only) {
-        *ret_graph = graph;
-        return tt_issues_fail(issues, err);
-    }
-    yyjson_arr_foreach(list, i, n, val)
-    {
-        reader.index = (uint32_t)i;
-        read_edges(&reader, val, &graph.resources[i]);
-    }
-    if (tt_issues_total(issues) == 0) {
-        find_order(&reader);
-    }
+    r = read_expanded(&reader, list, source->is_refs_only, err);
     *ret_graph = graph;
-    return reader.is_full ? TT_TOO_LARGE(err, "the stack") : tt_issues_fail(issues, err);
+    return r;
 }

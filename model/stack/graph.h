@@ -21,7 +21,13 @@
 
 enum { TT_STACK_RESOURCES_MAX = 10000 };
 
-/* A resource of a Stack. */
+/* An item of a resource's forEach. */
+struct tt_stack_item {
+    yyjson_val *key, *value; /* each.key, a string, and each.value */
+    uint32_t resource;       /* index of its instance, if is_enabled */
+    bool is_enabled;         /* `when` is true or absent */
+};
+/* A resource of a Stack, or one instance of a resource with forEach, which is named NAME[KEY]. */
 struct tt_stack_resource {
     struct tt_str name; /* unique within the Stack */
     yyjson_val *object; /* the desired object, before interpolation */
@@ -29,18 +35,26 @@ struct tt_stack_resource {
     struct tt_object_ref ref; /* identifies its object */
     const uint32_t *needs;    /* indexes of its dependencies, without duplicates */
     uint32_t need_count;
-    bool is_protected;      /* never deleted or replaced */
-    bool is_retained;       /* its object is kept when the resource is removed */
-    bool may_adopt;         /* may adopt an existing object */
-    bool creates_first;     /* a replacement is created before the deletion */
-    bool has_external_refs; /* contains ${KIND/NAME:PATH} */
-    bool has_parameters;    /* contains ${parameters.NAME} */
+    bool is_protected;                /* never deleted or replaced */
+    bool is_retained;                 /* its object is kept when the resource is removed */
+    bool may_adopt;                   /* may adopt an existing object */
+    bool creates_first;               /* a replacement is created before the deletion */
+    bool has_external_refs;           /* contains ${KIND/NAME:PATH} */
+    bool has_parameters;              /* contains ${parameters.NAME} */
+    bool is_computed;                 /* may change with the locals or with the set of instances */
+    uint32_t position;                /* index in spec.resources */
+    yyjson_val *entry;                /* the item of spec.resources */
+    const struct tt_stack_item *each; /* NULL without forEach */
+    struct tt_str base_name;          /* see tt_stack_resource_base_name */
 };
 struct tt_graph {
     struct tt_stack_resource *resources; /* in spec order */
     uint32_t resource_count;
-    const uint32_t *order;        /* resource indexes, dependencies first */
-    yyjson_val *parameters;       /* an object or NULL */
+    const uint32_t *order;               /* resource indexes, dependencies first */
+    yyjson_val *parameters;              /* an object or NULL */
+    struct tt_stack_local *locals;       /* sorted by name (expand.h) */
+    struct tt_stack_template *templates; /* sorted by name (expand.h) */
+    uint32_t local_count, template_count;
     uint32_t *slots;              /* hash of the name → index + 1 */
     uint32_t *object_slots;       /* hash of the object reference → index + 1 */
     uint32_t slot_mask;           /* size of both tables minus 1 */
@@ -55,6 +69,7 @@ struct tt_graph_source {
     yyjson_val *spec;
     bool is_refs_only;     /* skips dependencies, order and reference checks */
     yyjson_val *resources; /* overrides spec.resources; may be NULL */
+    size_t *work;          /* borrowed; a cost counter shared with other graphs; may be NULL */
 };
 /* Builds the dependency graph of source->spec in source->arena. Adds an issue for each invalid or
  * duplicate name, unsupported kind or bad reference, and returns TT_EINVALID if there are any.
@@ -76,9 +91,9 @@ const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, stru
 const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
                                                      const struct tt_object_ref *ref);
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b);
-/* Returns the name of the resource's object as written in the Stack's spec: its metadata.name, or
- * else the resource's name. It lacks the suffix ("-2") that a create-before-delete replacement
- * adds. */
+/* Returns the name of the resource's object as given by the Stack's spec: its metadata.name, or
+ * else the resource's name, followed by "-KEY" for an instance. It lacks the suffix ("-2") that a
+ * create-before-delete replacement adds. */
 struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource);
 /* Returns the next name after resource->ref.name in the sequence web, web-2, web-3, ... that no
  * resource of the graph uses, for a replacement that is created first. Does not check the store.
@@ -113,7 +128,7 @@ struct tt_reference_visit {
     int (*each)(void *ctx, struct tt_str reference, const struct tt_field_path *path);
     void *ctx;
 };
-/* Calls visit->each with the text between the braces of each ${...} reference in the string values
+/* Calls visit->each with each reference (see tt_expression_each) in the string values
  * of `object`, which is at `path`. Skips the escape "$${". Does not validate references: a repeated
  * or malformed one is visited too, and an unterminated "${" is visited with the rest of its string.
  * If `kind` is Stack, visits only metadata and spec.parameters. `kind` and `path` may be NULL.

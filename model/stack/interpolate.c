@@ -4,20 +4,10 @@
 #include "model/stack/interpolate.h"
 
 #include "base/elided.h"
-#include "model/object/renames.h"
-#include "model/object/strategy.h"
-#include "model/patch/three_way.h"
-#include "model/stack/sensitive.h"
+#include "model/stack/evaluate.h"
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
-/* The target of a reference. */
-struct source {
-    const struct tt_kind *kind; /* NULL for a parameter */
-    struct tt_object_ref ref;   /* for an object */
-    yyjson_val *value;          /* for a parameter */
-    struct tt_str path;         /* within the object or parameter */
-};
 /* The field that receives a value. */
 struct target {
     const struct tt_kind *kind;       /* of the object; may be NULL */
@@ -81,174 +71,116 @@ static void issue(struct tt_interpolate *interp, const struct target *target,
                   TT_STR_ARG(TT_ELIDED(reference, SHOWN_MAX)), message, more);
 }
 
-/* Finds a reference's target. Returns false if there is none, which tt_graph_read or validation
- * mode reports. */
-static bool source_of(const struct tt_graph *graph, struct tt_str text, struct source *ret_source)
+/* Finds the target of `text` if it is a plain reference that needs no evaluation. */
+static bool find_plain(const struct tt_interpolate *interp, struct tt_str text,
+                       struct tt_source *ret_source)
 {
-    struct tt_reference reference;
-    if (!tt_reference_parse(text, &reference)) {
+    if (!tt_expression_is_plain(text)) {
         return false;
     }
-    *ret_source = (struct source){.path = reference.path};
-    if (reference.kind == TT_REFERENCE_PARAMETER) {
-        ret_source->value =
-            yyjson_obj_getn(graph->parameters, reference.name.ptr, reference.name.len);
-        return ret_source->value != NULL;
-    }
-    if (reference.kind == TT_REFERENCE_RESOURCE) {
-        const struct tt_stack_resource *resource = tt_graph_find(graph, reference.name);
-        ret_source->kind = resource != NULL ? resource->kind : NULL;
-        ret_source->ref = resource != NULL ? resource->ref : ret_source->ref;
-        return resource != NULL;
-    }
-    const struct tt_kind *kind = tt_graph_kind(graph, reference.type);
-    ret_source->kind = kind;
-    if (kind != NULL) {
-        ret_source->ref = (struct tt_object_ref){
-            kind->group, kind->plural, kind->namespaced ? graph->ns : TT_STR(""), reference.name};
-    }
-    return kind != NULL;
+    tt_source_find(interp, &(struct tt_operand){.text = text}, ret_source);
+    return ret_source->type == TT_SOURCE_VALUE
+               ? ret_source->is_parameter ||
+                     tt_value_at(ret_source->value, ret_source->path) != NULL
+               : ret_source->type == TT_SOURCE_OBJECT && ret_source->path.len > 0 &&
+                     !interp->is_static;
 }
 
-/* Returns the path of a reference with renamed fields under their current names: the original path,
- * or the contents of buf. */
-static struct tt_str current_path(const struct source *source, struct tt_buf *buf)
+/* Evaluates an expression. The error names the field and, unless it may be secret, the text. */
+static int evaluate(struct tt_interpolate *interp, struct tt_str text, const struct target *target,
+                    struct tt_evaluation *ret_result, struct tt_err *err)
 {
-    struct tt_str rest = source->path, member;
-    const char *copied = rest.ptr;
-    uint64_t index;
-    if (source->kind == NULL || !tt_renames_affect(source->kind)) {
-        return source->path;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = tt_evaluate(interp, text, target->kind, ret_result, &cause);
+    if (r != TT_EINVALID) {
+        return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
-    TT_AUTO_BUF struct tt_buf parent;
-    tt_buf_init(&parent, TT_JSON_SIZE_MAX);
-    while (rest.len > 0 && tt_path_next(&rest, &member)) {
-        struct tt_str name = tt_renames_field(source->kind, tt_buf_view(&parent), member);
-        tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
-        tt_buf_str(buf, name);
-        copied = member.ptr + member.len;
-        tt_buf_c(&parent, parent.len > 0 ? "." : "");
-        tt_buf_str(&parent, tt_str_to_u64(member, &index) ? TT_STR("*") : name);
+    if (target->kind != NULL && tt_kind_holds_secrets(target->kind) &&
+        !tt_expression_is_plain(text)) {
+        text = TT_STR("...");
     }
-    tt_buf_str(buf, tt_str_skip(source->path, (size_t)(copied - source->path.ptr)));
-    return tt_buf_ok(buf) ? tt_buf_view(buf) : source->path;
+    if (interp->issues != NULL) {
+        issue(interp, target, text, tt_err_cause(&cause), "");
+        *ret_result = (struct tt_evaluation){.unknown = text};
+        return TT_OK;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 1 << 20);
+    struct tt_str field = tt_field_path_format(target->path, arena);
+    return TT_FAIL(err, r, "%.*s%s${%.*s}: %s", TT_STR_ARG(field), field.len > 0 ? ": " : "",
+                   TT_STR_ARG(TT_ELIDED(text, SHOWN_MAX)), tt_err_cause(&cause));
 }
 
-static int resolve(struct tt_interpolate *interp, struct tt_str text, yyjson_val **ret_value,
-                   struct tt_err *err)
+/* Computes the value of a reference or an expression. */
+static int resolve(struct tt_interpolate *interp, struct tt_str text, const struct target *target,
+                   struct tt_evaluation *ret_result, struct tt_err *err)
 {
-    struct source source;
-    yyjson_val *root = NULL;
-    int r = TT_OK;
-    if (!source_of(interp->graph, text, &source)) {
-        return TT_FAIL(err, TT_EINVALID, "${%.*s} cannot be resolved",
-                       TT_STR_ARG(TT_ELIDED(text, SHOWN_MAX)));
+    struct tt_source source;
+    if (!find_plain(interp, text, &source)) {
+        return evaluate(interp, text, target, ret_result, err);
     }
-    if (source.kind == NULL) {
-        root = source.value;
-    } else {
-        r = interp->find(interp->ctx, &source.ref, &root, err);
-    }
+    yyjson_val *root = source.value;
+    *ret_result = (struct tt_evaluation){.unknown = text};
+    int r = source.type == TT_SOURCE_OBJECT && interp->find != NULL
+                ? interp->find(interp->ctx, &source.ref, &root, err)
+                : TT_OK;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
-    yyjson_val *value = r == TT_OK ? tt_path_value(root, current_path(&source, &path)) : NULL;
-    bool is_unknown = tt_str_find_str(tt_json_str_of(value), TT_STR(TT_UNKNOWN)) >= 0;
-    *ret_value = is_unknown ? NULL : value;
-    return r;
+    yyjson_val *value = r == TT_OK ? tt_value_at(root, tt_source_path(&source, &path)) : NULL;
+    /* A null field of an object has no value yet, but a Stack publishes only known outputs. */
+    bool is_unset = yyjson_is_null(value) && source.kind != NULL && !tt_kind_is_stack(source.kind);
+    if (value == NULL || is_unset || (yyjson_is_str(value) && tt_value_has_unknown(value))) {
+        return r;
+    }
+    if (tt_value_has_unknown(value) && interp->unknown_count++ == 0) {
+        interp->unknown = text;
+    }
+    ret_result->value = yyjson_val_mut_copy(interp->doc, value);
+    return ret_result->value != NULL ? tt_work_charge(interp->work, tt_value_size(value), err)
+                                     : TT_TOO_LARGE(err, "the object");
 }
 
 /* ---- validation ---- */
 
-/* Reports whether a path below metadata includes the last-applied annotation, which contains the
- * whole object. */
-static bool includes_last_applied(struct tt_str path)
+/* Validates the path of a reference to an object and returns its type, or NULL if it is invalid. */
+static const struct tt_type *check_source(struct tt_interpolate *interp, struct tt_str text,
+                                          const struct tt_source *source,
+                                          const struct target *target)
 {
-    struct tt_str member, annotation;
-    if (!tt_path_next(&path, &member)) {
-        return true;
-    }
-    return tt_str_eq_c(member, "annotations") &&
-           (!tt_path_next(&path, &annotation) || tt_str_eq_c(annotation, TT_LAST_APPLIED));
-}
-
-/* Returns why the reference could leak a secret, or NULL. Secret data may only go into Secrets. A
- * Stack may contain Secrets, so only its metadata and status can be referenced. Other kinds that
- * are encrypted at rest may contain either, and are treated like Secrets. */
-static const char *leak_of(const struct source *source, const struct target *target)
-{
-    struct tt_str path = source->path, first = TT_STR("");
-    bool is_named = tt_path_next(&path, &first);
-    bool is_metadata = is_named && tt_str_eq_c(first, "metadata");
-    if (source->kind == NULL || (is_metadata && !includes_last_applied(path))) {
-        return NULL;
-    }
-    if (tt_kind_is_stack(source->kind)) {
-        return is_named && tt_str_eq_c(first, "status")
-                   ? NULL
-                   : "only the status of a Stack can be referenced";
-    }
-    if (tt_path_is_sensitive(source->kind, source->path) &&
-        (target->kind == NULL || !tt_kind_holds_secrets(target->kind))) {
-        return "a sensitive attribute can only be used in a Secret; other resources can read that "
-               "Secret, for example with spec.argumentSecrets";
-    }
-    if (!tt_kind_strategy(source->kind)->is_encrypted ||
-        (target->kind != NULL && tt_kind_holds_secrets(target->kind))) {
-        return NULL;
-    }
-    return tt_kind_holds_secrets(source->kind)
-               ? "Secret data can only be used in another Secret"
-               : "this kind may contain Secrets, so it can only be used in a Secret";
-}
-
-static int stop_visit(void *ctx, struct tt_str reference, const struct tt_field_path *path)
-{
-    (void)ctx;
-    (void)reference;
-    (void)path;
-    return 1;
-}
-
-/* Reports whether a nested Stack's parameter itself contains a reference. */
-static bool has_reference(yyjson_val *parameter)
-{
-    const struct tt_reference_visit visit = {stop_visit, NULL};
-    return tt_references_each(NULL, parameter, NULL, &visit) != 0;
-}
-
-/* Validates a reference and returns its type, or NULL if it may have any type or an issue was
- * added. */
-static const struct tt_type *check_reference(struct tt_interpolate *interp, struct tt_str text,
-                                             const struct target *target)
-{
-    struct source source;
-    if (!source_of(interp->graph, text, &source)) {
-        issue(interp, target, text, "cannot be resolved", "");
-        interp->unknown_count++;
-        return NULL;
-    }
-    const char *leak = leak_of(&source, target);
+    const char *leak = tt_source_leak(source, target->kind);
     if (leak != NULL) {
         issue(interp, target, text, leak, "");
     }
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, TT_JSON_SIZE_MAX);
+    const struct tt_type *type = tt_path_type(source->kind->type, tt_source_path(source, &path));
+    if (type == NULL) {
+        issue(interp, target, text, "no such field in a ",
+              tt_arena_printf(interp->issues->arena, "%.*s", TT_STR_ARG(source->kind->kind)));
+    }
+    return type;
+}
+
+/* Validates a reference or an expression, and counts it if its value is unknown. Returns its type,
+ * or NULL if it may have any type or an issue was added. */
+static const struct tt_type *check_reference(struct tt_interpolate *interp, struct tt_str text,
+                                             const struct target *target)
+{
+    struct tt_source source;
+    struct tt_evaluation result = {0};
     if (target->kind != NULL && tt_str_eq_c(target->kind->group, "rbac.authorization.k8s.io")) {
         issue(interp, target, text,
               "RBAC objects cannot contain references, because their permissions must be checked",
               "");
     }
-    if (source.kind == NULL) {
-        interp->unknown_count += has_reference(source.value);
-        return NULL;
+    if (find_plain(interp, text, &source) && source.type == TT_SOURCE_OBJECT) {
+        interp->unknown_count++;
+        return check_source(interp, text, &source, target);
     }
-    interp->unknown_count++;
-    TT_AUTO_BUF struct tt_buf path;
-    tt_buf_init(&path, TT_JSON_SIZE_MAX);
-    const struct tt_type *type = tt_path_type(source.kind->type, current_path(&source, &path));
-    if (type == NULL) {
-        issue(interp, target, text, "no such field in a ",
-              tt_arena_printf(interp->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));
-    }
-    return type;
+    /* Any other failure recurs when the value is interpolated. */
+    bool is_valid = resolve(interp, text, target, &result, NULL) == TT_OK;
+    interp->unknown_count += is_valid && result.value == NULL;
+    return NULL;
 }
 
 static yyjson_mut_val *placeholder(yyjson_mut_doc *doc, const struct tt_type *type)
@@ -325,62 +257,90 @@ static yyjson_mut_val *unknown(struct tt_interpolate *interp, struct tt_str text
     return tt_buf_ok(&buf) ? yyjson_mut_strncpy(interp->doc, buf.ptr, buf.len) : NULL;
 }
 
-static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference,
+static int append(struct tt_buf *buf, yyjson_mut_val *value, struct tt_str reference,
                   struct tt_err *err)
 {
-    if (yyjson_is_ctn(value)) {
+    if (yyjson_mut_is_ctn(value) || yyjson_mut_is_null(value)) {
         return TT_FAIL(err, TT_EINVALID,
                        "${%.*s} is not a string or number and cannot be used inside a string",
                        TT_STR_ARG(TT_ELIDED(reference, SHOWN_MAX)));
     }
-    if (yyjson_is_str(value)) {
-        tt_buf_str(buf, tt_json_str_of(value));
+    if (yyjson_mut_is_str(value)) {
+        tt_buf_str(buf, tt_json_mut_str_of(value));
     } else {
-        tt_json_write(buf, value);
+        tt_json_mut_write(buf, value);
     }
     return TT_OK;
+}
+
+static const struct tt_type *type_of_member(const struct tt_type *type, struct tt_str name);
+
+/* Adapts a computed value to its field: omits null members, and converts scalars where the schema
+ * requires a string. Returns false if the document is full. */
+static bool adapt(yyjson_mut_doc *doc, yyjson_mut_val *value, const struct tt_type *type)
+{
+    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(value);
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    bool ok = true;
+    while (ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL) {
+        item = yyjson_mut_obj_iter_get_val(key);
+        ok = yyjson_mut_is_null(item)
+                 ? yyjson_mut_obj_iter_remove(&members) != NULL
+                 : adapt(doc, item, type_of_member(type, tt_json_mut_str_of(key)));
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        ok = ok && adapt(doc, item, type != NULL && type->kind == TT_TYPE_LIST ? type->item : NULL);
+    }
+    if (type == NULL || type->kind != TT_TYPE_STRING ||
+        !(yyjson_mut_is_bool(value) || tt_json_is_number(value))) {
+        return ok;
+    }
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TEXT_SIZE_MAX);
+    tt_json_mut_write(&buf, value);
+    item = yyjson_mut_strncpy(doc, buf.ptr, buf.len);
+    return item != NULL && yyjson_mut_set_strn(value, yyjson_mut_get_str(item), buf.len);
 }
 
 static int interpolate_whole(struct tt_interpolate *interp, struct tt_str reference,
                              const struct target *target, yyjson_mut_val **ret_val,
                              struct tt_err *err)
 {
-    yyjson_val *value = NULL;
-    int r = resolve(interp, reference, &value, err);
+    struct tt_evaluation result;
+    int r = resolve(interp, reference, target, &result, err);
     if (r != TT_OK) {
         return r;
     }
-    if (value == NULL) {
-        *ret_val = unknown(interp, reference, reference);
-    } else if (target->type != NULL && target->type->kind == TT_TYPE_STRING &&
-               !yyjson_is_str(value) && !yyjson_is_ctn(value)) {
-        TT_AUTO_BUF struct tt_buf buf;
-        tt_buf_init(&buf, TEXT_SIZE_MAX);
-        tt_json_write(&buf, value);
-        *ret_val = yyjson_mut_strncpy(interp->doc, buf.ptr, buf.len);
+    if (result.value == NULL) {
+        *ret_val = unknown(interp, reference, result.unknown);
     } else {
-        *ret_val = yyjson_val_mut_copy(interp->doc, value);
+        bool ok = target->kind == NULL || adapt(interp->doc, result.value, target->type);
+        *ret_val = ok ? result.value : NULL;
     }
     return TT_OK;
 }
 
 static int interpolate_segments(struct tt_interpolate *interp, struct tt_str text,
-                                yyjson_mut_val **ret_val, struct tt_err *err)
+                                const struct target *target, yyjson_mut_val **ret_val,
+                                struct tt_err *err)
 {
     struct tt_str rest = text, segment;
     enum tt_segment segment_type;
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TEXT_SIZE_MAX);
     while ((segment_type = tt_segment_next(&rest, &segment)) != TT_SEGMENT_END) {
-        yyjson_val *value = NULL;
-        int r = segment_type == TT_SEGMENT_TEXT ? TT_OK : resolve(interp, segment, &value, err);
+        struct tt_evaluation result = {0};
+        int r = segment_type == TT_SEGMENT_TEXT ? TT_OK
+                                                : resolve(interp, segment, target, &result, err);
         if (r == TT_OK && segment_type == TT_SEGMENT_TEXT) {
             tt_buf_str(&buf, segment);
-        } else if (r == TT_OK && value == NULL) {
-            *ret_val = unknown(interp, text, segment);
+        } else if (r == TT_OK && result.value == NULL) {
+            *ret_val = unknown(interp, text, result.unknown);
             return TT_OK;
         } else if (r == TT_OK) {
-            r = append(&buf, value, segment, err);
+            r = append(&buf, result.value, segment, err);
         }
         if (r != TT_OK) {
             return r;
@@ -392,12 +352,19 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
     return TT_OK;
 }
 
+/* Reports whether the field is the object's name or namespace, which the graph has evaluated. */
+static bool is_identity(const struct tt_interpolate *interp, yyjson_val *val)
+{
+    return val == yyjson_obj_get(interp->metadata, "name") ||
+           val == yyjson_obj_get(interp->metadata, "namespace");
+}
+
 static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val,
                               const struct target *target, yyjson_mut_val **ret_val,
                               struct tt_err *err)
 {
     struct tt_str text = tt_json_str_of(val), reference;
-    if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0) {
+    if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0 || is_identity(interp, val)) {
         *ret_val = yyjson_val_mut_copy(interp->doc, val);
         return TT_OK;
     }
@@ -407,7 +374,7 @@ static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val,
     }
     return tt_is_reference(text, &reference)
                ? interpolate_whole(interp, reference, target, ret_val, err)
-               : interpolate_segments(interp, text, ret_val, err);
+               : interpolate_segments(interp, text, target, ret_val, err);
 }
 
 static const struct tt_type *type_of_member(const struct tt_type *type, struct tt_str name)
@@ -437,6 +404,9 @@ static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val,
         int r = interpolate_value(interp, item, &below, &value, err);
         if (r != TT_OK) {
             return r;
+        }
+        if (target->kind != NULL && yyjson_mut_is_null(value) && !yyjson_is_null(item)) {
+            continue; /* an expression that yields null omits its field */
         }
         yyjson_mut_val *name = yyjson_val_mut_copy(interp->doc, key);
         if (value == NULL || name == NULL || !yyjson_mut_obj_add(object, name, value)) {
@@ -518,6 +488,8 @@ int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack
                             const struct tt_field_path *path, yyjson_mut_val **ret_object,
                             struct tt_err *err)
 {
+    interp->each = resource->each;
+    interp->metadata = yyjson_obj_get(resource->object, "metadata");
     int r = tt_interpolate(interp, resource->kind, resource->object, path, ret_object, err);
     if (r != TT_OK) {
         return r;

@@ -15,10 +15,18 @@
 
 #define TT_UNKNOWN "\x01" /* prefix of an unknown value; invalid in names */
 
+/* Bounds one plan, one validation or one pass over a Stack: the bytes of parsed objects that
+ * references read, plus the cost of expressions converted to bytes. */
+enum { TT_STACK_READ_SIZE_MAX = 512 << 20 };
+
 struct tt_interpolate {
     const struct tt_graph *graph; /* borrowed */
     yyjson_mut_doc *doc;          /* borrowed; receives the result */
     bool is_literal;              /* disables interpolation */
+    bool is_static;               /* whatever uses a resource or another object is unknown */
+    size_t *work; /* borrowed; counts towards TT_STACK_READ_SIZE_MAX; NULL: not limited */
+    const struct tt_stack_item *each; /* of the current instance, or NULL */
+    yyjson_val *metadata;             /* of the current resource's object, or NULL */
     /* Finds a referenced object. *ret_root is NULL if it does not exist. */
     int (*find)(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
                 struct tt_err *err);

@@ -208,14 +208,15 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
                       struct tt_err *err);
 
 /* Reads the Stack's graph. `resources`, if not NULL, overrides spec.resources. */
-static int read_graph(const struct planner *planner, struct stack *stack, yyjson_val *resources,
+static int read_graph(struct planner *planner, struct stack *stack, yyjson_val *resources,
                       struct tt_err *err)
 {
     const struct tt_graph_source source = {.arena = planner->keep,
                                            .kinds = planner->source->kinds,
                                            .ns = stack->id.ns,
                                            .spec = yyjson_obj_get(stack->root, "spec"),
-                                           .resources = resources};
+                                           .resources = resources,
+                                           .work = &planner->read_size};
     struct tt_issues issues;
     tt_issues_init(&issues, planner->keep);
     return tt_graph_read(&source, &issues, &stack->graph, err);

@@ -2,6 +2,50 @@
 
 #define OPENING "${"
 
+size_t tt_skip_literal(struct tt_str text, size_t at)
+{
+    const char triple[] = {text.ptr[at], text.ptr[at], text.ptr[at]};
+    struct tt_str quote = tt_str(triple, 3);
+    bool is_raw = at > 0 && (text.ptr[at - 1] == 'r' || text.ptr[at - 1] == 'R');
+    quote.len = tt_str_starts(tt_str_skip(text, at), quote) ? 3 : 1;
+    for (at += quote.len; at < text.len; at++) {
+        if (tt_str_starts(tt_str_skip(text, at), quote)) {
+            return at + quote.len;
+        }
+        at += !is_raw && text.ptr[at] == '\\';
+    }
+    return text.len;
+}
+
+ptrdiff_t tt_find_closing(struct tt_str text, char open, char close)
+{
+    size_t depth = 0;
+    for (size_t at = 0; at < text.len;) {
+        char c = text.ptr[at];
+        if (c == close && depth-- == 0) {
+            return (ptrdiff_t)at;
+        }
+        depth += c == open;
+        at = c == '\'' || c == '"' ? tt_skip_literal(text, at) : at + 1;
+    }
+    return -1;
+}
+
+struct tt_str tt_name_without_key(struct tt_str name)
+{
+    ptrdiff_t at = tt_str_find(name, '[');
+    return at < 0 ? name : tt_str_head(name, (size_t)at);
+}
+
+bool tt_reference_is_external(struct tt_str text)
+{
+    size_t at = 0;
+    while (at < text.len && text.ptr[at] != '/' && text.ptr[at] != '.' && text.ptr[at] != '[') {
+        at++;
+    }
+    return at < text.len && text.ptr[at] == '/';
+}
+
 enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment)
 {
     ptrdiff_t at = tt_str_find_str(*rest, TT_STR(OPENING));
@@ -20,8 +64,8 @@ enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment)
         *rest = tt_str_skip(*rest, size);
         return TT_SEGMENT_TEXT;
     }
-    ptrdiff_t end = tt_str_find(*rest, '}');
-    size_t size = end < 0 ? rest->len : (size_t)end;
+    ptrdiff_t end = tt_find_closing(tt_str_skip(*rest, sizeof OPENING - 1), '{', '}');
+    size_t size = end < 0 ? rest->len : (size_t)end + sizeof OPENING - 1;
     *ret_segment = tt_str_skip(tt_str_head(*rest, size), sizeof OPENING - 1);
     *rest = tt_str_skip(*rest, size + 1);
     return end < 0 ? TT_SEGMENT_OPEN : TT_SEGMENT_REFERENCE;
@@ -51,8 +95,7 @@ static bool parse_object(struct tt_str text, struct tt_reference *ret_reference)
 bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference)
 {
     struct tt_str path = text, first;
-    ptrdiff_t colon = tt_str_find(text, ':');
-    if (colon >= 0) {
+    if (tt_reference_is_external(text)) {
         return parse_object(text, ret_reference);
     }
     if (!tt_path_next(&path, &first)) {

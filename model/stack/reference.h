@@ -27,6 +27,16 @@ enum tt_segment {
  * *rest into *ret_segment, and returns its type. The escape "$${" gives the literal text "${".
  * Returns TT_SEGMENT_OPEN if the closing brace is missing, and TT_SEGMENT_END if *rest is empty. */
 enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment);
+/* Returns the offset after the CEL string literal whose opening quote is at `at`, or text.len if it
+ * is unterminated. */
+size_t tt_skip_literal(struct tt_str text, size_t at);
+/* Returns the offset of the first `close` that is outside string literals and matches no `open`, or
+ * -1. */
+ptrdiff_t tt_find_closing(struct tt_str text, char open, char close);
+/* Returns NAME for the instance NAME[KEY], and any other resource name unchanged. */
+struct tt_str tt_name_without_key(struct tt_str name);
+/* Reports whether the reference has the form KIND/NAME:PATH. */
+bool tt_reference_is_external(struct tt_str text);
 /* Reports whether `text` is exactly one ${...} reference, in which case the referenced value keeps
  * its type. *ret_reference receives the text between the braces. */
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);

@@ -88,6 +88,9 @@ static void find_edits(struct tt_settled *settled, const struct tt_stack_change 
             settled->is_edited[resource - graph->resources] = !tt_str_eq(name, change->kept);
         }
     }
+    for (uint32_t k = 0; k < graph->resource_count; k++) {
+        settled->is_edited[k] |= graph->resources[k].is_computed;
+    }
 }
 
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "model/kinds/workflow/workflow.h"
 #include "model/schema/format.h"
-#include "model/stack/reference.h"
+#include "model/stack/expression.h"
 
 enum { CREATED_MAX = 65536 };
 
@@ -73,8 +73,9 @@ static int visit_name(const struct named_visit *visit, const char *resource, str
     return format_dns1123_subdomain(name) == NULL ? visit->each(visit->ctx, resource, name) : TT_OK;
 }
 
-static int visit_reference(struct reader *reader, struct tt_str text)
+static int visit_reference(void *ctx, struct tt_str text)
 {
+    struct reader *reader = ctx;
     struct tt_reference reference;
     int r = TT_OK;
     if (!tt_reference_parse(text, &reference) || reference.kind != TT_REFERENCE_OBJECT) {
@@ -96,7 +97,8 @@ static int visit_text(struct reader *reader, yyjson_mut_val *val)
     enum tt_segment segment;
     int r = TT_OK;
     while (r == TT_OK && (segment = tt_segment_next(&rest, &text)) != TT_SEGMENT_END) {
-        r = segment == TT_SEGMENT_REFERENCE ? visit_reference(reader, text) : TT_OK;
+        r = segment == TT_SEGMENT_REFERENCE ? tt_expression_each(text, visit_reference, reader)
+                                            : TT_OK;
     }
     return r;
 }

@@ -18,6 +18,7 @@
 #include "model/crd/conversion.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
+#include "model/stack/expand.h"
 #include "model/stack/retention.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
@@ -27,13 +28,14 @@ struct checker {
     struct tt_admission *admission; /* borrowed */
     struct tt_arena *scratch;       /* borrowed */
     struct tt_graph graph;
+    size_t *work; /* borrowed; the cost of expanding nested stacks; NULL in the outermost one */
     const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
     bool ignores_protection;              /* authorizes a deletion that may happen later */
     struct tt_err *err;                   /* may be NULL */
 };
 
-static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch,
-                           struct tt_str ns, yyjson_val *spec, struct tt_err *err);
+static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
+                           struct tt_err *err);
 
 static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
                   struct tt_err *err)
@@ -66,6 +68,9 @@ static int authorize_reference(void *ctx, struct tt_str text, const struct tt_fi
         return TT_OK;
     }
     const struct tt_kind *kind = tt_graph_kind(&checker->graph, reference.type);
+    if (kind == NULL) {
+        return TT_FAIL(checker->err, TT_EINVALID, "${%.*s} cannot be resolved", TT_STR_ARG(text));
+    }
     const struct tt_object_ref ref = {kind->group, kind->plural,
                                       kind->namespaced ? checker->graph.ns : TT_STR(""),
                                       reference.name};
@@ -227,6 +232,35 @@ static int copy_resource(const struct checker *checker, struct tt_object *object
     return TT_OK;
 }
 
+/* Reports whether objects of this kind grant access or are passed it. */
+static bool is_granting(const struct tt_kind *kind)
+{
+    return is_placement(kind) || admission_plugin_applies(&admission_provider_plugin, kind) ||
+           admission_plugin_applies(&admission_webhook_configuration_plugin, kind) ||
+           tt_str_eq_c(kind->group, TT_RBAC_GROUP);
+}
+
+/* Rejects ignoreChanges outside the metadata of a granting object or a stack: the stack would keep
+ * writing values that other users have chosen. */
+static int check_ignored(const struct checker *checker, struct tt_err *err)
+{
+    const struct tt_stack_resource *part = checker->part;
+    yyjson_val *path;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(part->entry, "ignoreChanges"), i, n, path)
+    {
+        if ((is_granting(part->kind) || tt_kind_is_stack(part->kind)) &&
+            !tt_str_starts(tt_json_str_of(path), TT_STR("metadata."))) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "stacks." TT_STACK_GROUP
+                           ": ignoreChanges of resource %.*s can list only "
+                           "metadata, because the other fields of a %.*s must be authorized",
+                           TT_STR_ARG(part->name), TT_STR_ARG(part->kind->kind));
+        }
+    }
+    return TT_OK;
+}
+
 /* Authorizes what the resource grants: roles and bindings grant permissions, Placements send
  * objects to other clusters, Providers pass Secrets to executables, and policies reveal parameters
  * in their messages. */
@@ -234,12 +268,11 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
 {
     const struct tt_kind *kind = checker->part->kind;
     struct tt_object object = {.kind = kind, .arena = checker->scratch};
-    if (!is_placement(kind) && !admission_plugin_applies(&admission_provider_plugin, kind) &&
-        !admission_plugin_applies(&admission_webhook_configuration_plugin, kind) &&
-        !tt_str_eq_c(object.kind->group, TT_RBAC_GROUP)) {
-        return TT_OK;
+    int r = check_ignored(checker, err);
+    if (r != TT_OK || !is_granting(kind)) {
+        return r;
     }
-    int r = check_literal_grants(checker, err);
+    r = check_literal_grants(checker, err);
     r = r == TT_OK ? copy_resource(checker, &object, err) : r;
     if (r != TT_OK) {
         return r;
@@ -290,10 +323,7 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     r = r == TT_OK ? check_specified(checker, err) : r;
     r = r == TT_OK ? authorize_grants(checker, err) : r;
     r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
-    return r == TT_OK && tt_kind_is_stack(part->kind)
-               ? authorize_stack(checker->admission, checker->scratch, part->ref.ns,
-                                 yyjson_obj_get(part->object, "spec"), err)
-               : r;
+    return r == TT_OK && tt_kind_is_stack(part->kind) ? authorize_stack(checker, part, err) : r;
 }
 
 static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)
@@ -311,13 +341,25 @@ static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spe
     return read_from(checker, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
 }
 
+/* Reads the graph of the nested stack `part` of `outer`, with the parameters that it receives. */
+static int read_nested(struct checker *checker, const struct tt_graph *outer,
+                       const struct tt_stack_resource *part, struct tt_err *err)
+{
+    struct tt_graph_source source = {.arena = checker->scratch, .work = checker->work};
+    int r = tt_nested_source(outer, part, &source, err);
+    return r == TT_OK ? read_from(checker, source, err) : r;
+}
+
 /* Authorizes every resource in the checker's graph, and the `outputs` of the same spec. */
 static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct tt_err *err)
 {
+    size_t work = 0, *shared = checker->work;
     int r = TT_OK;
+    checker->work = shared != NULL ? shared : &work;
     for (uint32_t i = 0; r == TT_OK && i < checker->graph.resource_count; i++) {
         r = authorize_resource(checker, &checker->graph.resources[i], err);
     }
+    checker->work = shared;
     const struct tt_reference_visit visit = {authorize_reference, checker};
     checker->part = NULL;
     return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
@@ -325,12 +367,14 @@ static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct 
 
 /* Nested stacks are embedded in the outer stack's JSON, so the document depth limit bounds the
  * recursion. */
-static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch,
-                           struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
+                           struct tt_err *err)
 {
-    struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
-    int r = read_graph(&checker, ns, spec, err);
-    return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
+    struct checker checker = {
+        .admission = outer->admission, .scratch = outer->scratch, .work = outer->work, .err = err};
+    int r = read_nested(&checker, &outer->graph, part, err);
+    return r == TT_OK ? authorize_graph(&checker, tt_json_get(part->object, "spec.outputs"), err)
+                      : r;
 }
 
 int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
@@ -348,7 +392,9 @@ int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yy
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     tt_arena_hold_secret(scratch);
-    return authorize_stack(admission, scratch, ns, spec, err);
+    struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
+    int r = read_graph(&checker, ns, spec, err);
+    return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
 static int authorize_delete(struct checker *before, const struct tt_stack_resource *part,
@@ -399,12 +445,14 @@ static int authorize_inventory(struct checker *checker, const struct tt_stack_id
 }
 
 /* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
- * or NULL if it is removed. */
+ * a resource of `outer_after`, or NULL if it is removed. */
 static int authorize_nested(const struct checker *outer, const struct tt_stack_resource *part,
+                            const struct tt_graph *outer_after,
                             const struct tt_stack_resource *kept, struct tt_err *err)
 {
     struct checker before = {.admission = outer->admission,
                              .scratch = outer->scratch,
+                             .work = outer->work,
                              .ignores_protection = outer->ignores_protection};
     struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
@@ -414,14 +462,13 @@ static int authorize_nested(const struct checker *outer, const struct tt_stack_r
     if (is_retained) {
         return TT_OK;
     }
-    int r = kept != NULL ? read_graph(&now, kept->ref.ns, yyjson_obj_get(kept->object, "spec"), err)
-                         : TT_OK;
+    int r = kept != NULL ? read_nested(&now, outer_after, kept, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
     const struct tt_stack_id id = {part->ref.ns, part->ref.name};
     const struct tt_graph *after = kept != NULL ? &now.graph : NULL;
-    return read_graph(&before, part->ref.ns, spec, NULL) == TT_OK
+    return read_nested(&before, &outer->graph, part, NULL) == TT_OK
                ? authorize_removals(&before, after, err)
                : authorize_inventory(&before, &id, after, err);
 }
@@ -431,16 +478,19 @@ static int authorize_nested(const struct checker *outer, const struct tt_stack_r
 static int authorize_removals(struct checker *before, const struct tt_graph *after,
                               struct tt_err *err)
 {
+    size_t work = 0, *shared = before->work;
     int r = TT_OK;
+    before->work = shared != NULL ? shared : &work;
     for (uint32_t i = 0; r == TT_OK && i < before->graph.resource_count; i++) {
         const struct tt_stack_resource *part = &before->graph.resources[i];
         const struct tt_stack_resource *kept =
             after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
         r = kept == NULL ? authorize_delete(before, part, err) : TT_OK;
         if (r == TT_OK && tt_kind_is_stack(part->kind)) {
-            r = authorize_nested(before, part, kept, err);
+            r = authorize_nested(before, part, after, kept, err);
         }
     }
+    before->work = shared;
     return r;
 }
 

@@ -226,7 +226,7 @@ static bool holds_protected(const struct stack_pass *stack, const struct tt_inve
     }
     yyjson_arr_foreach(tt_json_get(stack->view.root, "spec.resources"), i, n, item)
     {
-        if (tt_str_eq(tt_json_get_str(item, "name"), entry->name) &&
+        if (tt_str_eq(tt_json_get_str(item, "name"), tt_name_without_key(entry->name)) &&
             stack_spec_protects(yyjson_obj_get(item, "object"))) {
             return true;
         }

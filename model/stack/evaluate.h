@@ -1,0 +1,61 @@
+/* Resolves references and evaluates the expressions of a Stack.
+ *
+ * Ownership: results borrow from the graph or are allocated in the interpolation's document.
+ * Thread: the document's.
+ * Errors: TT_EINVALID, also if a cost limit is exceeded, and the errors of interp->find. */
+#ifndef MODEL_STACK_EVALUATE_H
+#define MODEL_STACK_EVALUATE_H
+
+#include "model/stack/expression.h"
+#include "model/stack/interpolate.h"
+
+enum tt_source_type {
+    TT_SOURCE_INVALID,  /* an unknown name or kind */
+    TT_SOURCE_VALUE,    /* a parameter, a local or `each` */
+    TT_SOURCE_OBJECT,   /* one object, inside or outside the Stack */
+    TT_SOURCE_LOOP,     /* all instances of a resource with forEach */
+    TT_SOURCE_DISABLED, /* a resource or instance whose `when` is false */
+    TT_SOURCE_MISSING,  /* an instance whose key is not in forEach */
+};
+/* The target of a reference. */
+struct tt_source {
+    enum tt_source_type type;
+    const struct tt_kind *kind;               /* OBJECT; LOOP, unless it is empty */
+    struct tt_object_ref ref;                 /* OBJECT */
+    const struct tt_stack_resource *resource; /* OBJECT inside the Stack */
+    const struct tt_stack_template *template; /* a resource with forEach or when */
+    yyjson_val *value;                        /* VALUE */
+    bool is_parameter;                        /* VALUE, or INVALID for an unset parameter */
+    bool is_external;                         /* KIND/NAME:PATH */
+    struct tt_str path;                       /* within the object or value */
+    const char *why;                          /* static; INVALID, DISABLED, MISSING */
+};
+/* Finds the target of `operand`, evaluating its selector if it has one. Reads no object. */
+void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand *operand,
+                    struct tt_source *ret_source);
+/* Returns source->path with renamed fields under their current names. May use `buf`. */
+struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf);
+/* Returns why using the source in an object of kind `target`, which is NULL for an output, could
+ * leak a secret, or NULL. */
+const char *tt_source_leak(const struct tt_source *source, const struct tt_kind *target);
+/* Returns the value at `path` below `root` like tt_path_value, but also an explicit null, or the
+ * unknown value that the path leads into. */
+yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path);
+/* Reports whether `val`, which may be NULL, is or contains an unknown value. */
+bool tt_value_has_unknown(yyjson_val *val);
+/* Returns the bytes of a parsed value, including its strings. */
+size_t tt_value_size(yyjson_val *val);
+/* Adds `size` to *work, which may be NULL. Returns TT_EINVALID above TT_STACK_READ_SIZE_MAX. */
+int tt_work_charge(size_t *work, size_t size, struct tt_err *err) TT_MUST_USE;
+
+/* The result of an expression. */
+struct tt_evaluation {
+    yyjson_mut_val *value; /* NULL: known only after apply */
+    struct tt_str unknown; /* if `value` is NULL: the reference to wait for */
+};
+/* Evaluates `text`, the text between the braces, for an object of kind `target`. */
+int tt_evaluate(const struct tt_interpolate *interp, struct tt_str text,
+                const struct tt_kind *target, struct tt_evaluation *ret_result,
+                struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,61 @@
+/* Expands a Stack's spec before its graph is built: evaluates spec.locals, and each resource's
+ * forEach, when, name and namespace. These may use only parameters, locals and `each`, so the step
+ * is pure, and admission, plans and the controller obtain the same resources.
+ *
+ * Ownership: results are allocated in the graph's arena.
+ * Thread: the arena's.
+ * Errors: TT_EINVALID with issues. A failed expansion yields no graph, so it cannot prune. */
+#ifndef MODEL_STACK_EXPAND_H
+#define MODEL_STACK_EXPAND_H
+
+#include "model/stack/graph.h"
+
+struct tt_stack_local {
+    struct tt_str name;
+    yyjson_val *written; /* in the spec */
+    yyjson_val *value;   /* NULL until it is evaluated; may contain unknown values */
+    bool is_started;     /* detects cycles */
+};
+/* An item of spec.resources that has forEach or when. */
+struct tt_stack_template {
+    struct tt_str name;
+    yyjson_val *entry;           /* the item of spec.resources */
+    struct tt_stack_item *items; /* sorted by key */
+    uint32_t item_count;
+    uint32_t first, count; /* its resources in the graph, which are contiguous */
+    bool is_loop;          /* has forEach */
+    bool is_disabled;      /* `when` is false regardless of `each` */
+};
+struct tt_expansion {
+    struct tt_graph *graph;   /* borrowed; has its parameters, but no resources yet */
+    struct tt_issues *issues; /* borrowed */
+    size_t *work;             /* borrowed; as in struct tt_interpolate */
+};
+/* Sets the graph's locals and templates from `spec` and `list`, its resources. Stores the number of
+ * resources after expansion in *ret_count. */
+int tt_expand(const struct tt_expansion *expansion, yyjson_val *spec, yyjson_val *list,
+              uint32_t *ret_count, struct tt_err *err) TT_MUST_USE;
+/* Sets resource->base_name, and *ret_ns to the namespace that its object specifies, if any. Returns
+ * false after adding an issue. */
+bool tt_expand_identity(const struct tt_expansion *expansion, struct tt_stack_resource *resource,
+                        struct tt_str *ret_ns);
+/* Completes *source, whose arena and work are set, for the nested Stack `resource` of `outer`. The
+ * spec has the parameters that `outer` passes; those computed from objects are unknown. */
+int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resource *resource,
+                     struct tt_graph_source *source, struct tt_err *err) TT_MUST_USE;
+
+/* Reports whether an item of spec.resources has forEach or when. */
+bool tt_is_template(yyjson_val *entry);
+/* Reports whether the set of objects that an item of spec.resources stands for, including those of
+ * a nested Stack, may change with the parameters or locals. */
+bool tt_may_vary(yyjson_val *entry);
+/* These return NULL if there is no match. */
+struct tt_stack_template *tt_template_find(const struct tt_graph *graph, struct tt_str name);
+const struct tt_stack_item *tt_template_item(const struct tt_stack_template *template,
+                                             struct tt_str key);
+struct tt_stack_local *tt_local_find(const struct tt_graph *graph, struct tt_str name);
+/* Appends the key of `each`, unless that is NULL, to the messages of the issues from `first` on. */
+void tt_issues_name_instance(struct tt_issues *issues, size_t first,
+                             const struct tt_stack_item *each);
+
+#endif

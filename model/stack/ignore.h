@@ -1,0 +1,20 @@
+/* Implements a resource's ignoreChanges: the listed fields are set when the object is created, and
+ * keep their stored values afterwards.
+ *
+ * Ownership: values are allocated in the desired object's document.
+ * Thread: the document's.
+ * Errors: TT_ETOOLARGE. */
+#ifndef MODEL_STACK_IGNORE_H
+#define MODEL_STACK_IGNORE_H
+
+#include "model/stack/graph.h"
+
+/* Adds an issue for each invalid path in the ignoreChanges of `resource`, which is at `path`. */
+void tt_ignore_check(const struct tt_stack_resource *resource, const struct tt_field_path *path,
+                     struct tt_issues *issues);
+/* Sets the last-applied annotation of `desired`, without the ignored fields, and gives those fields
+ * their values in `stored`, unless that is NULL. */
+int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored,
+                    const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
+
+#endif
