@@ -46,8 +46,8 @@ int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *a
     return r;
 }
 
-int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
-                struct tt_cel_value *ret_value, struct tt_err *err)
+int tt_evaluation_run(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
+                      struct tt_cel_value *ret_value, struct tt_err *err)
 {
     const struct tt_cel_run run = {
         .arena = evaluation->arena, .values = evaluation->values, .budget = evaluation->budget};
@@ -58,7 +58,7 @@ int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel
                      bool *ret_result, struct tt_err *err)
 {
     struct tt_cel_value value = {.type = TT_CEL_NULL};
-    int r = tt_evaluate(evaluation, cel, &value, err);
+    int r = tt_evaluation_run(evaluation, cel, &value, err);
     *ret_result = r == TT_OK && value.type == TT_CEL_BOOL && value.truth;
     return r == TT_OK && value.type != TT_CEL_BOOL
                ? TT_FAIL(err, TT_EINVALID, "the result is not a boolean")

@@ -1,7 +1,7 @@
 /* Evaluates the CEL expressions of webhooks and policies against a request.
  *
  *   per configuration: tt_conditions_read
- *   per request:       tt_evaluation_begin → tt_conditions_match, tt_evaluate, ...
+ *   per request:       tt_evaluation_begin → tt_conditions_match, tt_evaluation_run, ...
  *
  * Ownership: compiled conditions borrow from the configuration and live in its arena. An evaluation
  * borrows from the request and lives in the admission's arena.
@@ -37,8 +37,8 @@ struct tt_evaluation {
 int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *admission,
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err) TT_MUST_USE;
-int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
-                struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
+int tt_evaluation_run(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
+                      struct tt_cel_value *ret_value, struct tt_err *err) TT_MUST_USE;
 /* Evaluates a compiled CEL expression and stores its boolean value in *ret_result. A value of any
  * other type is an error. */
 int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,

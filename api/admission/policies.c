@@ -240,7 +240,7 @@ static int set_variables(const struct tt_policy *policy, struct tt_evaluation *e
         struct tt_err why;
         tt_err_init(&why);
         items[2 * i] = tt_cel_text(tt_json_get_str(yyjson_arr_get(list, i), "name"));
-        if (tt_evaluate(evaluation, policy->variables[i], &items[2 * i + 1], &why) != TT_OK) {
+        if (tt_evaluation_run(evaluation, policy->variables[i], &items[2 * i + 1], &why) != TT_OK) {
             const char *text = tt_arena_printf(evaluation->arena, "%s", tt_err_cause(&why));
             items[2 * i + 1] =
                 (struct tt_cel_value){.type = TT_CEL_FAILED, .text = tt_str_c(text ? text : "")};
@@ -307,7 +307,8 @@ static struct tt_str message_of(const struct tt_policy_rule *rule,
 {
     struct tt_cel_value value = {.type = TT_CEL_NULL};
     struct tt_str message = tt_json_get_str(rule->root, "message");
-    if (rule->message != NULL && tt_evaluate(evaluation, rule->message, &value, NULL) == TT_OK &&
+    if (rule->message != NULL &&
+        tt_evaluation_run(evaluation, rule->message, &value, NULL) == TT_OK &&
         value.type == TT_CEL_STRING && tt_str_trim(value.text).len > 0 &&
         tt_str_find(value.text, '\n') < 0) {
         return tt_str_trim(value.text);
