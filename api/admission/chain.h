@@ -24,4 +24,11 @@ int admission_chain_delete(struct tt_admission *admission, struct tt_object *obj
 int admission_chain_check_unused(struct tt_admission *admission, const struct tt_object_ref *ref,
                                  struct tt_err *err) TT_MUST_USE;
 
+struct tt_review;
+/* Evaluates the policies for a planned write, like admission_policies. `planned` is the object with
+ * its values that are known only after apply, which review->object omits; it is NULL if there are
+ * none. Skips the validations that may read such a value, and adds a warning for their policy. */
+int admission_policies_planned(struct tt_admission *admission, const struct tt_review *review,
+                               yyjson_mut_val *planned, struct tt_err *err) TT_MUST_USE;
+
 #endif

@@ -4,10 +4,12 @@
  * Failure: an evaluation error rejects the request unless the policy's failurePolicy is Ignore. */
 #include "api/admission/policies.h"
 
+#include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/review.h"
 #include "api/admission/seal.h"
 #include "base/elided.h"
+#include "model/stack/unknown.h"
 
 #define POLICIES TT_WEBHOOKS_PREFIX "validatingadmissionpolicies/"
 #define BINDINGS TT_WEBHOOKS_PREFIX "validatingadmissionpolicybindings/"
@@ -250,6 +252,68 @@ static int set_variables(const struct tt_policy *policy, struct tt_evaluation *e
     return TT_OK;
 }
 
+/* ---- values that are known only after apply ---- */
+
+/* Reports whether the field at `names` in the planned object `ctx` is entirely known. */
+static bool is_path_known(void *ctx, const struct tt_str *names, size_t count)
+{
+    yyjson_mut_val *value = ctx;
+    /* For a name that may be escaped, the whole parent counts. */
+    for (size_t i = 0;
+         i < count && yyjson_mut_is_obj(value) && tt_str_find_str(names[i], TT_STR("__")) < 0;
+         i++) {
+        value = tt_json_member(value, names[i]);
+    }
+    return !tt_unknown_within(value);
+}
+
+static bool reads_unknown(const struct tt_cel *cel, yyjson_mut_val *planned)
+{
+    return planned != NULL && !tt_cel_each_path(cel, TT_EXPRESSION_OBJECT, is_path_known, planned);
+}
+
+static bool reject_path(void *ctx, const struct tt_str *names, size_t count)
+{
+    (void)ctx, (void)names, (void)count;
+    return false;
+}
+
+/* Reports whether a validation may depend on an unknown value, directly or through a variable. */
+static bool is_rule_unknown(const struct tt_policy *policy, const struct tt_policy_rule *rule,
+                            yyjson_mut_val *planned)
+{
+    bool is_unknown = reads_unknown(rule->expression, planned);
+    if (planned == NULL ||
+        tt_cel_each_path(rule->expression, TT_EXPRESSION_VARIABLES, reject_path, NULL)) {
+        return is_unknown;
+    }
+    for (size_t i = 0; !is_unknown && i < policy->variable_count; i++) {
+        is_unknown = reads_unknown(policy->variables[i], planned);
+    }
+    return is_unknown;
+}
+
+/* Reports whether an unknown value may decide whether the binding applies. */
+static bool is_match_unknown(const struct tt_policy_binding *binding, yyjson_mut_val *planned)
+{
+    const struct tt_policy *policy = binding->policy;
+    bool is_unknown = planned != NULL &&
+                      !(tt_label_selector_empty(policy->filter.objects) &&
+                        tt_label_selector_empty(binding->filter.objects)) &&
+                      tt_unknown_within(tt_json_mut_get(planned, "metadata.labels"));
+    for (size_t i = 0; !is_unknown && i < policy->conditions.count; i++) {
+        is_unknown = reads_unknown(policy->conditions.items[i], planned);
+    }
+    return is_unknown;
+}
+
+static void warn_deferred(const struct tt_admission *admission, const struct tt_policy *policy)
+{
+    tt_issues_add(admission->reviews->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                  "ValidatingAdmissionPolicy '%.*s' depends on a value known after apply",
+                  TT_STR_ARG(policy->name));
+}
+
 /* ---- evaluation ---- */
 
 static bool has_action(const struct tt_policy_binding *binding, const char *name)
@@ -334,9 +398,10 @@ static int handle_error(struct tt_admission *admission, const struct tt_policy_b
 
 static int run_validations(struct tt_admission *admission, const struct tt_policy_binding *binding,
                            const struct tt_review *review, const struct tt_evaluation *evaluation,
-                           struct tt_err *err)
+                           yyjson_mut_val *planned, struct tt_err *err)
 {
     const struct tt_policy *policy = binding->policy;
+    bool is_deferred = false;
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < policy->rule_count; i++) {
         const struct tt_policy_rule *rule = &policy->rules[i];
@@ -345,7 +410,9 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
         bool is_true;
         tt_err_init(&why);
         tt_err_init(&cause);
-        if (tt_evaluate_bool(evaluation, rule->expression, &is_true, &why) != TT_OK) {
+        if (is_rule_unknown(policy, rule, planned)) {
+            is_deferred = true;
+        } else if (tt_evaluate_bool(evaluation, rule->expression, &is_true, &why) != TT_OK) {
             (void)TT_FAIL(&cause, TT_EINVALID, "expression '%.*s' resulted in error: %s",
                           TT_STR_ARG(TT_ELIDED(expression, 96)), tt_err_cause(&why));
             r = handle_error(admission, binding, review, &cause, err);
@@ -354,6 +421,9 @@ static int run_validations(struct tt_admission *admission, const struct tt_polic
                                 code_of(tt_json_get_str(rule->root, "reason")),
                                 message_of(rule, evaluation), err);
         }
+    }
+    if (is_deferred) {
+        warn_deferred(admission, policy);
     }
     return r;
 }
@@ -381,7 +451,7 @@ static int prepare(struct tt_admission *admission, const struct tt_policy_bindin
 }
 
 static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
-                 const struct tt_review *review, struct tt_err *err)
+                 const struct tt_review *review, yyjson_mut_val *planned, struct tt_err *err)
 {
     const struct tt_kind *as = NULL, *binding_as = NULL;
     struct tt_evaluation evaluation;
@@ -393,22 +463,32 @@ static int apply(struct tt_admission *admission, const struct tt_policy_binding 
     if (r || as == NULL || binding_as == NULL) {
         return r;
     }
+    if (is_match_unknown(binding, planned)) {
+        warn_deferred(admission, binding->policy);
+        return TT_OK;
+    }
     tt_err_init(&why);
     r = tt_evaluation_begin(&evaluation, admission, review, as, &why);
     r = r ? r : prepare(admission, binding, review, &evaluation, &applies, &why);
     if (r) {
         return handle_error(admission, binding, review, &why, err);
     }
-    return applies ? run_validations(admission, binding, review, &evaluation, err) : TT_OK;
+    return applies ? run_validations(admission, binding, review, &evaluation, planned, err) : TT_OK;
 }
 
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err)
 {
+    return admission_policies_planned(admission, review, NULL, err);
+}
+
+int admission_policies_planned(struct tt_admission *admission, const struct tt_review *review,
+                               yyjson_mut_val *planned, struct tt_err *err)
+{
     const struct tt_policy_binding *binding = admission->reviews->webhooks->policies.bindings;
     int r = TT_OK;
     for (; r == TT_OK && binding != NULL; binding = binding->next) {
-        r = apply(admission, binding, review, err);
+        r = apply(admission, binding, review, planned, err);
     }
     return r;
 }

@@ -14,6 +14,7 @@
 #include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
+#include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
 #include "api/serve/worker.h"
 #include "model/stack/plan.h"
@@ -332,7 +333,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
                                               yyjson_is_true(yyjson_obj_get(body, "destroy")),
                                           .preview = add_preview,
                                           .ctx = &planning};
-    r = r ? r : tt_plan_create(&source, doc, &plan, err);
+    r = r ? r : api_plan_reviewed(rq, &source, doc, &plan, err);
     if (!r &&
         !tt_json_put_i64(doc, plan, TT_STR("revision"), (int64_t)tt_version_revision(version))) {
         r = api_no_memory(err);

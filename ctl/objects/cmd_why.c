@@ -9,6 +9,7 @@
 #include "ctl/common/output.h"
 #include "ctl/common/targets.h"
 #include "ctl/objects/chain.h"
+#include "ctl/objects/why.h"
 #include "lib/json/json.h"
 
 enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 4096 };
@@ -204,6 +205,34 @@ static int read_list(void *ctx, struct tt_str path, yyjson_val **ret_items, stru
     return r;
 }
 
+static void free_reader(struct object_reader *state)
+{
+    for (size_t i = 0; i < state->count; i++) {
+        ctl_response_fini(&state->responses[i]);
+    }
+    tt_free(state);
+}
+
+int ctl_why_stack(struct ctl_session *session, struct tt_str ns, struct tt_str name,
+                  struct tt_buf *text, struct tt_err *err)
+{
+    TT_AUTO(ctl_resources) resources = NULL;
+    int r = ctl_resources_load(session, &resources, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct object_reader *state = TT_NEW(struct object_reader);
+    state->session = session;
+    state->resources = resources;
+    const struct ctl_chain_reader reader = {read_object, read_list, state,
+                                            tt_clock_wall_ms(tt_clock_real())};
+    const struct ctl_object_id id = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), ns, name};
+    bool is_blocked = false;
+    r = ctl_chain_write(&reader, &id, text, &is_blocked, err);
+    free_reader(state);
+    return r;
+}
+
 /* Appends a note if the cluster is paused, because the status of any object may then be stale. */
 static void write_pause(struct ctl_session *session, struct tt_buf *text)
 {
@@ -251,10 +280,7 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
         write_pause(session, &text);
     }
     ctl_print_buf(&text);
-    for (size_t i = 0; i < state->count; i++) {
-        ctl_response_fini(&state->responses[i]);
-    }
-    tt_free(state);
+    free_reader(state);
     return r == TT_OK && is_any_blocked ? EXIT_NOT_READY : r;
 }
 

@@ -1,16 +1,22 @@
 /* Readiness is defined as it is for Stacks (model/object/ready.h). For a large Stack, only the
- * number of ready resources is printed. */
+ * number of ready resources is printed.
+ *
+ * A rollback removes the evidence of a failure, such as a pod that cannot start. While a Stack may
+ * still roll back, the root cause of its delay is therefore sampled. */
 #include "ctl/objects/progress.h"
 
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/intmath.h"
 #include "ctl/common/output.h"
 #include "ctl/objects/cause.h"
+#include "ctl/objects/why.h"
 #include "lib/json/json.h"
 #include "model/object/ready.h"
 
 enum { RESOURCES_SHOWN_MAX = 100, LINE_SIZE_MAX = 64 << 10, DEPTH_MAX = 16 };
+enum { SAMPLE_MS_MIN = 2000, SAMPLE_MS_MAX = 15000 };
 
 struct tracker {
     const struct ctl_progress *progress; /* borrowed */
@@ -18,8 +24,10 @@ struct tracker {
     struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
     yyjson_doc *printed;                 /* owned; the state printed last, or NULL */
     struct tt_buf missing;               /* why the object is not ready */
+    struct tt_buf sample;                /* output of `why`; a rollback may have overtaken it */
+    struct tt_buf explanation;           /* the last sample that preceded the rollback */
     bool is_deleted;
-    bool is_rolled_back; /* failed and was rolled back */
+    bool has_failed; /* its rollback has begun */
 };
 
 /* Prints one progress line. `depth` is the length of the chain of resources that it waits for. */
@@ -114,10 +122,36 @@ static void print_changes(struct tracker *tracker, yyjson_val *object)
     yyjson_mut_doc_free(copy);
 }
 
-static bool was_rolled_back(yyjson_val *object)
+static bool has_failed(yyjson_val *object)
 {
     return tt_json_get_i64(object, "status.failedGeneration", 0) ==
            tt_json_get_i64(object, "metadata.generation", -1);
+}
+
+static yyjson_val *ready_condition(yyjson_val *stack)
+{
+    return yyjson_arr_get_first(tt_json_get(stack, "status.conditions")); /* the only one */
+}
+
+static bool has_reason(yyjson_val *stack, const char *reason)
+{
+    return tt_str_eq_c(tt_json_get_str(ready_condition(stack), "reason"), reason);
+}
+
+/* Announces a rollback when it begins. Until then, accepts the pending sample. */
+static void track_failure(struct tracker *tracker, yyjson_val *object)
+{
+    bool is_failed = has_failed(object);
+    if (is_failed && !tracker->has_failed) {
+        print_line(tracker, 0, tracker->label, TT_STR("failed, rolling back"),
+                   tt_json_get_str(object, "status.failure"));
+    }
+    if (!is_failed && tracker->sample.len > 0) {
+        tt_buf_reset(&tracker->explanation);
+        tt_buf_str(&tracker->explanation, tt_buf_view(&tracker->sample));
+    }
+    tt_buf_reset(&tracker->sample);
+    tracker->has_failed = is_failed;
 }
 
 static bool check(void *ctx, yyjson_val *object)
@@ -129,12 +163,67 @@ static bool check(void *ctx, yyjson_val *object)
     if (object == NULL) {
         return true;
     }
+    track_failure(tracker, object);
     print_changes(tracker, object);
-    tracker->is_rolled_back = was_rolled_back(object);
     tt_buf_reset(&tracker->missing);
     ctl_cause_readiness(object, &tracker->missing);
     return tt_object_is_ready(resource->group, resource->kind, object, missing) ||
-           tracker->is_rolled_back;
+           (tracker->has_failed &&
+            (has_reason(object, "RolledBack") || has_reason(object, "RollbackFailed")));
+}
+
+/* Follows the object until `check` is satisfied, and pauses at growing intervals to sample. */
+static int follow_and_sample(struct tracker *tracker, struct tt_str ns, struct tt_err *err)
+{
+    const struct ctl_progress *progress = tracker->progress;
+    struct ctl_follow follow = {.ns = ns, .check = check, .ctx = tracker};
+    bool is_stack = tt_str_eq_c(tracker->target->resource->kind, "Stack");
+    for (;;) {
+        uint64_t now_ms = tt_clock_ms(tt_clock_real());
+        uint64_t wait_ms =
+            tt_u64_min(SAMPLE_MS_MIN + (now_ms - progress->began_ms) / 10, SAMPLE_MS_MAX);
+        follow.deadline_ms =
+            is_stack ? tt_u64_min(now_ms + wait_ms, progress->deadline_ms) : progress->deadline_ms;
+        int r = ctl_follow(progress->session, tracker->target, &follow, err);
+        if (r != TT_ETIMEOUT || follow.deadline_ms == progress->deadline_ms) {
+            return r;
+        }
+        tt_err_init(err);
+        yyjson_val *stack = yyjson_doc_get_root(tracker->printed);
+        if (!tracker->has_failed && tt_json_get(stack, "status.lastReadyGeneration") != NULL &&
+            ctl_why_stack(progress->session, ns, tracker->target->name, &tracker->sample, NULL) !=
+                TT_OK) {
+            tt_buf_reset(&tracker->sample); /* the Stack's own message must suffice */
+        }
+    }
+}
+
+/* Returns the end of the sampled chain of causes, or "" unless that chain explains `failure`. */
+static struct tt_str root_cause(const struct tracker *tracker, struct tt_str failure)
+{
+    const struct tt_str mark = TT_STR("└ ");
+    struct tt_str rest = tt_buf_view(&tracker->explanation), line, cause = TT_STR("");
+    if (rest.len == 0 || !tt_str_cut(&rest, '\n', &line) || tt_str_find_str(line, failure) < 0) {
+        return cause;
+    }
+    while (tt_str_cut(&rest, '\n', &line)) {
+        line = tt_str_trim(line);
+        cause = tt_str_starts(line, mark) ? tt_str_skip(line, mark.len) : cause;
+    }
+    return cause;
+}
+
+/* Returns TT_EINVALID with the outcome of a rollback that has ended. */
+static int report_rollback(const struct tracker *tracker, struct tt_err *err)
+{
+    yyjson_val *stack = yyjson_doc_get_root(tracker->printed);
+    struct tt_str failure = tt_json_get_str(stack, "status.failure");
+    struct tt_str cause = root_cause(tracker, failure);
+    bool is_done = has_reason(stack, "RolledBack");
+    struct tt_str text = is_done ? failure : tt_json_get_str(ready_condition(stack), "message");
+    return TT_FAIL(err, TT_EINVALID, "%.*s failed and %s rolled back: %.*s%s%.*s",
+                   TT_STR_ARG(tracker->label), is_done ? "was" : "could not be", TT_STR_ARG(text),
+                   cause.len > 0 ? "; root cause: " : "", TT_STR_ARG(cause));
 }
 
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
@@ -142,20 +231,17 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
 {
     TT_AUTO_BUF struct tt_buf label;
     struct tracker tracker = {.progress = progress, .target = target};
-    const struct ctl_follow follow = {
-        .ns = ns, .deadline_ms = progress->deadline_ms, .check = check, .ctx = &tracker};
     tt_buf_init(&label, LINE_SIZE_MAX);
     tt_buf_init(&tracker.missing, LINE_SIZE_MAX);
+    tt_buf_init(&tracker.sample, LINE_SIZE_MAX);
+    tt_buf_init(&tracker.explanation, LINE_SIZE_MAX);
     ctl_resource_label(target->resource, target->name, &label);
     tracker.label = tt_buf_view(&label);
-    int r = ctl_follow(progress->session, target, &follow, err);
+    int r = follow_and_sample(&tracker, ns, err);
     if (r == TT_OK && tracker.is_deleted) {
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
-    } else if (r == TT_OK && tracker.is_rolled_back) {
-        struct tt_str failure =
-            tt_json_get_str(yyjson_doc_get_root(tracker.printed), "status.failure");
-        r = TT_FAIL(err, TT_EINVALID, "%s failed and was rolled back: %.*s", label.ptr,
-                    TT_STR_ARG(failure));
+    } else if (r == TT_OK && tracker.has_failed) {
+        r = report_rollback(&tracker, err);
     } else if (r == TT_OK) {
         print_line(&tracker, 0, tracker.label, TT_STR("ready"), TT_STR(""));
     } else if (r == TT_ETIMEOUT) {
@@ -165,6 +251,8 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
                     ns.len > 0 ? " -n " : "", TT_STR_ARG(ns));
     }
     tt_buf_fini(&tracker.missing);
+    tt_buf_fini(&tracker.sample);
+    tt_buf_fini(&tracker.explanation);
     yyjson_doc_free(tracker.printed);
     return r;
 }

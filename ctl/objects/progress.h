@@ -17,7 +17,7 @@ struct ctl_progress {
 };
 /* Waits until the named object `target` in namespace `ns` ("" if cluster-scoped) is ready, and
  * prints its progress. Returns TT_ENOTFOUND if it does not exist or is deleted,
- * TT_EINVALID if its current generation was rolled back, and TT_ETIMEOUT at the deadline. */
+ * TT_EINVALID once the rollback of its current generation has finished or failed, and TT_ETIMEOUT at the deadline. */
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
                         struct tt_str ns, struct tt_err *err) TT_MUST_USE;
 

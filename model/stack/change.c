@@ -4,12 +4,15 @@
 #include "model/stack/change.h"
 
 #include "model/kinds/core/normalize.h"
+#include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
 #include "model/stack/evaluate.h"
+#include "model/stack/expired.h"
 #include "model/stack/ignore.h"
 #include "model/stack/sensitive.h"
+#include "model/stack/unknown.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
@@ -51,7 +54,18 @@ const struct tt_item *tt_world_item(const struct tt_stack_world *world,
                : NULL;
 }
 
-/* Reads a resource's object as tt_world_get does, in the API version that the resource uses. */
+/* Returns the row that holds the final state of the resource's expired object, or NULL. */
+static const struct tt_item *find_expired(const struct tt_stack_world *world,
+                                          const struct tt_stack_resource *resource)
+{
+    const struct tt_kind *kind = resource->kind;
+    return kind != NULL && tt_kind_runs_to_completion(kind->group, kind->kind)
+               ? tt_expired_get(world->version, &world->stack, &resource->ref)
+               : NULL;
+}
+
+/* Reads a resource's object as tt_world_get does, in the API version that the resource uses. For an
+ * expired object, *ret_item is NULL and *ret_root is its final state. */
 static int get_resource(const struct tt_stack_world *world,
                         const struct tt_stack_resource *resource, const struct tt_item **ret_item,
                         yyjson_val **ret_root, struct tt_err *err)
@@ -59,6 +73,11 @@ static int get_resource(const struct tt_stack_world *world,
     const struct tt_kind *kind = resource->kind;
     yyjson_doc *doc = NULL;
     int r = tt_world_get(world, &resource->ref, ret_item, ret_root, err);
+    const struct tt_item *expired = *ret_item == NULL ? find_expired(world, resource) : NULL;
+    if (r == TT_OK && expired != NULL) {
+        r = tt_renames_read(world->arena, expired->value.bytes, &doc, err);
+        *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    }
     if (r != TT_OK || *ret_item == NULL || kind == NULL || kind->conversion == NULL) {
         return r;
     }
@@ -179,8 +198,6 @@ static bool fold_unknown(const struct tt_object *desired)
     return ok;
 }
 
-static bool holds_unknown(yyjson_mut_val *val);
-
 /* Builds the desired object, including its last-applied annotation. */
 static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change,
                          struct tt_err *err)
@@ -209,7 +226,7 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
         yyjson_mut_doc_set_root(desired->doc, desired->root);
         r = tt_ignore_apply(change->resource, change->stored, desired, err);
     }
-    if (r == TT_OK && change->unknown_count > 0 && !holds_unknown(desired->root)) {
+    if (r == TT_OK && change->unknown_count > 0 && !tt_unknown_within(desired->root)) {
         change->unknown_count = 0; /* only ignored fields were unknown */
     }
     if (r == TT_OK && change->unknown_count > 0 && !fold_unknown(desired)) {
@@ -434,6 +451,33 @@ static bool is_bad_value(int r)
     return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
 }
 
+/* Compares the desired object with the final state of the expired one. It runs again only if the
+ * change would have replaced it. One that failed cannot be deleted to retry it, so any change
+ * does. */
+static int compare_expired(const struct tt_stack_world *world, struct tt_stack_change *change,
+                           struct tt_err *err)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    bool has_failed =
+        tt_object_has_failed(resource->kind->group, resource->kind->kind, change->stored);
+    int r = compare(world, change, false, err);
+    r = r == TT_OK ? tt_stack_change_preview(world, change, err) : r;
+    if (r != TT_OK || change->kind == TT_STACK_REJECTED) {
+        return r;
+    }
+    bool is_edited = change->kind == TT_STACK_UPDATE && !change->is_drift;
+    if (change->kind != TT_STACK_REPLACE && !(has_failed && is_edited)) {
+        *change = (struct tt_stack_change){
+            .resource = resource, .kind = TT_STACK_UNCHANGED, .stored = change->stored};
+        return TT_OK;
+    }
+    const char *why =
+        tt_arena_printf(world->arena, "it has expired, and runs again for a change to %s",
+                        change->why != NULL ? change->why : "its manifest");
+    *change = (struct tt_stack_change){.resource = resource, .kind = TT_STACK_CREATE, .why = why};
+    return build_desired(world, change, err);
+}
+
 static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
                        bool may_trim, struct tt_stack_change *change, struct tt_err *err)
 {
@@ -456,8 +500,8 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
         return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
     if (change->item == NULL) {
-        change->kind = TT_STACK_CREATE;
-        return TT_OK;
+        change->kind = change->stored != NULL ? TT_STACK_UNCHANGED : TT_STACK_CREATE;
+        return change->stored != NULL ? compare_expired(world, change, err) : TT_OK;
     }
     const struct tt_object_ref self = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
                                        world->stack.ns, world->stack.name};
@@ -512,24 +556,6 @@ bool tt_stack_change_needs_full(const struct tt_stack_change *change)
 
 /* ---- unknown values ---- */
 
-/* Reports whether the value is or contains an unknown value. The document's depth bounds the
- * recursion. */
-static bool holds_unknown(yyjson_mut_val *val)
-{
-    bool is_found = is_unknown(val);
-    yyjson_mut_val *key, *item;
-    size_t i, n;
-    yyjson_mut_obj_foreach(val, i, n, key, item)
-    {
-        is_found = is_found || holds_unknown(item);
-    }
-    yyjson_mut_arr_foreach(val, i, n, item)
-    {
-        is_found = is_found || holds_unknown(item);
-    }
-    return is_found;
-}
-
 /* Reports whether the field contains an unknown value or is inside one. */
 static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
 {
@@ -537,7 +563,7 @@ static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
     while (!is_unknown(val) && tt_path_next(&field, &member)) {
         val = tt_json_member(val, member);
     }
-    return holds_unknown(val);
+    return tt_unknown_within(val);
 }
 
 /* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
@@ -562,7 +588,7 @@ static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val,
     {
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *old =
-            holds_unknown(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
+            tt_unknown_within(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
         yyjson_mut_val *member = with_old_values(doc, item, old, ret_is_full);
         *ret_is_full |=
             member != NULL && !yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key), member);
@@ -644,7 +670,8 @@ int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_r
                              &entry, err);
     change->is_drift = r == TT_OK && was_ready && entry.item != NULL &&
                        tt_is_same_object(&entry.ref, &change->resource->ref) &&
-                       !(entry.flags & TT_INVENTORY_REPLACED);
+                       !(entry.flags & TT_INVENTORY_REPLACED) &&
+                       find_expired(world, change->resource) == NULL;
     return r;
 }
 

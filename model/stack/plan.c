@@ -142,6 +142,16 @@ static int check_new(struct planner *planner, struct tt_stack_change *change, st
     return TT_OK;
 }
 
+/* Calls the review callback for a change that applying the input would write. */
+static int review(const struct planner *planner, const struct tt_stack_world *world,
+                  struct tt_stack_change *change, struct tt_err *err)
+{
+    const struct tt_plan_source *source = planner->source;
+    return source->review != NULL && planner->is_input && tt_stack_change_writes(change)
+               ? source->review(source->reviewer, world, change, err)
+               : TT_OK;
+}
+
 /* ---- pruning ---- */
 
 static int report_nested_pruned(struct planner *planner, const struct tt_inventory_entry *entry,
@@ -383,6 +393,7 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
     int r = tt_settled_find(&stack->settled, world, resource, &change)
                 ? TT_OK
                 : find_change(planner, world, stack, resource, &change, err);
+    r = r == TT_OK ? review(planner, world, &change, err) : r;
     tt_settled_record(&stack->settled, &stack->graph, &change);
     r = r == TT_OK ? tt_plan_output_add_change(&planner->output, world, &change, err) : r;
     r = r == TT_OK ? record_planned(planner, &change, err) : r;
@@ -538,7 +549,9 @@ static int find_object_change(struct planner *planner, const struct tt_stack_wor
                               const struct tt_stack_resource *resource,
                               struct tt_stack_change *ret_change, struct tt_err *err)
 {
-    int r = tt_stack_change_find_trimmed(world, resource, ret_change, err);
+    int r = planner->source->needs_full_stacks
+                ? tt_stack_change_find(world, resource, ret_change, err)
+                : tt_stack_change_find_trimmed(world, resource, ret_change, err);
     if (r == TT_OK && tt_stack_change_needs_full(ret_change)) {
         clear_scratch(planner); /* the arena may not fit both */
         r = tt_stack_change_find(world, resource, ret_change, err);
@@ -605,6 +618,7 @@ static int plan_object(struct planner *planner, const struct tt_stack_resource *
     if (r == TT_OK && change.kind != TT_STACK_REJECTED) {
         r = admit(planner, &change, tt_kind_is_stack(resource->kind) ? &stack : NULL, err);
     }
+    r = r == TT_OK ? review(planner, &world, &change, err) : r;
     r = r == TT_OK ? tt_plan_output_add_change(&planner->output, &world, &change, err) : r;
     r = r == TT_OK && !is_last ? record_planned(planner, &change, err) : r;
     if (r != TT_OK || !is_stack_to_plan(&change) || is_suspended(stack.root)) {

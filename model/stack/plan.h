@@ -51,13 +51,19 @@ struct tt_plan_source {
     /* Checks that the user may delete `object`, a copy of `item`. Required with is_destroy. */
     int (*admit_delete)(void *ctx, struct tt_object *object, const struct tt_item *item,
                         struct tt_err *err);
+    /* Predicts the verdict of admission on a create, update or replace. Makes `change` REJECTED or
+     * adds a note to change->why, in world->arena. May be NULL. */
+    int (*review)(void *reviewer, const struct tt_stack_world *world,
+                  struct tt_stack_change *change, struct tt_err *err);
+    void *reviewer;         /* passed to `review` */
+    bool needs_full_stacks; /* `review` reads the resources of Stacks, so none is trimmed */
     /* Called for each planned object, whether or not it exists. May be NULL. */
     void (*visit)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
     /* Called for each object to be created or updated, to add a preview of its effects to `line`.
      * May be NULL. */
     int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_mut_val *line,
                    struct tt_err *err);
-    void *ctx; /* passed to all callbacks */
+    void *ctx; /* passed to the other callbacks */
 };
 /* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
  * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack

@@ -15,6 +15,7 @@
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/pass_expiry.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -466,6 +467,10 @@ static int redrive(struct execution_step *step, struct tt_err *err)
 int step_expire(struct execution_step *step, struct tt_err *err)
 {
     bool is_removed = false;
+    int r = tt_pass_record_expiry(step->pass, &step->view, err);
+    if (r != TT_OK) {
+        return r;
+    }
     /* Only in the copy, to find other finalizers. */
     if (!tt_journal_set_finalizer(&step->object, false)) {
         return TT_TOO_LARGE(err, "the execution status");
@@ -473,7 +478,7 @@ int step_expire(struct execution_step *step, struct tt_err *err)
     if (yyjson_mut_arr_size(tt_json_mut_get(step->object.root, "metadata.finalizers")) > 0) {
         return tt_pass_delete(step->pass, &step->view, -1, err);
     }
-    int r = history_remove(step, &is_removed, err);
+    r = history_remove(step, &is_removed, err);
     step->is_unfinished = !is_removed;
     r = r == TT_OK && is_removed ? remove_rows(step, err) : r;
     return r == TT_OK && is_removed ? tt_pass_remove(step->pass, &step->view, err) : r;

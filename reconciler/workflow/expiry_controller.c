@@ -25,7 +25,7 @@
 enum {
     TAKEN_MAX = 64,          /* executions per pass */
     TEXT_SIZE_MAX = 4 << 20, /* bytes of their objects; the last may exceed it */
-    ROWS_BESIDE = 4,         /* writes per execution besides its history */
+    ROWS_BESIDE = 5,         /* writes per execution besides its history */
     STALE_MAX = 64 << 20,    /* bytes pinned by stale entries */
     YOUNG_MS = 60 * 1000,    /* exempt from early eviction for this long */
     RECHECK_MS = 30 * 1000,  /* interval of the limit check */

@@ -382,6 +382,113 @@ class Stacks(unittest.TestCase):
         self.call("DELETE", f"{STACKS}/steps?propagationPolicy=Orphan")
         wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
 
+    def steps(self, name):
+        status = self.call("GET", f"{STACKS}/{name}")["status"]
+        return {r["name"]: (r["step"], r.get("waitsFor")) for r in status.get("resources", [])}
+
+    def test_update_waits_for_indirect_dependency_and_rollback_is_awaited(self):
+        db, app = deployment("db"), config_map("app", {"v": "1"}, dependsOn=["middle"])
+        db["object"]["spec"]["strategy"] = {"type": "Recreate"}
+        manifest = stack("far", db, config_map("middle", {}, dependsOn=["db"]), app)
+        self.ctl("apply", "-f", self.write("far.json", manifest), "--wait")
+        db["object"]["spec"]["replicas"] = 1  # there is no node
+        app["object"]["data"]["v"] = "2"
+        self.ctl("apply", "-f", self.write("far.json", manifest))
+        expected = {"db": ("Progressing", None), "middle": ("Ready", None), "app": ("Waiting", "db")}
+        wait_for("app waits for db", lambda: self.steps("far") == expected)
+        self.assertEqual(self.call("GET", f"{MAPS}/app")["data"], {"v": "1"})
+        manifest["spec"]["progressDeadlineSeconds"] = 10
+        text = self.ctl("apply", "-f", self.write("far.json", manifest), "--wait", code=2)
+        self.assertRegex(text, "was rolled back: db: .*; root cause: Pod default/db-.* not scheduled")
+        self.assertEqual(set(self.steps("far").values()), {("Ready", None)})
+        self.ctl("delete", "stack", "far")
+
+    def test_expired_job_runs_again_only_for_a_replacement(self):
+        jobs = "/apis/batch/v1/namespaces/default/jobs"
+        container = {"name": "c", "image": "one"}
+        pod = {"spec": {"restartPolicy": "Never", "containers": [container]}}
+        spec = {"completions": 0, "ttlSecondsAfterFinished": 0, "template": pod}
+        job = {"name": "once", "object": {"apiVersion": "batch/v1", "kind": "Job", "spec": spec}}
+        after = config_map("ran", {"uid": "${once.metadata.uid}"})
+        manifest = stack("expiring", job, after)
+
+        def apply():
+            self.ctl("apply", "-f", self.write("expiring.json", manifest), "--wait")
+            wait_for("the Job expires", lambda: not self.call("GET", jobs)["items"])
+            self.assertIn("No changes", self.ctl("plan", "-f", f"{self.cluster.dir}/expiring.json"))
+            return self.call("GET", f"{MAPS}/ran")["data"]["uid"]
+
+        first = apply()
+        after["object"]["data"]["other"] = "edit"
+        job["object"]["metadata"] = {"labels": {"mutable": "edit"}}
+        self.assertEqual(apply(), first)
+        container["image"] = "two"
+        path = self.write("expiring.json", manifest)
+        self.assertIn("it has expired, and runs again", self.ctl("plan", "-f", path, code=2))
+        second = apply()
+        self.assertNotEqual(second, first)
+        self.ctl("delete", "stack", "expiring")
+        wait_for("it is gone", lambda: not self.call("GET", STACKS)["items"])
+        self.assertNotEqual(apply(), second)
+        self.ctl("delete", "stack", "expiring")
+
+    def plan_in(self, namespace, *objects):
+        """Returns {name: (action, note)} for a plan of the objects."""
+        plan = self.call("POST", PLAN, {"namespace": namespace, "objects": objects})
+        return {c["name"]: (c["action"], c.get("why", "")) for c in plan["changes"]}
+
+    def test_plan_evaluates_policies_and_defers_unknown_values(self):
+        group = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+        rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"],
+                "resources": ["deployments"], "resourceNames": ["good", "bad", "later", "both"]}  # fmt: skip
+        policy = {"matchConstraints": {"resourceRules": [rule]},
+                  "variables": [{"name": "team", "expression": "object.metadata.labels.team"}],
+                  "validations": [{"expression": "variables.team != ''"},
+                                  {"expression": "object.spec.revisionHistoryLimit == 10",
+                                   "message": "keep the default"}]}  # fmt: skip
+        binding = {"policyName": "teams", "validationActions": ["Deny"]}
+        for path, spec in ((f"{group}ies", policy), (f"{group}ybindings", binding)):
+            self.call("POST", path, {"metadata": {"name": "teams"}, "spec": spec}, code=201)
+            self.addCleanup(self.call, "DELETE", f"{path}/teams")
+
+        def web(name, team, **spec):
+            resource = deployment(name)
+            resource["object"]["metadata"] = {"name": name, "labels": {"team": team}}
+            resource["object"]["spec"].update(spec)
+            return resource
+
+        unknown = "${good.metadata.uid}"
+        plan = self.plan_in("default", stack(
+            "judged", web("good", "a"), web("bad", ""), web("later", unknown),
+            web("both", unknown, revisionHistoryLimit=1)))  # fmt: skip
+        self.assertEqual(plan["good"], ("create", ""))
+        self.assertRegex(" ".join(plan["bad"]), "^refuse .*'teams'.*denied request")
+        self.assertRegex(" ".join(plan["later"]), "^create .*'teams' depends on a value known after")
+        self.assertRegex(" ".join(plan["both"]), "^refuse .*keep the default")
+        plain = web("bad", "")["object"]
+        self.assertEqual(self.plan_in("default", plain)["bad"][0], "refuse")
+        relaxed = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "teams"},
+                   "kind": "ValidatingAdmissionPolicyBinding",
+                   "spec": {**binding, "validationActions": ["Warn"]}}  # fmt: skip
+        self.assertRegex(" ".join(self.plan_in("default", relaxed, plain)["bad"]),
+                         "^create may be rejected")  # fmt: skip
+
+    def test_plan_checks_pod_security_and_adds_up_quota(self):
+        self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "tight"}}, code=201)
+        quotas = "/api/v1/namespaces/tight/resourcequotas"
+        quota = {"metadata": {"name": "q"}, "spec": {"hard": {"count/deployments.apps": "2"}}}
+        self.call("POST", quotas, quota, code=201)
+        wait_for("its usage", lambda: self.call("GET", f"{quotas}/q").get("status", {}).get("used"))
+        a, b, c = deployment("a"), deployment("b", dependsOn=["a"]), deployment("c", dependsOn=["b"])
+        spec = a["object"]["spec"]["template"]["spec"]
+        spec["hostNetwork"] = True
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}
+        plan = self.plan_in("tight", pod, stack("three", a, b, c))
+        self.assertRegex(" ".join(plan["p"]), "^refuse .*violates PodSecurity")
+        self.assertRegex(" ".join(plan["a"]), "^create would violate PodSecurity")
+        self.assertEqual(plan["b"], ("create", ""))
+        self.assertRegex(" ".join(plan["c"]), "^refuse .*exceeded quota: q")
+
     def test_failed_stack_is_retried_when_applied_again(self):
         manifest = stack("again", config_map("again-a", {"a": "1"}))
         path = self.write("again.json", manifest)

@@ -12,6 +12,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/job_policy.h"
+#include "reconciler/engine/pass_expiry.h"
 
 #define COUNTED "tutti.dev/counted"
 #define INDEX   "batch.kubernetes.io/job-completion-index"
@@ -543,7 +544,8 @@ static int expire_job(struct job_pass *rec, struct tt_err *err)
     }
     uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;
     if (due_ms <= rec->pass->now_ms) {
-        return tt_pass_delete(rec->pass, &rec->job, -1, err);
+        int r = tt_pass_record_expiry(rec->pass, &rec->job, err);
+        return r != TT_OK ? r : tt_pass_delete(rec->pass, &rec->job, -1, err);
     }
     rec->pass->requeue_after_ms = due_ms - rec->pass->now_ms;
     return TT_OK;

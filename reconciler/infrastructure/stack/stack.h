@@ -31,6 +31,7 @@ struct stack_state {
     enum stack_step step;
     struct tt_str message;   /* progress or error; may be empty */
     struct tt_str waits_for; /* the dependency that is not ready, or "" */
+    struct tt_str blocker;   /* a direct or indirect dependency that is not ready, or "" */
     bool is_complete;        /* written in this pass and usable immediately */
     bool is_stale;           /* not up to date: values read from it will change */
     bool is_drifted;         /* drifted, and waiting for a repair slot */
@@ -51,15 +52,16 @@ struct stack_pass {
     struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
-    int64_t generation;    /* of the Stack */
-    int64_t last_ready;    /* last fully ready generation; 0: none */
-    struct tt_str failure; /* why this generation was rolled back, or "" */
-    bool is_rollback;      /* this Stack or a parent Stack is rolling back */
-    bool is_paused;        /* its identity lacks a permission */
-    bool has_moved;        /* a resource changed objects: prune the old one next pass */
-    bool awaits_parent;    /* deletions wait for a parent Stack */
-    size_t ready_count;    /* READY resources */
-    size_t settled_count;  /* READY or DRIFTED resources */
+    int64_t generation;     /* of the Stack */
+    int64_t last_ready;     /* last fully ready generation; 0: none */
+    struct tt_str failure;  /* why this generation was rolled back, or "" */
+    bool is_rollback;       /* this Stack or a parent Stack is rolling back */
+    struct tt_str obstacle; /* why the rollback itself has failed, or "" */
+    bool is_paused;         /* its identity lacks a permission */
+    bool has_moved;         /* a resource changed objects: prune the old one next pass */
+    bool awaits_parent;     /* deletions wait for a parent Stack */
+    size_t ready_count;     /* READY resources */
+    size_t settled_count;   /* READY or DRIFTED resources */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
@@ -73,6 +75,9 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
 int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
+/* Removes the final state of the expired object `ref` (model/stack/expired.h), if there is one. */
+int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *ref,
+                         struct tt_err *err) TT_MUST_USE;
 
 /* Creates or updates the objects of the Stack's resources in dependency order, repairs drift, and
  * records each resource's progress in stack->states. The caller allocates that array. A rejected
@@ -93,7 +98,7 @@ int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
  * stack->last_ready and deletes all but the newest five revisions. Otherwise starts a rollback, by
  * setting stack->failure, if a resource has failed or missed the progress deadline,
  * spec.failurePolicy is Rollback and an earlier generation was ready. Call it after stack_apply.
- * Does nothing during a rollback or if this generation is already saved. */
+ * During a rollback, only sets stack->obstacle if that fails in the same way. Does nothing if this generation is already saved. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */

@@ -14,6 +14,7 @@
 
 #include "base/elide.h"
 #include "model/object/repair.h"
+#include "model/stack/expired.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -51,6 +52,18 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
     bool is_full = stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX ||
                    tt_pass_is_full(stack->pass);
     return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
+}
+
+int stack_forget_expired(struct stack_pass *stack, const struct tt_object_ref *ref,
+                         struct tt_err *err)
+{
+    if (tt_expired_get(stack->pass->version, &stack->id, ref) == NULL) {
+        return TT_OK;
+    }
+    TT_AUTO_BUF struct tt_buf id;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_expired_id(&stack->id, ref, &id);
+    return tt_pass_remove_row(stack->pass, TT_STR(TT_EXPIRED_TABLE), tt_buf_view(&id), err);
 }
 
 /* Only objects that have a controller own dependents that must be deleted first. */
@@ -426,7 +439,9 @@ static int remove_inventory(struct stack_pass *stack, struct tt_err *err)
     int r =
         tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        r = tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
+        r = stack_forget_expired(stack, &inventory.items[i].ref, err);
+        r = r ? r
+              : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
     }
     return r == TT_OK ? remove_settled(stack, err) : r;
 }

@@ -280,7 +280,8 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         return r;
     }
     if (item == NULL || !tt_is_marked_by(object, &stack->id)) {
-        return remove_entry(stack, entry, err);
+        r = stack_forget_expired(stack, &entry->ref, err);
+        return r != TT_OK ? r : remove_entry(stack, entry, err);
     }
     if (tt_pass_has_written(stack->pass, item->key)) {
         return TT_FAIL(err, TT_EBUSY,

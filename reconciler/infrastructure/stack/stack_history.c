@@ -179,10 +179,10 @@ static bool has_deadline(const struct stack_state *state, const struct tt_kind *
                : state->step == STACK_WAITING && state->waits_for.len == 0 && !state->is_drifted;
 }
 
-/* Returns the resource that makes the spec fail, or NULL. */
+/* Returns the resource that makes the active spec fail, or NULL. */
 static const struct stack_state *find_failed(const struct stack_pass *stack)
 {
-    int64_t limit_s = tt_view_i64(&stack->view, "spec.progressDeadlineSeconds", 600);
+    int64_t limit_s = tt_json_get_i64(stack->spec, "progressDeadlineSeconds", 600);
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         const struct stack_state *state = &stack->states[i];
         bool is_late = has_deadline(state, stack->graph.resources[i].kind) &&
@@ -197,12 +197,26 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
     return NULL;
 }
 
+/* Returns the message for a resource that find_failed returned, or "" for NULL. */
+static struct tt_str describe_failure(const struct stack_pass *stack,
+                                      const struct stack_state *failed)
+{
+    return failed == NULL ? TT_STR("")
+                          : stack_printf(stack, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
+                                         failed->step == STACK_WAITING ? "still waiting " : "",
+                                         TT_STR_ARG(failed->message));
+}
+
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
 {
     struct history history = {.stack = stack};
     const struct tt_object_ref all = {TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"),
                                       stack->id.ns, TT_STR("")};
-    if (stack->failure.len > 0 || stack->last_ready == stack->generation) {
+    if (stack->failure.len > 0) {
+        stack->obstacle = describe_failure(stack, find_failed(stack));
+        return TT_OK;
+    }
+    if (stack->last_ready == stack->generation) {
         return TT_OK;
     }
     if (stack->settled_count == stack->graph.resource_count) {
@@ -216,9 +230,7 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
     const struct stack_state *failed = stack->last_ready > 0 ? find_failed(stack) : NULL;
     if (failed != NULL &&
         tt_str_eq_c(tt_view_str(&stack->view, "spec.failurePolicy"), "Rollback")) {
-        stack->failure = stack_printf(stack, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
-                                      failed->step == STACK_WAITING ? "still waiting " : "",
-                                      TT_STR_ARG(failed->message));
+        stack->failure = describe_failure(stack, failed);
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_WARNING, "RollingBack",
                       "generation %lld failed, rolling back to %lld: %.*s",
                       (long long)stack->generation, (long long)stack->last_ready,

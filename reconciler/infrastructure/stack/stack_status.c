@@ -107,15 +107,46 @@ static bool put_states(const struct stack_pass *stack, struct tt_object *object)
     return ok && tt_json_set(object->doc, object->root, "status.resources", list);
 }
 
+/* Reports whether every object is back at the last ready spec, or was in an earlier pass. */
+static bool has_rolled_back(const struct stack_pass *stack)
+{
+    if (tt_view_i64(&stack->view, "status.failedGeneration", 0) != stack->generation) {
+        return false; /* the states are those of the failed spec */
+    }
+    bool is_done = !stack->has_moved;
+    for (size_t i = 0; is_done && i < stack->state_count; i++) {
+        is_done = stack->states[i].step == STACK_READY || stack->states[i].step == STACK_DRIFTED;
+    }
+    return is_done ||
+           tt_str_eq_c(tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason"),
+                       "RolledBack");
+}
+
+/* Returns the Ready condition of a Stack whose current generation has failed. */
+static struct tt_condition rollback_summary(const struct stack_pass *stack)
+{
+    struct tt_str cause = stack_printf(stack, "to generation %lld because %lld failed: %.*s",
+                                       (long long)stack->last_ready, (long long)stack->generation,
+                                       TT_STR_ARG(stack->failure));
+    if (has_rolled_back(stack)) {
+        return (struct tt_condition){"Ready", "False", "RolledBack",
+                                     stack_printf(stack, "rolled back %.*s", TT_STR_ARG(cause))};
+    }
+    if (stack->obstacle.len > 0) {
+        return (struct tt_condition){
+            "Ready", "False", "RollbackFailed",
+            stack_printf(stack, "rolling back %.*s; the rollback is blocked by %.*s",
+                         TT_STR_ARG(cause), TT_STR_ARG(stack->obstacle))};
+    }
+    return (struct tt_condition){"Ready", "False", "RollingBack",
+                                 stack_printf(stack, "rolling back %.*s", TT_STR_ARG(cause))};
+}
+
 /* Returns the Ready condition, based on the first resource in the most severe step. */
 static struct tt_condition summary(const struct stack_pass *stack)
 {
     if (stack->failure.len > 0) {
-        return (struct tt_condition){
-            "Ready", "False", "RolledBack",
-            stack_printf(stack, "rolled back to generation %lld because %lld failed: %.*s",
-                         (long long)stack->last_ready, (long long)stack->generation,
-                         TT_STR_ARG(stack->failure))};
+        return rollback_summary(stack);
     }
     const struct stack_state *first = NULL;
     static const enum stack_step by_severity[] = {STACK_FAILED,      STACK_DELETING, STACK_DRIFTED,

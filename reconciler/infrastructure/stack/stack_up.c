@@ -1,5 +1,5 @@
 /* Applies a Stack's resources in dependency order, so each sees the state of its dependencies. A
- * resource is not changed while a dependency is not ready or a value is unknown. An object without
+ * resource is not changed while a direct or indirect dependency is not ready or a value is unknown. An object without
  * a controller is complete as soon as it is written, so its dependents can be written in the same
  * pass.
  *
@@ -264,7 +264,8 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change,
                       TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                       TT_STR_ARG(state->ref.name));
         r = mark_written(stack, change->resource, state, err);
-        return r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_CREATED, err) : r;
+        r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_CREATED, err) : r;
+        return r == TT_OK ? stack_forget_expired(stack, &change->resource->ref, err) : r;
     }
     return handle_rejection(stack, change, r, &cause, err);
 }
@@ -392,18 +393,30 @@ static bool is_settled(const struct stack_state *state)
     return state->step == STACK_READY || state->step == STACK_DRIFTED;
 }
 
+/* Returns the name of a dependency that is not ready, preferring a direct one, or "". The order
+ * holds through resources that are unchanged, and so ready themselves. */
+static struct tt_str find_blocker(const struct stack_pass *stack,
+                                  const struct tt_stack_resource *resource)
+{
+    struct tt_str indirect = TT_STR("");
+    for (uint32_t i = 0; i < resource->need_count; i++) {
+        const struct stack_state *need = &stack->states[resource->needs[i]];
+        if (!is_settled(need) && !need->is_complete) {
+            return need->name;
+        }
+        indirect = indirect.len > 0 ? indirect : need->blocker;
+    }
+    return indirect;
+}
+
 /* Reports whether the resource must wait for a dependency or a value, and records which. */
 static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *change,
                       struct stack_state *state)
 {
-    const struct tt_stack_resource *resource = change->resource;
-    for (uint32_t i = 0; i < resource->need_count; i++) {
-        const struct stack_state *need = &stack->states[resource->needs[i]];
-        if (!is_settled(need) && !need->is_complete) {
-            set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(need->name)));
-            state->waits_for = need->name;
-            return true;
-        }
+    if (state->blocker.len > 0) {
+        set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(state->blocker)));
+        state->waits_for = state->blocker;
+        return true;
     }
     if (change->unknown_count > 0) {
         set_step(state, STACK_WAITING,
@@ -473,6 +486,11 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
              : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
                                                                  : STACK_PROGRESSING,
              stack_printf(stack, "%s%.*s", missing, TT_STR_ARG(rest)));
+    if (change->item == NULL && state->step == STACK_FAILED) {
+        state->message =
+            stack_printf(stack, "%.*s; it has expired: edit its object to run it again",
+                         TT_STR_ARG(state->message));
+    }
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
     if (is_ready && conflict.len > 0) { /* the other writer may be backing off too */
         mark_contested(stack, state, conflict);
@@ -540,6 +558,7 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
 {
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
+    state->blocker = find_blocker(stack, resource);
     if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
         set_step(state, STACK_READY, TT_STR(""));
         return TT_OK;
@@ -617,6 +636,8 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
             tt_arena_reset(stack->world.arena);
             state->is_repairing = is_busy(state);
             busy += state->is_repairing;
+        } else { /* a dependency may have been repaired just now */
+            state->blocker = find_blocker(stack, resource);
         }
     }
     return r;

@@ -25,6 +25,43 @@ static void failed_change_rolls_back_to_the_last_ready_spec(void **state)
     assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
 }
 
+static const char *ready_reason(struct world *world)
+{
+    static char text[64];
+    struct tt_pass *pass = world_pass(world);
+    struct tt_object_ref ref = stack_ref();
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    (void)snprintf(text, sizeof text, "%.*s",
+                   TT_STR_ARG(tt_json_get_str(tt_view_condition(&view, "Ready"), "reason")));
+    tt_pass_free(pass);
+    return text;
+}
+
+static void make_unavailable(struct tt_object *web)
+{
+    assert_true(tt_json_remove_path(web->root, "status.availableReplicas"));
+}
+
+static void rollback_is_reported_only_when_it_has_finished(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world_edit(world, web_ref(), make_unavailable);
+    world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," LINK("theirs", "1")));
+    assert_string_equal(ready_reason(world), "RollingBack");
+    world->now_ms += 700000;
+    world_settle(world);
+    assert_string_equal(ready_reason(world), "RollbackFailed");
+    world_edit(world, web_ref(), set_ready);
+    world_settle(world);
+    assert_string_equal(ready_reason(world), "RolledBack");
+    world_edit(world, web_ref(), make_unavailable); /* a later outage is not part of it */
+    world_settle(world);
+    assert_string_equal(ready_reason(world), "RolledBack");
+}
+
 static void change_manually(struct tt_object *map)
 {
     assert_true(tt_json_set_str(map->doc, map->root, "data.text", TT_STR("by hand")));
@@ -110,6 +147,8 @@ static void progress_deadline_restarts_when_a_restored_cluster_resumes(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rollback_is_reported_only_when_it_has_finished, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(failed_change_rolls_back_to_the_last_ready_spec, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(spec_with_reported_drift_is_a_rollback_target, setup,

@@ -1,0 +1,16 @@
+/* Finds and removes the values of a planned object that are known only after apply (TT_UNKNOWN).
+ *
+ * Ownership: borrows.
+ * Thread: the document's.
+ * Errors: none. */
+#ifndef MODEL_STACK_UNKNOWN_H
+#define MODEL_STACK_UNKNOWN_H
+
+#include "lib/json/json.h"
+
+/* Reports whether `val`, which may be NULL, is or contains an unknown value. */
+bool tt_unknown_within(yyjson_mut_val *val);
+/* Removes the unknown members and items from `val`, at any depth. */
+void tt_unknown_remove(yyjson_mut_val *val);
+
+#endif

@@ -1,0 +1,16 @@
+/* Tells the Stack that manages a finished Job or Execution that it expires (model/stack/expired.h).
+ *
+ * Ownership: borrows.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
+#ifndef RECONCILER_ENGINE_PASS_EXPIRY_H
+#define RECONCILER_ENGINE_PASS_EXPIRY_H
+
+#include "reconciler/engine/pass.h"
+
+/* Adds the object's final state to the pass if a Stack manages it. Call it before deleting the
+ * object. Adds at most one write. */
+int tt_pass_record_expiry(struct tt_pass *pass, const struct tt_view *view,
+                          struct tt_err *err) TT_MUST_USE;
+
+#endif
