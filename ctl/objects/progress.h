@@ -16,8 +16,9 @@ struct ctl_progress {
     bool uses_stderr;            /* standard output holds JSON, YAML or names */
 };
 /* Waits until the named object `target` in namespace `ns` ("" if cluster-scoped) is ready, and
- * prints its progress. Returns TT_ENOTFOUND if it does not exist or is deleted,
- * TT_EINVALID once the rollback of its current generation has finished or failed, and TT_ETIMEOUT at the deadline. */
+ * prints its progress. Returns TT_ENOTFOUND if it does not exist or is deleted, TT_EINVALID once
+ * the rollback of its current generation has finished or failed, and TT_ETIMEOUT at the
+ * deadline. */
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
                         struct tt_str ns, struct tt_err *err) TT_MUST_USE;
 

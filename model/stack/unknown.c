@@ -38,7 +38,7 @@ void tt_unknown_remove(yyjson_mut_val *val)
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
         tt_unknown_remove(item);
         if (is_unknown(item)) {
-            (void)yyjson_mut_arr_iter_remove(&items); /* returns the item */
+            tt_json_remove_item(&items);
         }
     }
 }

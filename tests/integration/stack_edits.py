@@ -127,7 +127,8 @@ def body(resource, value, key):
         return {"spec": {"replicas": 0, "selector": selector, "template": template}}
     if resource["kind"] == "Service":
         return {"spec": {"selector": {"k": key}, "ports": [{"port": 80}]}}
-    return {"immutable": True, "data" if resource["kind"] == "ConfigMap" else "stringData": {"k": key}}
+    field = "data" if resource["kind"] == "ConfigMap" else "stringData"
+    return {"immutable": True, field: {"k": key}}
 
 
 def render_resource(stack, name):
@@ -159,14 +160,13 @@ def render_resource(stack, name):
 
 
 def render_spec(stack, given):
-    parameters = {"p": stack["parameter"], "given": given}
+    parameters = {"p": stack["parameter"], "given": given, "enabled": stack["enabled"],
+                  "keys": stack["keys"]}  # fmt: skip
     present = [name for name in stack["resources"] if is_present(stack, name)]
     output = reference(stack, present[-1], "value") if present else "none"
-    spec = {"parameters": parameters, "outputs": {"v": output},
-            "resources": [render_resource(stack, name) for name in sorted(stack["resources"])]}  # fmt: skip
-    parameters.update(enabled=stack["enabled"], keys=stack["keys"])
-    spec["locals"] = {"l": "${parameters.p + '-local'}"}
-    return spec
+    resources = [render_resource(stack, name) for name in sorted(stack["resources"])]
+    return {"parameters": parameters, "locals": {"l": "${parameters.p + '-local'}"},
+            "resources": resources, "outputs": {"v": output}}  # fmt: skip
 
 
 def dependencies(stack):
@@ -340,12 +340,13 @@ class Sequence:
         request = {"namespace": self.namespace, "objects": [manifest]}
         planning = self.ctl("plan", "-f", self.path, "-o", "json", "--out", f"{self.path}.plan")
         plan = json.loads(planning.stdout)
-        self.log[-1] = "\n".join(str({**c, "fields": [f for f in c.get("fields", []) if "unknown" in f]})
-                                 for c in plan["changes"])  # fmt: skip
+        self.log[-1] = "\n".join(map(str, plan["changes"]))
         if planning.returncode == 1:
             assert old and plan["summary"]["refuse"], planning.stderr
-            self.is_nested_refusal = any(c["action"] == "refuse" and c.get("stack", "/s")[-2:] != "/s"
-                                         for c in plan["changes"])  # fmt: skip
+            self.is_nested_refusal = any(
+                change["action"] == "refuse" and not change.get("stack", "/s").endswith("/s")
+                for change in plan["changes"]
+            )
             return False
         applied = self.ctl("apply", f"{self.path}.plan", "--wait", f"--timeout={HANG_S}s")
         assert applied.returncode == 0, "the apply failed"

@@ -394,12 +394,12 @@ class Stacks(unittest.TestCase):
         db["object"]["spec"]["replicas"] = 1  # there is no node
         app["object"]["data"]["v"] = "2"
         self.ctl("apply", "-f", self.write("far.json", manifest))
-        expected = {"db": ("Progressing", None), "middle": ("Ready", None), "app": ("Waiting", "db")}
-        wait_for("app waits for db", lambda: self.steps("far") == expected)
+        steps = {"db": ("Progressing", None), "middle": ("Ready", None), "app": ("Waiting", "db")}
+        wait_for("app waits for db", lambda: self.steps("far") == steps)
         self.assertEqual(self.call("GET", f"{MAPS}/app")["data"], {"v": "1"})
         manifest["spec"]["progressDeadlineSeconds"] = 10
         text = self.ctl("apply", "-f", self.write("far.json", manifest), "--wait", code=2)
-        self.assertRegex(text, "was rolled back: db: .*; root cause: Pod default/db-.* not scheduled")
+        self.assertRegex(text, "rolled back: db: .*; root cause: Pod default/db-.* not scheduled")
         self.assertEqual(set(self.steps("far").values()), {("Ready", None)})
         self.ctl("delete", "stack", "far")
 
@@ -440,7 +440,8 @@ class Stacks(unittest.TestCase):
     def test_plan_evaluates_policies_and_defers_unknown_values(self):
         group = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
         rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"],
-                "resources": ["deployments"], "resourceNames": ["good", "bad", "later", "both"]}  # fmt: skip
+                "resources": ["deployments"],
+                "resourceNames": ["good", "bad", "later", "both"]}  # fmt: skip
         policy = {"matchConstraints": {"resourceRules": [rule]},
                   "variables": [{"name": "team", "expression": "object.metadata.labels.team"}],
                   "validations": [{"expression": "variables.team != ''"},
@@ -463,7 +464,7 @@ class Stacks(unittest.TestCase):
             web("both", unknown, revisionHistoryLimit=1)))  # fmt: skip
         self.assertEqual(plan["good"], ("create", ""))
         self.assertRegex(" ".join(plan["bad"]), "^refuse .*'teams'.*denied request")
-        self.assertRegex(" ".join(plan["later"]), "^create .*'teams' depends on a value known after")
+        self.assertRegex(" ".join(plan["later"]), "^create .*'teams' depends on a value known")
         self.assertRegex(" ".join(plan["both"]), "^refuse .*keep the default")
         plain = web("bad", "")["object"]
         self.assertEqual(self.plan_in("default", plain)["bad"][0], "refuse")
@@ -479,7 +480,8 @@ class Stacks(unittest.TestCase):
         quota = {"metadata": {"name": "q"}, "spec": {"hard": {"count/deployments.apps": "2"}}}
         self.call("POST", quotas, quota, code=201)
         wait_for("its usage", lambda: self.call("GET", f"{quotas}/q").get("status", {}).get("used"))
-        a, b, c = deployment("a"), deployment("b", dependsOn=["a"]), deployment("c", dependsOn=["b"])
+        a, b = deployment("a"), deployment("b", dependsOn=["a"])
+        c = deployment("c", dependsOn=["b"])
         spec = a["object"]["spec"]["template"]["spec"]
         spec["hostNetwork"] = True
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}

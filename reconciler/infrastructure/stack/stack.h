@@ -98,7 +98,8 @@ int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
  * stack->last_ready and deletes all but the newest five revisions. Otherwise starts a rollback, by
  * setting stack->failure, if a resource has failed or missed the progress deadline,
  * spec.failurePolicy is Rollback and an earlier generation was ready. Call it after stack_apply.
- * During a rollback, only sets stack->obstacle if that fails in the same way. Does nothing if this generation is already saved. */
+ * During a rollback, only sets stack->obstacle if that fails in the same way. Does nothing if this
+ * generation is already saved. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */

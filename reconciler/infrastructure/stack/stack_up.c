@@ -1,7 +1,7 @@
 /* Applies a Stack's resources in dependency order, so each sees the state of its dependencies. A
- * resource is not changed while a direct or indirect dependency is not ready or a value is unknown. An object without
- * a controller is complete as soon as it is written, so its dependents can be written in the same
- * pass.
+ * resource is not changed while a direct or indirect dependency is not ready or a value is unknown.
+ * An object without a controller is complete as soon as it is written, so its dependents can be
+ * written in the same pass.
  *
  * Drift is repaired last, and only a limited number of resources at a time, so that a widespread
  * external change does not cause an equally widespread repair.
