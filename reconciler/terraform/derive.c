@@ -1,5 +1,5 @@
-/* The first guess omits zero values. Arguments that the provider rejects are dropped, and arguments
- * whose absence changes the plan are restored. */
+/* The first guess omits zero values and deprecated arguments. Arguments that the provider rejects
+ * are dropped, and arguments whose absence changes the plan are restored. */
 #include "reconciler/terraform/derive.h"
 
 enum choice {
@@ -33,14 +33,14 @@ static bool is_settable(const struct tf_field *field)
  * group, which other resources may manage. */
 static bool is_guessed(const struct tf_field *field, yyjson_mut_val *value)
 {
-    if (field->is_required || is_zero(value)) {
+    if (field->is_required || field->is_deprecated || is_zero(value)) {
         return field->is_required && !is_null(value);
     }
     if (!field->is_computed) {
         return !tt_str_eq_c(field->name, "timeouts");
     }
     return field->is_optional && !yyjson_mut_is_ctn(value) && !field->is_sensitive &&
-           !field->is_deprecated && !tt_str_eq_c(field->name, "id");
+           !tt_str_eq_c(field->name, "id");
 }
 
 /* ---- building the arguments ---- */

@@ -124,6 +124,7 @@ static int send_read(struct request_ctx *ctx)
     request.type_name = ctx->type_name;
     request.current_state = &state;
     request.private_ = binary(ctx->op->private_bytes);
+    request.current_identity = binary(ctx->op->identity);
     return send_call(ctx, TF_RPC_READ, &request.base);
 }
 
@@ -203,6 +204,7 @@ static int send_plan(struct request_ctx *ctx)
     request.proposed_new_state = &proposal;
     request.config = &config;
     request.prior_private = binary(op->private_bytes);
+    request.prior_identity = binary(exists(op) ? op->identity : TT_STR(""));
     return r == TT_OK ? send_call(ctx, TF_RPC_PLAN, &request.base) : r;
 }
 
@@ -221,6 +223,7 @@ static int send_apply(struct request_ctx *ctx)
     request.planned_state = &planned;
     request.config = &config;
     request.planned_private = binary(op->planned_private);
+    request.planned_identity = binary(op->identity);
     int r = send_call(ctx, TF_RPC_APPLY, &request.base);
     op->is_applied = r == TT_OK;
     return r;
@@ -250,6 +253,7 @@ static int handle_import(struct tf_operation *op, enum step *ret_next, struct tt
         if (tt_str_eq_c(op->type_name, found->type_name)) {
             *ret_next = READ;
             r = read_value(op, found->state, &op->state_bytes, &op->state, err);
+            r = r == TT_OK ? copy_bytes(op, found->identity, &op->identity, err) : r;
             return r == TT_OK ? copy_bytes(op, found->private_, &op->private_bytes, err) : r;
         }
     }
@@ -274,6 +278,7 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
     r = r == TT_OK ? read_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
     r = r == TT_OK ? copy_bytes(op, reply->private_, &op->private_bytes, err) : r;
+    r = r == TT_OK ? copy_bytes(op, reply->new_identity, &op->identity, err) : r;
     if (r == TT_OK && !exists(op) && op->import.len > 0 && op->state_json.len == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s", TT_STR_ARG(op->import));
     }
@@ -341,13 +346,21 @@ static bool record_forces(struct tf_operation *op, const Tutti__Tfplugin__PlanRe
     return ok && op->forces != NULL;
 }
 
+/* Copies the opaque parts of a plan, which the apply request repeats. */
+static int keep_for_apply(struct tf_operation *op, const Tutti__Tfplugin__PlanResponse *reply,
+                          struct tt_err *err)
+{
+    int r = copy_bytes(op, reply->planned_private, &op->planned_private, err);
+    return r == TT_OK ? copy_bytes(op, reply->planned_identity, &op->identity, err) : r;
+}
+
 static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
     yyjson_mut_val *planned = NULL;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
     r = r == TT_OK ? read_value(op, reply->planned_state, &op->planned, &planned, err) : r;
-    r = r == TT_OK ? copy_bytes(op, reply->planned_private, &op->planned_private, err) : r;
+    r = r == TT_OK ? keep_for_apply(op, reply, err) : r;
     if (r != TT_OK) {
         return r;
     }

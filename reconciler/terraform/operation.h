@@ -51,6 +51,7 @@ struct tf_operation {
     struct tt_str state_bytes;       /* MessagePack, as returned by the provider */
     struct tt_str planned;           /* the planned state, as MessagePack */
     struct tt_str planned_private;   /* the planned private state */
+    struct tt_str identity;          /* as last returned by the provider; may be empty */
     struct tf_derivation derivation; /* if arguments are derived; otherwise `doc` is NULL */
 };
 /* Starts op->goal (refresh, apply, delete or data source read) through the Terraform provider.

@@ -11,8 +11,9 @@ from published import MERGE, PublishedTest, cluster_with
 
 TYPES = ["aws_vpc", "aws_subnet", "aws_security_group", "aws_s3_bucket", "aws_iam_role",
          "aws_instance", "aws_db_instance", "aws_sqs_queue", "aws_network_acl",
-         "aws_ssm_parameter", "aws_wafv2_web_acl", "aws_cloudformation_stack"]  # fmt: skip
-SERVICES = ["ec2", "sts", "iam", "s3", "s3control", "rds", "sqs", "ssm", "wafv2", "cloudformation"]
+         "aws_ssm_parameter", "aws_wafv2_web_acl", "aws_wafv2_web_acl_rule",
+         "aws_quicksight_dashboard", "aws_cloudformation_stack"]  # fmt: skip
+SERVICES = ["ec2", "sts", "iam", "s3", "rds", "sqs", "ssm", "wafv2", "cloudformation"]
 TRUST = {"Version": "2012-10-17", "Statement": [{
     "Effect": "Allow", "Principal": {"Service": "ec2.amazonaws.com"},
     "Action": "sts:AssumeRole"}]}  # fmt: skip
@@ -20,6 +21,7 @@ TRUST = {"Version": "2012-10-17", "Statement": [{
 
 class AwsProvider(PublishedTest):
     provider = "aws"
+    maxDiff = None
 
     @classmethod
     def setUpClass(cls):
@@ -28,7 +30,10 @@ class AwsProvider(PublishedTest):
         cls.cluster = cls.enterClassContext(cluster_with("aws", TYPES, configuration={
             "region": "eu-central-1", "access_key": "x", "secret_key": "x",
             "skip_metadata_api_check": "true", "s3_use_path_style": True,
-            "endpoints": [dict.fromkeys(SERVICES, url)]}))  # fmt: skip
+            # S3 Control puts the account into the host name, which only a proxy need not resolve.
+            "http_proxy": url,
+            "endpoints": [{"s3control": "http://s3-control.eu-central-1.amazonaws.com",
+                           **dict.fromkeys(SERVICES, url)}]}))  # fmt: skip
 
     def json_call(self, service, target, **body):
         scope = f"AKIA/20260101/eu-central-1/{service}/aws4_request"
@@ -53,7 +58,8 @@ class AwsProvider(PublishedTest):
         query("rds", "CreateDBInstance", DBInstanceIdentifier="shop", Engine="postgres",
               DBInstanceClass="db.t3.micro", AllocatedStorage=20, MasterUsername="shop",
               MasterUserPassword="never-to-be-seen")  # fmt: skip
-        queue = self.json_call("sqs", "AmazonSQS.CreateQueue", QueueName="jobs")["QueueUrl"]
+        self.json_call("sqs", "AmazonSQS.CreateQueue", QueueName="jobs")
+        queue = "https://sqs.eu-central-1.amazonaws.com/123456789012/jobs"
         self.aws.request("s3", "PUT", "/assets", b"<CreateBucketConfiguration><LocationConstraint>"
                          b"eu-central-1</LocationConstraint></CreateBucketConfiguration>")
         return {
@@ -77,6 +83,7 @@ class AwsProvider(PublishedTest):
             with self.subTest(name):
                 body = self.ready(paths[name])
                 self.assertLessEqual(arguments.items(), body["spec"]["arguments"].items())
+                self.assertNotIn("warning", body["status"])
                 attributes = body["status"]["attributes"]
                 state.append({"mode": "managed", "type": name, "name": name.replace("_", "-"),
                               "instances": [{"attributes": attributes, "schema_version": {
@@ -89,8 +96,9 @@ class AwsProvider(PublishedTest):
             self.cluster.ctl("apply", "-f", f"{directory}/old.yaml", "--wait")
         for each in state:
             body = self.ready(paths[each["type"]].replace("by-id", each["name"]))
-            self.assertEqual(body["status"]["attributes"]["id"],
-                             each["instances"][0]["attributes"]["id"])
+            clock = {"latest_restorable_time": None}
+            self.assertEqual(body["status"]["attributes"] | clock,
+                             each["instances"][0]["attributes"] | clock)
 
     def test_a_write_only_argument_is_sent_when_its_version_changes(self):
         def value():
@@ -127,6 +135,27 @@ class AwsProvider(PublishedTest):
         path = self.create("AwsWafv2WebAcl", "typo", arguments=arguments)
         wait_for("the error is reported", lambda: "unknown argument countries" in str(
             self.cluster.call("GET", path)), HANG_S, 0.2)  # fmt: skip
+
+    def test_the_largest_types_can_be_planned(self):
+        account = "eu-central-1:123456789012"
+        rule = {"name": "geo", "priority": 1, "action": [{"block": [{}]}],
+                "web_acl_arn": f"arn:aws:wafv2:{account}:regional/webacl/edge/1",
+                "statement": [{"geo_match_statement": [{"country_codes": ["AQ"]}]}],
+                "visibility_config": [{"cloudwatch_metrics_enabled": False, "metric_name": "geo",
+                                       "sampled_requests_enabled": False}]}  # fmt: skip
+        dashboard = {"dashboard_id": "sales", "name": "sales", "version_description": "first",
+                     "definition": [{"data_set_identifiers_declarations": [{
+                         "data_set_arn": f"arn:aws:quicksight:{account}:dataset/sales",
+                         "identifier": "sales"}]}]}  # fmt: skip
+        for kind, arguments in ("AwsWafv2WebAclRule", rule), ("AwsQuicksightDashboard", dashboard):
+            request = {"objects": [self.manifest(kind, "large", arguments=arguments)]}
+
+            def previewed(request=request):
+                (change,) = self.cluster.call("POST", "/tutti/v1/plan", request)["changes"]
+                return None if "timed out" in change.get("why", "") else change
+
+            change = wait_for(f"{kind} is planned", previewed)
+            self.assertEqual((change["action"], change.get("why")), ("create", None))
 
     def test_a_cloudformation_output_reaches_another_resource(self):
         data = self.check_template("cloudformation.yaml", "orders", "queue",
