@@ -132,12 +132,9 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
     return r;
 }
 
-/* Finds an object as find_value does, including its sensitive attributes. */
-static int find_sensitive(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
-                          struct tt_err *err)
+static int reveal(void *ctx, const struct tt_object_ref *ref, yyjson_val **root, struct tt_err *err)
 {
-    int r = find_value(ctx, ref, ret_root, err);
-    return r == TT_OK ? tt_sensitive_reveal(ctx, ref, ret_root, err) : r;
+    return tt_sensitive_reveal(ctx, ref, root, err);
 }
 
 /* ---- the desired object ---- */
@@ -203,13 +200,13 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
                          struct tt_err *err)
 {
     struct tt_object *desired = &change->desired;
-    struct tt_interpolate interp = {
-        .graph = world->graph,
-        .doc = tt_json_new(world->arena),
-        .is_literal = is_plain(world),
-        .work = world->read_size,
-        .find = tt_kind_holds_secrets(change->resource->kind) ? find_sensitive : find_value,
-        .ctx = (void *)(uintptr_t)world};
+    struct tt_interpolate interp = {.graph = world->graph,
+                                    .doc = tt_json_new(world->arena),
+                                    .is_literal = is_plain(world),
+                                    .work = world->read_size,
+                                    .find = find_value,
+                                    .reveal = reveal,
+                                    .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("object")};
     *desired = (struct tt_object){
         .kind = change->resource->kind, .arena = world->arena, .doc = interp.doc, .root = NULL};

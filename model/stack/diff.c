@@ -37,7 +37,7 @@ static bool put(struct walk *walk, yyjson_mut_val *item, const char *name, yyjso
            tt_json_put(walk->doc, item, tt_str_c(name), tt_json_copy(walk->doc, val));
 }
 
-/* Reports whether the path is in the value or the definition of a hidden parameter. */
+/* Reports whether the path is in the value or the definition of a hidden parameter or local. */
 static bool is_secret_parameter(const struct walk *walk, const struct tt_field_path *path)
 {
     const struct tt_field_path *list = path != NULL ? path->parent : NULL;
@@ -46,7 +46,7 @@ static bool is_secret_parameter(const struct walk *walk, const struct tt_field_p
         list = list->parent;
     }
     return list != NULL && list->parent != NULL && tt_str_eq_c(list->parent->name, "spec") &&
-           (tt_str_eq_c(list->name, "parameters") ||
+           (tt_str_eq_c(list->name, "parameters") || tt_str_eq_c(list->name, "locals") ||
             tt_str_eq_c(list->name, "parameterDefinitions")) &&
            tt_json_member(walk->secrets, path->name) != NULL;
 }

@@ -19,7 +19,6 @@ enum {
 
 struct evaluator {
     const struct tt_interpolate *interp; /* borrowed */
-    const struct tt_kind *target;        /* may be NULL */
     struct tt_arena *arena;              /* borrowed; lives for one expression */
     yyjson_mut_doc *doc;                 /* in the arena; holds the operands' values */
     struct tt_str written;               /* the operand that is being bound */
@@ -29,7 +28,7 @@ struct evaluator {
     bool is_uncertain;                   /* an operand may have another value after apply */
     bool is_partial;                     /* an operand has unknown members */
     bool is_blind;                       /* an object could not be read at all */
-    bool is_secret;                      /* errors may quote secret values */
+    bool is_secret;                      /* the field may hold secrets, which errors may quote */
 };
 
 static struct tt_cel_value failure(const char *why)
@@ -66,14 +65,10 @@ static int copy_value(struct evaluator *ev, yyjson_val *val, struct tt_cel_value
 }
 
 /* Reads the source's object, or sets *ret_root to NULL if there is none yet. */
-static int read_object(struct evaluator *ev, const struct tt_source *source, yyjson_val **ret_root,
-                       struct tt_err *err)
+static int read_object(const struct evaluator *ev, const struct tt_source *source,
+                       yyjson_val **ret_root, struct tt_err *err)
 {
-    const struct tt_interpolate *interp = ev->interp;
-    *ret_root = NULL;
-    ev->is_secret |= tt_source_leak(&(struct tt_source){.kind = source->kind}, NULL) != NULL &&
-                     !tt_kind_is_stack(source->kind);
-    return interp->find != NULL ? interp->find(interp->ctx, &source->ref, ret_root, err) : TT_OK;
+    return tt_source_read(ev->interp, source, ev->is_secret, ret_root, err);
 }
 
 /* Reports whether the object is stored. A plan has no UID for one that it creates or replaces. */
@@ -87,7 +82,7 @@ static int bind_member(struct evaluator *ev, const struct tt_source *whole, stru
                        yyjson_val *val, struct tt_cel_value *ret_pair, struct tt_err *err)
 {
     const char *leak =
-        tt_source_leak(&(struct tt_source){.kind = whole->kind, .path = name}, ev->target);
+        tt_source_leak(&(struct tt_source){.kind = whole->kind, .path = name}, ev->is_secret);
     bool is_metadata = tt_str_eq_c(name, "metadata");
     ret_pair[0] = tt_cel_text(name);
     if (leak != NULL && !is_metadata) {
@@ -170,7 +165,7 @@ static int bind_field(struct evaluator *ev, const struct tt_source *source,
     yyjson_val *root;
     tt_buf_init(&buf, TT_JSON_SIZE_MAX);
     struct tt_str path = tt_source_path(source, &buf);
-    const char *leak = tt_source_leak(source, ev->target);
+    const char *leak = tt_source_leak(source, ev->is_secret);
     if (leak != NULL) {
         return TT_FAIL(err, TT_EINVALID, "%s", leak);
     }
@@ -233,6 +228,9 @@ static int bind_operand(struct evaluator *ev, const struct tt_operand *operand,
     struct tt_cel_value value = {0};
     bool is_absent = false;
     tt_source_find(ev->interp, operand, &source);
+    if (source.is_sensitive && !ev->is_secret) {
+        return TT_FAIL(err, TT_EINVALID, "%s", tt_source_leak(&source, false));
+    }
     ev->written = operand->written;
     int r = bind_source(ev, &source, &value, &is_absent, err);
     *ret_value = value;
@@ -333,15 +331,13 @@ static int run(struct evaluator *ev, const struct tt_expression *expression,
     return ret_result->value != NULL ? TT_OK : too_large(err);
 }
 
-int tt_evaluate(const struct tt_interpolate *interp, struct tt_str text,
-                const struct tt_kind *target, struct tt_evaluation *ret_result, struct tt_err *err)
+int tt_expression_evaluate(const struct tt_interpolate *interp, struct tt_str text,
+                           bool is_secret_field, struct tt_evaluation *ret_result,
+                           struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(CHUNK, ARENA_MAX);
-    struct evaluator ev = {.interp = interp,
-                           .target = target,
-                           .arena = arena,
-                           .doc = tt_json_new(arena),
-                           .is_secret = target != NULL && tt_kind_holds_secrets(target)};
+    struct evaluator ev = {
+        .interp = interp, .arena = arena, .doc = tt_json_new(arena), .is_secret = is_secret_field};
     struct tt_expression expression;
     struct tt_cel *cel = NULL;
     tt_arena_hold_secret(arena);

@@ -26,6 +26,7 @@ struct tt_source {
     const struct tt_stack_template *template; /* a resource with forEach or when */
     yyjson_val *value;                        /* VALUE */
     bool is_parameter;                        /* VALUE, or INVALID for an unset parameter */
+    bool is_sensitive;                        /* a sensitive parameter, or a local that uses one */
     bool is_external;                         /* KIND/NAME:PATH */
     struct tt_str path;                       /* within the object or value */
     const char *why;                          /* static; INVALID, DISABLED, MISSING */
@@ -35,9 +36,13 @@ void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand
                     struct tt_source *ret_source);
 /* Returns source->path with renamed fields under their current names. May use `buf`. */
 struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf);
-/* Returns why using the source in an object of kind `target`, which is NULL for an output, could
- * leak a secret, or NULL. */
-const char *tt_source_leak(const struct tt_source *source, const struct tt_kind *target);
+/* Returns why using the source in a field could leak a secret, or NULL. `is_secret_field` is true
+ * for the data of a Secret and for a sensitive parameter of a nested Stack. */
+const char *tt_source_leak(const struct tt_source *source, bool is_secret_field);
+/* Reads the source's object into *ret_root, which is NULL if there is none yet. Includes its
+ * sensitive attributes if `is_secret_field` is set. */
+int tt_source_read(const struct tt_interpolate *interp, const struct tt_source *source,
+                   bool is_secret_field, yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Returns the value at `path` below `root` like tt_path_value, but also an explicit null, or the
  * unknown value that the path leads into. */
 yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path);
@@ -53,9 +58,9 @@ struct tt_evaluation {
     yyjson_mut_val *value; /* NULL: known only after apply */
     struct tt_str unknown; /* if `value` is NULL: the reference to wait for */
 };
-/* Evaluates `text`, the text between the braces, for an object of kind `target`. */
-int tt_evaluate(const struct tt_interpolate *interp, struct tt_str text,
-                const struct tt_kind *target, struct tt_evaluation *ret_result,
-                struct tt_err *err) TT_MUST_USE;
+/* Evaluates `text`, the text between the braces, for a field as in tt_source_leak. */
+int tt_expression_evaluate(const struct tt_interpolate *interp, struct tt_str text,
+                           bool is_secret_field, struct tt_evaluation *ret_result,
+                           struct tt_err *err) TT_MUST_USE;
 
 #endif

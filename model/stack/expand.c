@@ -6,6 +6,7 @@
 
 #include "base/elided.h"
 #include "model/stack/evaluate.h"
+#include "model/stack/parameters.h"
 
 enum {
     LOCALS_MAX = 1000,
@@ -22,7 +23,8 @@ struct site {
     const struct tt_expansion *expansion;
     const struct tt_stack_item *each; /* may be NULL */
     const struct tt_field_path *path;
-    unsigned depth; /* locals that wait for this value */
+    struct tt_stack_local *local; /* the local that has this value, or NULL */
+    unsigned depth;               /* locals that wait for this value */
 };
 
 /* ---- lookups ---- */
@@ -125,6 +127,27 @@ static int reject(const struct site *site, struct tt_str subject, const char *me
 static int evaluate_local(const struct tt_expansion *expansion, struct tt_stack_local *local,
                           unsigned depth);
 
+/* Reports whether the reference that consists of `root` and `path` is to a sensitive parameter. */
+static bool is_sensitive(const struct tt_graph *graph, struct tt_str root, struct tt_str path)
+{
+    struct tt_str name;
+    return tt_str_eq_c(root, "parameters") && tt_path_next(&path, &name) &&
+           tt_parameter_is_sensitive(graph->spec, name);
+}
+
+/* Marks the site's local as sensitive. Rejects any other site, because names and the set of objects
+ * are visible. */
+static int use_sensitive(const struct site *site, struct tt_str text)
+{
+    if (site->local == NULL) {
+        return reject(site, text,
+                      "forEach, when, names and namespaces cannot use a sensitive value, because "
+                      "their results are visible: use a separate parameter");
+    }
+    site->local->is_sensitive = true;
+    return TT_OK;
+}
+
 /* Rejects a reference that is not static, and evaluates the local that it names. */
 static int prepare_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
@@ -133,7 +156,7 @@ static int prepare_reference(void *ctx, struct tt_str text, const struct tt_fiel
     site.path = path;
     if (!tt_path_next(&rest, &root) || tt_str_eq_c(root, "parameters") ||
         tt_str_eq_c(root, "each")) {
-        return TT_OK;
+        return is_sensitive(site.expansion->graph, root, rest) ? use_sensitive(&site, text) : TT_OK;
     }
     if (!tt_str_eq_c(root, "locals")) {
         return reject(&site, text,
@@ -150,7 +173,8 @@ static int prepare_reference(void *ctx, struct tt_str text, const struct tt_fiel
                       local->is_started ? "the local depends on itself"
                                         : "locals are nested more than 32 levels deep");
     }
-    return evaluate_local(site.expansion, local, site.depth + 1);
+    int r = evaluate_local(site.expansion, local, site.depth + 1);
+    return r == TT_OK && local->is_sensitive ? use_sensitive(&site, text) : r;
 }
 
 /* Copies `value` into an immutable document in the arena. Returns NULL if that is full. */
@@ -174,6 +198,8 @@ static int evaluate_static(const struct site *site, yyjson_val *val, bool must_k
     struct tt_interpolate interp = {.graph = site->expansion->graph,
                                     .doc = tt_json_new(scratch),
                                     .is_static = true,
+                                    .is_sensitive =
+                                        site->local != NULL && site->local->is_sensitive,
                                     .work = site->expansion->work,
                                     .each = site->each};
     yyjson_mut_val *value = NULL;
@@ -201,7 +227,8 @@ static int evaluate_local(const struct tt_expansion *expansion, struct tt_stack_
 {
     const struct tt_field_path locals = {.name = TT_STR("spec.locals")};
     const struct tt_field_path path = {.parent = &locals, .name = local->name};
-    const struct site site = {.expansion = expansion, .path = &path, .depth = depth};
+    const struct site site = {
+        .expansion = expansion, .path = &path, .local = local, .depth = depth};
     local->is_started = true;
     return local->value != NULL ? TT_OK
                                 : evaluate_static(&site, local->written, false, &local->value);

@@ -14,6 +14,7 @@ struct tt_stack_local {
     struct tt_str name;
     yyjson_val *written; /* in the spec */
     yyjson_val *value;   /* NULL until it is evaluated; may contain unknown values */
+    bool is_sensitive;   /* uses a sensitive parameter or local */
     bool is_started;     /* detects cycles */
 };
 /* An item of spec.resources that has forEach or when. */

@@ -51,6 +51,7 @@ struct tt_graph {
     struct tt_stack_resource *resources; /* in spec order */
     uint32_t resource_count;
     const uint32_t *order;               /* resource indexes, dependencies first */
+    yyjson_val *spec;                    /* borrowed */
     yyjson_val *parameters;              /* an object or NULL */
     struct tt_stack_local *locals;       /* sorted by name (expand.h) */
     struct tt_stack_template *templates; /* sorted by name (expand.h) */

@@ -5,6 +5,7 @@
 
 #include "base/elided.h"
 #include "model/stack/evaluate.h"
+#include "model/stack/parameters.h"
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
 
@@ -13,6 +14,9 @@ struct target {
     const struct tt_kind *kind;       /* of the object; may be NULL */
     const struct tt_type *type;       /* NULL: any type */
     const struct tt_field_path *path; /* for messages */
+    bool is_secret;                   /* may hold sensitive values */
+    yyjson_val *nested;               /* for a nested Stack's spec.parameters: its spec */
+    bool is_root;                     /* the whole object */
 };
 
 static bool is_any(const struct tt_type *type)
@@ -73,12 +77,15 @@ static void issue(struct tt_interpolate *interp, const struct target *target,
 
 /* Finds the target of `text` if it is a plain reference that needs no evaluation. */
 static bool find_plain(const struct tt_interpolate *interp, struct tt_str text,
-                       struct tt_source *ret_source)
+                       const struct target *target, struct tt_source *ret_source)
 {
     if (!tt_expression_is_plain(text)) {
         return false;
     }
     tt_source_find(interp, &(struct tt_operand){.text = text}, ret_source);
+    if (ret_source->is_sensitive && !target->is_secret) {
+        return false; /* the evaluation rejects it */
+    }
     return ret_source->type == TT_SOURCE_VALUE
                ? ret_source->is_parameter ||
                      tt_value_at(ret_source->value, ret_source->path) != NULL
@@ -92,12 +99,11 @@ static int evaluate(struct tt_interpolate *interp, struct tt_str text, const str
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = tt_evaluate(interp, text, target->kind, ret_result, &cause);
+    int r = tt_expression_evaluate(interp, text, target->is_secret, ret_result, &cause);
     if (r != TT_EINVALID) {
         return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
-    if (target->kind != NULL && tt_kind_holds_secrets(target->kind) &&
-        !tt_expression_is_plain(text)) {
+    if (target->is_secret && !tt_expression_is_plain(text)) {
         text = TT_STR("...");
     }
     if (interp->issues != NULL) {
@@ -116,13 +122,13 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
                    struct tt_evaluation *ret_result, struct tt_err *err)
 {
     struct tt_source source;
-    if (!find_plain(interp, text, &source)) {
+    if (!find_plain(interp, text, target, &source)) {
         return evaluate(interp, text, target, ret_result, err);
     }
     yyjson_val *root = source.value;
     *ret_result = (struct tt_evaluation){.unknown = text};
-    int r = source.type == TT_SOURCE_OBJECT && interp->find != NULL
-                ? interp->find(interp->ctx, &source.ref, &root, err)
+    int r = source.type == TT_SOURCE_OBJECT
+                ? tt_source_read(interp, &source, target->is_secret, &root, err)
                 : TT_OK;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
@@ -147,7 +153,7 @@ static const struct tt_type *check_source(struct tt_interpolate *interp, struct 
                                           const struct tt_source *source,
                                           const struct target *target)
 {
-    const char *leak = tt_source_leak(source, target->kind);
+    const char *leak = tt_source_leak(source, target->is_secret);
     if (leak != NULL) {
         issue(interp, target, text, leak, "");
     }
@@ -173,7 +179,7 @@ static const struct tt_type *check_reference(struct tt_interpolate *interp, stru
               "RBAC objects cannot contain references, because their permissions must be checked",
               "");
     }
-    if (find_plain(interp, text, &source) && source.type == TT_SOURCE_OBJECT) {
+    if (find_plain(interp, text, target, &source) && source.type == TT_SOURCE_OBJECT) {
         interp->unknown_count++;
         return check_source(interp, text, &source, target);
     }
@@ -390,6 +396,16 @@ static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val,
                              const struct target *target, yyjson_mut_val **ret_val,
                              struct tt_err *err);
 
+/* Reports whether the member `name` of `target` may hold sensitive values. Plans and messages show
+ * a Secret's other fields. */
+static bool is_secret_member(const struct target *target, struct tt_str name)
+{
+    if (target->is_root && target->kind != NULL && tt_kind_holds_secrets(target->kind)) {
+        return tt_str_eq_c(name, "data") || tt_str_eq_c(name, "stringData");
+    }
+    return target->is_secret || tt_parameter_is_sensitive(target->nested, name);
+}
+
 static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val,
                               const struct target *target, yyjson_mut_val *object,
                               struct tt_err *err)
@@ -399,7 +415,10 @@ static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val,
     yyjson_obj_foreach(val, i, n, key, item)
     {
         struct tt_field_path here = {.parent = target->path, .name = tt_json_str_of(key)};
-        struct target below = {target->kind, type_of_member(target->type, here.name), &here};
+        struct target below = {.kind = target->kind,
+                               .type = type_of_member(target->type, here.name),
+                               .path = &here,
+                               .is_secret = is_secret_member(target, here.name)};
         yyjson_mut_val *value = NULL;
         int r = interpolate_value(interp, item, &below, &value, err);
         if (r != TT_OK) {
@@ -421,7 +440,10 @@ static int interpolate_array(struct tt_interpolate *interp, yyjson_val *val,
 {
     struct tt_field_path here = {.parent = target->path};
     bool is_list = target->type != NULL && target->type->kind == TT_TYPE_LIST;
-    const struct target below = {target->kind, is_list ? target->type->item : NULL, &here};
+    const struct target below = {.kind = target->kind,
+                                 .type = is_list ? target->type->item : NULL,
+                                 .path = &here,
+                                 .is_secret = target->is_secret};
     yyjson_val *item;
     size_t n;
     yyjson_arr_foreach(val, here.index, n, item)
@@ -470,7 +492,9 @@ static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val,
     *ret_val = yyjson_val_mut_copy(interp->doc, val);
     for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
         yyjson_val *input = tt_json_get(val, given[i]);
-        const struct target below = {target->kind, NULL, &paths[i]};
+        const struct target below = {.kind = target->kind,
+                                     .path = &paths[i],
+                                     .nested = i == 1 ? yyjson_obj_get(val, "spec") : NULL};
         yyjson_mut_val *value = NULL;
         int r = input != NULL ? interpolate_value(interp, input, &below, &value, err) : TT_OK;
         if (r != TT_OK) {
@@ -503,7 +527,11 @@ int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack
 int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
                    const struct tt_field_path *path, yyjson_mut_val **ret_val, struct tt_err *err)
 {
-    const struct target target = {kind, kind != NULL ? kind->type : NULL, path};
+    const struct target target = {.kind = kind,
+                                  .type = kind != NULL ? kind->type : NULL,
+                                  .path = path,
+                                  .is_secret = interp->is_sensitive,
+                                  .is_root = true};
     return kind != NULL && tt_kind_is_stack(kind)
                ? interpolate_stack(interp, val, &target, ret_val, err)
                : interpolate_value(interp, val, &target, ret_val, err);

@@ -24,12 +24,16 @@ struct tt_interpolate {
     yyjson_mut_doc *doc;          /* borrowed; receives the result */
     bool is_literal;              /* disables interpolation */
     bool is_static;               /* whatever uses a resource or another object is unknown */
+    bool is_sensitive;            /* the whole result may contain sensitive values */
     size_t *work; /* borrowed; counts towards TT_STACK_READ_SIZE_MAX; NULL: not limited */
     const struct tt_stack_item *each; /* of the current instance, or NULL */
     yyjson_val *metadata;             /* of the current resource's object, or NULL */
     /* Finds a referenced object. *ret_root is NULL if it does not exist. */
     int (*find)(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_root,
                 struct tt_err *err);
+    /* Adds the sensitive attributes to a found object, for a field that may hold them. Optional. */
+    int (*reveal)(void *ctx, const struct tt_object_ref *ref, yyjson_val **root,
+                  struct tt_err *err);
     void *ctx;
     size_t unknown_count;  /* incremented for each unknown value */
     struct tt_str unknown; /* the first unknown reference */

@@ -89,18 +89,39 @@ static yyjson_mut_val *without_objects(const struct tt_kind *kind, yyjson_mut_do
     return copy;
 }
 
-/* Collects the parameters of a Stack that are used in Secrets. */
+enum { LOCAL_DEPTH_MAX = 64 }; /* bounds the recursion */
+
+/* Collects the parameters and locals of a Stack that are used in Secrets. */
 struct secrets {
-    yyjson_mut_doc *doc;   /* borrowed */
-    yyjson_mut_val *names; /* its keys are the parameter names */
-    bool is_full;          /* the document is full */
+    yyjson_val *locals;      /* of the Stack; may be NULL */
+    yyjson_mut_val *visited; /* its keys name the locals that were searched */
+    unsigned depth;          /* locals that are being searched */
+    yyjson_mut_doc *doc;     /* borrowed */
+    yyjson_mut_val *names;   /* its keys are the parameter names */
+    bool is_full;            /* the document is full */
 };
 
 static int found_secret(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
     struct secrets *secrets = ctx;
     struct tt_reference reference;
+    struct tt_str rest = text, name;
     (void)path;
+    if (tt_path_next(&rest, &name) && tt_str_eq_c(name, "locals") && tt_path_next(&rest, &name) &&
+        tt_json_member(secrets->visited, name) == NULL) {
+        const struct tt_reference_visit visit = {found_secret, secrets};
+        secrets->is_full |=
+            secrets->depth == LOCAL_DEPTH_MAX ||
+            !tt_json_put(secrets->doc, secrets->visited, name, yyjson_mut_true(secrets->doc)) ||
+            !tt_json_put(secrets->doc, secrets->names, name, yyjson_mut_true(secrets->doc));
+        secrets->depth++;
+        int r = secrets->is_full
+                    ? 0
+                    : tt_references_each(NULL, yyjson_obj_getn(secrets->locals, name.ptr, name.len),
+                                         NULL, &visit);
+        secrets->depth--;
+        return r;
+    }
     if (tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_PARAMETER) {
         secrets->is_full |= !tt_json_put(secrets->doc, secrets->names, reference.name,
                                          yyjson_mut_true(secrets->doc));
@@ -129,7 +150,10 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
     const struct tt_reference_visit visit = {found_secret, secrets};
     yyjson_val *definitions = tt_json_get(stack, "spec.parameterDefinitions"), *key, *item;
     size_t i, n;
-    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) + yyjson_obj_size(definitions) ==
+    secrets->locals = tt_json_get(stack, "spec.locals");
+    secrets->visited = yyjson_mut_obj(secrets->doc);
+    if (yyjson_obj_size(tt_json_get(stack, "spec.parameters")) + yyjson_obj_size(secrets->locals) +
+            yyjson_obj_size(definitions) ==
         0) {
         return;
     }

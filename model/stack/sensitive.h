@@ -1,7 +1,7 @@
 /* Sensitive values in a Stack: the attributes that a Terraform provider marks as sensitive.
  *
  * They are not in the object's status. The Terraform effector stores them encrypted with the
- * resource's state, and they are decrypted only while a Secret is interpolated (ADR 0359).
+ * resource's state, and they are decrypted only for a field that may hold secrets (ADR 0359).
  *
  * Ownership: results are allocated in the world's arena.
  * Thread: the arena's.

@@ -5,7 +5,12 @@
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
 #include "model/stack/expand.h"
+#include "model/stack/parameters.h"
 #include "model/stack/sensitive.h"
+
+#define SECRET_FIELDS                                                                              \
+    " can only be used in a Secret's data or a nested Stack's sensitive parameter; a Terraform "   \
+    "resource reads a Secret with spec.argumentSecrets"
 
 static void find_external(const struct tt_graph *graph, struct tt_str text,
                           struct tt_source *source)
@@ -45,7 +50,7 @@ static void find_instance(const struct tt_interpolate *interp, struct tt_str sel
         return;
     }
     if (selector.len > 0 && !template->is_disabled) {
-        bool is_valid = tt_evaluate(interp, selector, NULL, &result, NULL) == TT_OK;
+        bool is_valid = tt_expression_evaluate(interp, selector, false, &result, NULL) == TT_OK;
         if (is_valid && result.value == NULL) {
             source->why = "the key uses a parameter that the outer Stack computes from a resource";
             return;
@@ -72,11 +77,13 @@ static bool find_value(const struct tt_interpolate *interp, struct tt_str root,
     bool is_named = tt_path_next(&source->path, &name);
     if (tt_str_eq_c(root, "parameters")) {
         source->is_parameter = is_named;
+        source->is_sensitive = tt_parameter_is_sensitive(interp->graph->spec, name);
         source->value = yyjson_obj_getn(interp->graph->parameters, name.ptr, name.len);
         source->why = "no such parameter in spec.parameters";
     } else if (tt_str_eq_c(root, "locals")) {
         const struct tt_stack_local *local = tt_local_find(interp->graph, name);
         source->value = local != NULL ? local->value : NULL;
+        source->is_sensitive = local != NULL && local->is_sensitive;
         source->why = "no such local in spec.locals";
     } else if (tt_str_eq_c(root, "each")) {
         const struct tt_stack_item *each = interp->each;
@@ -154,14 +161,17 @@ static bool includes_last_applied(struct tt_str path)
            (!tt_path_next(&path, &annotation) || tt_str_eq_c(annotation, TT_LAST_APPLIED));
 }
 
-/* Secret data may only go into Secrets. A
- * Stack may contain Secrets, so only its metadata and status can be referenced. Other kinds that
- * are encrypted at rest may contain either, and are treated like Secrets. */
-const char *tt_source_leak(const struct tt_source *source, const struct tt_kind *target)
+/* Secret data may only go into secret fields. A Stack may contain Secrets, so only its metadata and
+ * status can be referenced. Other kinds that are encrypted at rest may contain either, and are
+ * treated like Secrets. */
+const char *tt_source_leak(const struct tt_source *source, bool is_secret_field)
 {
     struct tt_str path = source->path, first = TT_STR("");
     bool is_named = tt_path_next(&path, &first);
     bool is_metadata = is_named && tt_str_eq_c(first, "metadata");
+    if (source->is_sensitive && !is_secret_field) {
+        return "a sensitive value" SECRET_FIELDS;
+    }
     if (source->kind == NULL || (is_metadata && !includes_last_applied(path))) {
         return NULL;
     }
@@ -170,18 +180,25 @@ const char *tt_source_leak(const struct tt_source *source, const struct tt_kind 
                    ? NULL
                    : "only the status of a Stack can be referenced";
     }
-    if (tt_path_is_sensitive(source->kind, source->path) &&
-        (target == NULL || !tt_kind_holds_secrets(target))) {
-        return "a sensitive attribute can only be used in a Secret; other resources can read that "
-               "Secret, for example with spec.argumentSecrets";
+    if (!is_secret_field && tt_path_is_sensitive(source->kind, source->path)) {
+        return "a sensitive attribute" SECRET_FIELDS;
     }
-    if (!tt_kind_strategy(source->kind)->is_encrypted ||
-        (target != NULL && tt_kind_holds_secrets(target))) {
+    if (is_secret_field || !tt_kind_strategy(source->kind)->is_encrypted) {
         return NULL;
     }
     return tt_kind_holds_secrets(source->kind)
                ? "Secret data can only be used in another Secret"
                : "this kind may contain Secrets, so it can only be used in a Secret";
+}
+
+int tt_source_read(const struct tt_interpolate *interp, const struct tt_source *source,
+                   bool is_secret_field, yyjson_val **ret_root, struct tt_err *err)
+{
+    *ret_root = NULL;
+    int r = interp->find != NULL ? interp->find(interp->ctx, &source->ref, ret_root, err) : TT_OK;
+    return r == TT_OK && is_secret_field && interp->reveal != NULL
+               ? interp->reveal(interp->ctx, &source->ref, ret_root, err)
+               : r;
 }
 
 /* ---- values ---- */

@@ -58,6 +58,10 @@ static int build_data(struct writer *writer, struct tt_err *err)
 {
     yyjson_val *keys = tt_json_get(writer->res->view.root, REF ".keys"), *key, *item;
     size_t i, n;
+    if (keys == NULL && writer->sensitive == NULL) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "the resource has no sensitive attributes; select others with " REF ".keys");
+    }
     yyjson_obj_foreach(keys != NULL ? keys : writer->sensitive, i, n, key, item)
     {
         struct tt_str path = tt_json_str_of(keys != NULL ? item : key);

@@ -178,7 +178,13 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
 {
     struct tf_session *session = ctx;
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "terraform", "a provider exited", TT_F_ERR(err));
+        /* A panic message may quote an argument. Objects report it after redaction. */
+        struct tt_err logged;
+        const char *cause = tt_err_cause(err);
+        tt_err_init(&logged);
+        TT_IGNORE(TT_FAIL(&logged, err->code, "%s",
+                          strstr(cause, "panic: ") != NULL ? "the provider panicked" : cause));
+        TT_LOG(TT_LOG_WARN, "terraform", "a provider exited", TT_F_ERR(&logged));
     }
     if (session->err.code == TT_OK) {
         TT_IGNORE(TT_FAIL(&session->err, err != NULL ? err->code : TT_EUNAVAILABLE, "%s",

@@ -426,7 +426,7 @@ static yyjson_mut_val *descend(yyjson_mut_doc *doc, yyjson_mut_val *parent, stru
     if (child != NULL && !yyjson_mut_is_null(child)) {
         return child;
     }
-    return tt_json_put(doc, parent, name, fresh) ? fresh : NULL;
+    return tt_json_put(doc, parent, name, fresh) ? tt_json_member(parent, name) : NULL;
 }
 
 int tf_argument_set(yyjson_mut_doc *doc, yyjson_mut_val *arguments, struct tt_str path,

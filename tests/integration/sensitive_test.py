@@ -19,6 +19,7 @@ STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 SECRETS = "/api/v1/namespaces/default/secrets"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 MERGE = {"Content-Type": "application/merge-patch+json"}
+HIDDEN = {"type": "string", "sensitive": True}
 ENCRYPTED = ("secrets", "stacks", "stackrevisions")
 TYPES = {"random": ["random_password"], "local": ["local_file"],
          "tls": ["tls_private_key", "tls_cert_request"]}  # fmt: skip
@@ -165,6 +166,67 @@ class Sensitive(unittest.TestCase):
             response = self.cluster.call("POST", STACKS, item, codes=(422,))
             self.assertIn("can only be used in a Secret", response["message"])
 
+    def test_sensitive_values_reach_secrets_through_locals_and_nested_stacks(self):
+        def outer(token):
+            inner = stack("inner", secret("both", text="${parameters.a}/${parameters.b}"),
+                          parameterDefinitions={"a": HIDDEN, "b": HIDDEN},
+                          parameters={"a": "${locals.loud}",
+                                      "b": "${generated.status.attributes.result + '!'}"})
+            return stack(
+                "outer", resource("RandomPassword", "generated", {"length": 20, "special": False}),
+                inner, config_map("shown", all="${jsonencode(generated.status.attributes)}"),
+                parameterDefinitions={"token": HIDDEN}, parameters={"token": token},
+                locals={"loud": "${upper(locals.plain)}", "plain": "${parameters.token}"})
+
+        plans = [self.plan(outer("first-token"))]
+        path = self.create(outer("first-token"))
+        self.wait_ready(path)
+        password = self.data("both")["text"].split("/")[1][:-1]
+        self.assertEqual((self.data("both")["text"], len(password)),
+                         (f"FIRST-TOKEN/{password}!", 20))  # fmt: skip
+        plans.append(self.plan(outer("second-token")))
+        self.assertIn("both", [change["name"] for change in plans[1]["changes"]])
+        self.patch(path, spec={"parameters": {"token": "second-token"}})
+        wait_for("the Secret changes", lambda: "SECOND" in self.data("both")["text"])
+        self.assert_hidden("first-token", "FIRST-TOKEN", "second-token", "SECOND-TOKEN", password,
+                           also=plans)  # fmt: skip
+
+    def test_a_sensitive_parameter_is_rejected_where_it_would_be_visible(self):
+        def attempt(*objects, entry=None, **spec):
+            item = stack("leak", *objects, parameterDefinitions={"token": HIDDEN},
+                         parameters={"token": "hunter2!"}, **spec)  # fmt: skip
+            item["spec"]["locals"] = {"a": "${locals.b}", "b": ["${upper(parameters.token)}"],
+                                      **spec.get("locals", {})}  # fmt: skip
+            if entry:
+                item["spec"]["resources"][0].update(entry)
+            responses = [self.cluster.call("POST", STACKS, item, codes=(400, 422)), self.plan(item)]
+            self.assertNotIn("hunter2", json.dumps(responses).lower())
+            return responses[0]["message"]
+
+        token = "${parameters.token}"
+        labelled = secret("s") | {"metadata": {"name": "s", "annotations": {"a": token}}}
+        for message in (
+            attempt(config_map("c", a=token)),
+            attempt(config_map("c", a="x${locals.a[0]}")),
+            attempt(config_map("c", a="${try(string(size(parameters['token'])), 'x')}")),
+            attempt(resource("LocalFile", "f", {"filename": "f", "content": token})),
+            attempt(labelled),
+            attempt(stack("inner", parameters={"open": token})),
+            attempt(outputs={"a": "${locals.a}"}),
+            attempt(config_map("c"), entry={"forEach": "${locals.a}"}),
+            attempt(config_map("c"), entry={"when": "${parameters.token != ''}"}),
+            attempt(secret(token), entry={"name": "s"}),
+        ):
+            self.assertIn("a sensitive value", message)
+        failing = "${{'a': 'b'}[parameters.token]}"
+        attempt(secret("s", a=failing))
+        attempt(locals={"c": failing})
+        attempt(stack("inner", parameterDefinitions={"a": HIDDEN}, parameters={"a": failing}))
+        attempt(stack("inner", parameterDefinitions={"a": {**HIDDEN, "enum": ["x"]}},
+                      parameters={"a": token}))  # fmt: skip
+        attempt(secret("s") | {"data": {"a": token}})
+        attempt(secret("s") | {"stringData": token})
+
     def test_attributes_are_written_to_a_connection_secret(self):
         path = self.create(resource("RandomPassword", "login", {"length": 20, "special": False},
                                     writeConnectionSecretToRef={"name": "login"}))  # fmt: skip
@@ -222,6 +284,16 @@ class Sensitive(unittest.TestCase):
                          {"a": "b"})  # fmt: skip
         self.assert_hidden("hidden-common-name", "hidden.example.com",
                            self.data("key")["private_key_pem"].splitlines()[1])  # fmt: skip
+
+    def test_a_providers_secret_goes_into_a_block_and_is_redacted(self):
+        self.create(secret("proxy", url="ftp://canary-proxy.example.com"))
+        path = "/apis/infra.tutti.dev/v1/providers"
+        self.cluster.call("POST", path, provider_manifest("tls", [], "proxied", secrets=[{
+            "argument": "proxy[0].url", "namespace": "default", "secret": "proxy", "key": "url"}]),
+            codes=(201,))  # fmt: skip
+        self.addCleanup(self.cluster.call, "DELETE", f"{path}/proxied")
+        self.assertIn("(sensitive value)", self.wait_ready(f"{path}/proxied", "False")["message"])
+        self.assert_hidden("canary-proxy")
 
     def test_values_that_the_provider_repeats_are_hidden(self):
         word, long = "canary-7f3a", 'quoted "canary"\n' + "0a1b2c3d4e5f" * 200

@@ -1,0 +1,74 @@
+/* Tests the redaction of messages and the paths of arguments that come from Secrets. */
+#include "reconciler/terraform/sensitive.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+static void messages_are_redacted(void **state)
+{
+    static const char *const cases[][3] = {
+        {"hunter2", "got \"hunter2\", not hunter23", "got \"(sensitive value)\", not hunter23"},
+        {"a", "bad value a", "bad value (sensitive value)"},
+        {"0123456789abcdef", "truncated: 0123456789a", "truncated: (sensitive value)"},
+        {"p@ss w\n", "db://u:p%40ss%20w@host", "db://u:(sensitive value)@host"},
+        {"a\"b\\c", "got a\\\"b\\\\c.", "got (sensitive value)."},
+        {"hunter2", "Basic aHVudGVyMg==", "Basic (sensitive value)"},
+        {"12345678\xc3\xa4", "12345678\xc3\xb6!", "(sensitive value)!"},
+        {"", "nothing to hide", "nothing to hide"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 1 << 20);
+        TT_AUTO_BUF struct tt_buf text;
+        struct tf_secrets secrets = {.doc = tt_json_new(arena)};
+        tt_buf_init(&text, 1 << 10);
+        tf_secrets_add(&secrets, TF_FROM_ARGUMENT, tt_str_c(cases[i][0]));
+        tf_secrets_redact(&secrets, tt_str_c(cases[i][1]), &text);
+        assert_string_equal(text.ptr, cases[i][2]);
+    }
+}
+
+static void paths_select_arguments(void **state)
+{
+    static const char *const cases[][3] = {
+        {"{}", "a[0].b", "{\"a\":[{\"b\":\"S\"}]}"},
+        {"{\"a\":[{},{\"b\":1}]}", "a.1.b", "{\"a\":[{},{\"b\":\"S\"}]}"},
+        {"{\"a\":[{}]}", "a.b", "{\"a\":[{\"b\":\"S\"}]}"},
+        {"{\"a\":[1,2]}", "a[0]", "{\"a\":[\"S\",2]}"},
+        {"{\"a\":{}}", "a[0]", "{\"a\":{\"0\":\"S\"}}"},
+        {"{\"a\":null}", "a[x.y]", "{\"a\":{\"x.y\":\"S\"}}"},
+        {"{\"a\":[{},{}]}", "a.b", NULL},
+        {"{\"a\":[]}", "a[1]", NULL},
+        {"{\"a\":1}", "a.b", NULL},
+        {"{}", "a[0", NULL},
+        {"{}", "", NULL},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 1 << 20);
+        TT_AUTO_BUF struct tt_buf text;
+        yyjson_mut_doc *doc = NULL;
+        tt_buf_init(&text, 1 << 10);
+        assert_int_equal(tt_json_parse(arena, tt_str_c(cases[i][0]), TT_JSON_DUPLICATES_REJECT,
+                                       NULL, &doc, NULL),
+                         TT_OK);
+        yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+        int r = tf_argument_set(doc, root, tt_str_c(cases[i][1]), TT_STR("S"), NULL);
+        assert_int_equal(r, cases[i][2] != NULL ? TT_OK : TT_EINVALID);
+        if (r == TT_OK) {
+            tt_json_mut_write(&text, root);
+            assert_string_equal(text.ptr, cases[i][2]);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(messages_are_redacted),
+                                       cmocka_unit_test(paths_select_arguments)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
