@@ -722,7 +722,7 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     }
     graph.spec = source->spec;
     int r = tt_parameters_read(source->arena, source->spec, source->is_refs_only ? NULL : issues,
-                               &graph.parameters, err);
+                               expansion.work, &graph.parameters, err);
     if (r != TT_OK || (r = tt_issues_fail(issues, err)) != TT_OK) {
         return r;
     }

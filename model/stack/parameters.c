@@ -6,10 +6,12 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/structural.h"
 #include "model/crd/validate.h"
+#include "model/stack/evaluate.h"
 #include "model/stack/interpolate.h"
 
 enum {
     PARAMETERS_MAX = 1000,
+    STEP_SIZE = 64,     /* the cost of a step, in the bytes of *work */
     WORK_MAX = 1 << 18, /* steps per Stack; below a CRD's budget, because Stacks nest */
 };
 
@@ -209,12 +211,10 @@ static void fill(struct reader *reader, yyjson_mut_val *schema, yyjson_mut_val *
     }
 }
 
-/* Reports whether `val` contains a reference or a value that is known only after apply. */
+/* Reports whether `val` contains a value that is known only after apply. */
 static bool is_unresolved(yyjson_mut_val *val)
 {
-    struct tt_str text = tt_json_mut_str_of(val);
-    bool is_found =
-        tt_str_find_str(text, TT_STR("${")) >= 0 || tt_str_find_str(text, TT_STR(TT_UNKNOWN)) >= 0;
+    bool is_found = tt_str_find_str(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN)) >= 0;
     yyjson_mut_val *key, *item;
     size_t i, n;
     yyjson_mut_arr_foreach(val, i, n, item)
@@ -314,7 +314,7 @@ static void check_declared(const struct reader *reader, yyjson_val *given, yyjso
 }
 
 int tt_parameters_read(struct tt_arena *arena, yyjson_val *spec, struct tt_issues *issues,
-                       yyjson_val **ret_parameters, struct tt_err *err)
+                       size_t *work, yyjson_val **ret_parameters, struct tt_err *err)
 {
     yyjson_val *definitions = yyjson_obj_get(spec, "parameterDefinitions");
     yyjson_val *given = yyjson_obj_get(spec, "parameters");
@@ -326,6 +326,7 @@ int tt_parameters_read(struct tt_arena *arena, yyjson_val *spec, struct tt_issue
         return TT_FAIL(err, TT_EINVALID, "spec.parameters: at most %d parameters are allowed",
                        PARAMETERS_MAX);
     }
+    size_t used = tt_arena_used(arena);
     struct reader reader = {
         .arena = arena, .doc = tt_json_new(arena), .issues = issues, .work = WORK_MAX};
     yyjson_mut_val *schemas = yyjson_val_mut_copy(reader.doc, definitions), *key, *schema;
@@ -341,6 +342,11 @@ int tt_parameters_read(struct tt_arena *arena, yyjson_val *spec, struct tt_issue
         if (!reader.is_full) {
             read_parameter(&reader, schema, values, tt_json_mut_str_of(key));
         }
+    }
+    int r = tt_work_charge(work, tt_arena_used(arena) - used + (WORK_MAX - reader.work) * STEP_SIZE,
+                           err);
+    if (r != TT_OK) {
+        return r;
     }
     yyjson_alc alc;
     tt_json_alc(arena, &alc);

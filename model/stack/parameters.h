@@ -15,9 +15,9 @@
 /* Sets *ret_parameters to spec.parameters with the defaults applied; it is NULL if there are no
  * parameters. Unless `issues` is NULL, validates the definitions and the values, and adds an issue
  * for each error. A value that an outer Stack has yet to resolve is not validated. No issue
- * contains a sensitive value. */
+ * contains a sensitive value. Adds the cost to *work, as in struct tt_interpolate. */
 int tt_parameters_read(struct tt_arena *arena, yyjson_val *spec, struct tt_issues *issues,
-                       yyjson_val **ret_parameters, struct tt_err *err) TT_MUST_USE;
+                       size_t *work, yyjson_val **ret_parameters, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the Stack with this spec declares the parameter `name` as sensitive. */
 bool tt_parameter_is_sensitive(yyjson_val *spec, struct tt_str name);
 

@@ -188,6 +188,10 @@ static int add_fields(struct tt_plan_output *output, const struct tt_stack_chang
     struct secrets secrets = {.doc = change->desired.doc,
                               .names = yyjson_mut_obj(change->desired.doc)};
     line->fields = yyjson_mut_arr(output->doc);
+    if (tt_kind_is_stack(kind) && change->old.root == NULL) {
+        /* The definitions of a new Stack would bury its values. `after` is a copy. */
+        (void)tt_json_remove_path(after, "spec.parameterDefinitions");
+    }
     if (tt_kind_is_stack(kind)) {
         find_secrets(output, change->resource->object, &secrets);
         find_secrets(output, change->stored, &secrets);

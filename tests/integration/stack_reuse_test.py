@@ -148,6 +148,57 @@ class Reuse(unittest.TestCase):
         self.ctl("apply p --set token=hunter2 --wait")
         self.assertEqual(self.maps("saved")["settings"]["all"], "1.0 5 2")
 
+    def test_for_each_and_when_on_a_module(self):
+        self.environment("loop")
+        self.write("s.yaml", HEAD + """\
+metadata: {name: s}
+spec:
+  parameterDefinitions:
+    ports: {type: object, additionalProperties: {type: integer}, default: {a: 1, b: 2}}
+    hasLog: {type: boolean, default: false}
+    note: {type: string, nullable: true}
+  resources:
+  - name: web
+    forEach: ${parameters.ports}
+    module: {source: service, parameters: {port: "${each.value}"}}
+  - name: log
+    when: ${parameters.hasLog && parameters.note == null}
+    module: {source: log.yaml}
+  outputs: {b: "${web['b'].status.outputs.address}"}
+""")  # fmt: skip
+        self.ctl("apply -n loop -f s.yaml --wait")
+        self.ctl("plan -n loop -f s.yaml")
+        self.assertCountEqual(self.maps("loop"), [
+            f"s-web-{key}-{name}" for key in "ab" for name in ("config", "log-config")])  # fmt: skip
+        self.assertEqual(self.ctl("output s b --raw -n loop"), "s-web-b-config:2")
+        self.assertIn("or equal", self.ctl("plan -n loop -f s.yaml --set ports.c=2000", 1))
+        options = "-n loop -f s.yaml --set ports={\"b\":2} --set hasLog=true"
+        self.assertIn("2 to add, 1 to change, 4 to destroy", self.ctl(f"plan {options}", 2))
+        self.ctl(f"apply {options} --wait")
+        names = {"s-web-b-config", "s-web-b-log-config", "s-log-config"}
+        wait_for("the instance is pruned", lambda: set(self.maps("loop")) == names)
+
+    def test_validation_of_all_instances_shares_one_budget(self):
+        numbers = list(range(100))
+        self.write("m.yaml", HEAD + f"""\
+spec:
+  parameterDefinitions:
+    list:
+      type: array
+      items: {{type: integer}}
+      default: {numbers}
+      validations: [{{rule: "self.all(a, self.all(b, a + b >= 0))"}}]
+""")  # fmt: skip
+        self.write("s.yaml", HEAD + """\
+metadata: {name: s}
+spec:
+  parameters: {count: 2}
+  resources:
+  - {name: m, forEach: "${range(parameters.count).map(i, string(i))}", module: {source: m.yaml}}
+""")  # fmt: skip
+        self.ctl("apply -f s.yaml --dry-run=server")
+        self.assertIn("cost", self.ctl("apply -f s.yaml --dry-run=server --set count=999", None))
+
     def test_output(self):
         self.edit("shop.yaml", "  outputs:\n", '  outputs:\n    limits: "${parameters.limits}"\n')
         options = self.environment("output")
@@ -237,6 +288,7 @@ spec:
             "--values bad.yaml": "bad.yaml:2: ",
             "--set replica=3": "no Stack in the manifests has this parameter",
             "--set limits.cpus=3": "spec.parameters.limits.cpus: the definition has no such",
+            "--set token=${": "does not match",
             "--set token=xq7": "the sensitive value does not match",
         }.items():
             for command in "plan", "apply":
