@@ -19,6 +19,7 @@ struct seen {
     struct tt_str owner;   /* UID of its controller; may be empty */
     struct tt_str stack;   /* "NAMESPACE/NAME" of its Stack; may be empty */
     yyjson_mut_val *entry; /* its entry in ctl_drift.list; NULL: no drift */
+    bool plans_nested;     /* a Stack whose plan includes its nested Stacks */
 };
 struct search {
     struct ctl_session *session;              /* borrowed */
@@ -86,6 +87,7 @@ static int index_stack(struct search *search, yyjson_val *object, struct seen *n
     if (key == NULL || (is_included && drift->stack_count == CTL_DRIFT_STACKS_MAX)) {
         return too_large(err);
     }
+    node->plans_nested = !yyjson_is_true(tt_json_get(object, "spec.suspend"));
     if (is_included) {
         drift->stack_namespaces[drift->stack_count] =
             copy_text(search, tt_json_get_str(object, "metadata.namespace"));
@@ -235,6 +237,27 @@ static bool is_within(const struct search *search, const struct seen *node, stru
             is_within(search, tt_map_get(search->known, node->stack), stack, depth + 1));
 }
 
+/* Removes the nested Stacks that are planned with their outer Stack, so that their drift is
+ * reported once. */
+static void omit_nested(const struct search *search)
+{
+    struct ctl_drift *drift = search->drift;
+    size_t count = 0;
+    for (size_t i = 0; i < drift->stack_count; i++) {
+        TT_AUTO_FREE char *key = tt_xasprintf("%.*s/%.*s", TT_STR_ARG(drift->stack_namespaces[i]),
+                                              TT_STR_ARG(drift->stacks[i]));
+        const struct seen *node = tt_map_get(search->known, tt_str_c(key));
+        const struct seen *outer =
+            node != NULL && node->stack.len > 0 ? tt_map_get(search->known, node->stack) : NULL;
+        /* Only an edited annotation can make a Stack contain itself. */
+        if (outer == NULL || !outer->plans_nested || is_within(search, node, tt_str_c(key), 0)) {
+            drift->stack_namespaces[count] = drift->stack_namespaces[i];
+            drift->stacks[count++] = drift->stacks[i];
+        }
+    }
+    drift->stack_count = count;
+}
+
 int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_drift *drift,
                    struct tt_err *err)
 {
@@ -268,6 +291,7 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
             (void)yyjson_mut_arr_append(drift->list, node->entry); /* cannot fail: same document */
         }
     }
+    omit_nested(&search);
     if (stack.len > 0) {
         drift->stack_namespaces[0] = ctl_session_namespace(session);
         drift->stacks[0] = stack;

@@ -168,8 +168,8 @@ spec:
 """)  # fmt: skip
         self.ctl("apply -n loop -f s.yaml --wait")
         self.ctl("plan -n loop -f s.yaml")
-        self.assertCountEqual(self.maps("loop"), [
-            f"s-web-{key}-{name}" for key in "ab" for name in ("config", "log-config")])  # fmt: skip
+        names = [f"s-web-{key}-{name}" for key in "ab" for name in ("config", "log-config")]
+        self.assertCountEqual(self.maps("loop"), names)
         self.assertEqual(self.ctl("output s b --raw -n loop"), "s-web-b-config:2")
         self.assertIn("or equal", self.ctl("plan -n loop -f s.yaml --set ports.c=2000", 1))
         options = "-n loop -f s.yaml --set ports={\"b\":2} --set hasLog=true"
@@ -277,6 +277,7 @@ spec:
                 self.assertEqual(client.call("PUT", f"{path}/settings", changed).code, 200)
             wait_for("both are reported", lambda: "does not recreate" in stacks()
                      and "changed outside" in stacks())  # fmt: skip
+            self.assertIn("1 to add, 1 to change", self.ctl("drift -n drift", 2))
             self.assertIn("repair requested", self.ctl("drift shop -n drift --repair"))
             wait_for("the requests are removed", lambda: "dev/repair" not in stacks())
             self.assertEqual(self.maps("drift"), desired)
