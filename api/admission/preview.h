@@ -3,6 +3,7 @@
  *
  *   tt_preview_new → add (per object) → submit → done (once) → tt_preview_free
  *
+ * After `done`, the requester may clear `first` and `last`, add more items and submit it again.
  * A preview changes and records nothing, and any server can compute one, not only the leader.
  *
  * Ownership: a preview and all its data live in its own arena. The previewer owns it from `submit`
@@ -22,10 +23,9 @@
 /* The preview of one object. */
 struct tt_preview_item {
     struct tt_preview_item *next;
-    yyjson_mut_val *line;  /* requester's: the plan line for this item */
     bool has_response;     /* false if no response arrived in time */
     int code;              /* 0; TT_EINVALID: will be rejected; other: unknown */
-    struct tt_str text;    /* if code is 0: JSON {action, why} overriding the plan */
+    struct tt_str text;    /* if code is 0: a plan (model/stack/provider/plan.h) */
     void *target;          /* component to query; set by the previewer */
     struct tt_str key;     /* the object's row; set by the previewer */
     struct tt_str request; /* the query; set by the previewer */
@@ -47,14 +47,13 @@ struct tt_preview {
 struct tt_preview *tt_preview_new(size_t size_max);
 void tt_preview_free(struct tt_preview *preview); /* accepts NULL */
 
-/* An object that is about to be written. All members except `line` are borrowed. */
+/* An object that is about to be written. All members are borrowed. */
 struct tt_preview_subject {
     struct tt_version *version; /* current state of the store */
     const struct tt_kind *kind;
     const struct tt_object_ref *ref;
     yyjson_val *stored;      /* NULL for a create */
     yyjson_mut_val *desired; /* may hold unknowns (model/stack/interpolate.h) */
-    yyjson_mut_val *line;    /* retained by the item */
 };
 struct tt_previewer {
     /* Adds an item for the object if some component can preview it. */

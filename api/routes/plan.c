@@ -4,7 +4,8 @@
  * Any authenticated user may request a plan, which reflects their own permissions: an object that
  * they may not read and write is rejected in the plan as it would be on apply. Nothing is stored.
  * Objects that represent external resources are previewed (api/admission/preview.h) before the
- * response is sent.
+ * response is sent. A preview can change the values of dependents, so the plan is computed again
+ * with the results until it needs no further preview.
  *
  * Failure: 400 for an invalid body, 403 for a stack that the user may not read, and 404 for a
  * missing stack. */
@@ -17,20 +18,28 @@
 #include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
 #include "api/serve/worker.h"
+#include "base/hash.h"
+#include "base/json.h"
+#include "base/map.h"
 #include "model/stack/plan.h"
 
-enum { PLAN_MEMORY_MAX = 64 << 20 };
+enum { PLAN_CHUNK = 16 << 10, PLAN_MEMORY_MAX = 64 << 20 };
+enum { PREVIEWS_MAX = 100000, ROUNDS_MAX = 100, ROUNDS_MS = 40000 }; /* then no round starts */
 
+/* The previews of one plan, across its rounds. */
+struct pending {
+    struct api_request *rq;     /* NULL after the client disconnects */
+    struct tt_preview *preview; /* owned, except while it is submitted */
+    struct tt_map *items;       /* owned; the preview's items by object and desired spec */
+    uint64_t deadline_ms;       /* monotonic */
+    unsigned round_count;
+    bool is_submitted;
+};
 struct planning {
     struct api_request *rq;        /* borrowed */
     struct tt_admission admission; /* reused for each object */
-    struct tt_preview *preview;    /* borrowed; its arena holds the plan */
-};
-/* A plan that is waiting for previews. Also allocated in the preview's arena. */
-struct pending {
-    struct api_request *rq; /* NULL after the client disconnects */
-    yyjson_mut_doc *doc;    /* document that holds plan */
-    yyjson_mut_val *plan;   /* before the previews are merged */
+    struct pending *pending;       /* borrowed */
+    struct tt_arena *arena;        /* borrowed; holds this round's plan */
 };
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -116,18 +125,64 @@ static int admit_delete(void *ctx, struct tt_object *object, const struct tt_ite
     return r ? r : tt_admit_delete(&admission, object, item->mod_revision, &options, &outcome, err);
 }
 
-static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_mut_val *line,
+/* Returns the provider's plan for a finished preview, or NULL if the arena is full. `item` is NULL
+ * if no time was left for it. */
+static yyjson_val *plan_of(struct tt_arena *arena, const struct tt_preview_item *item)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    bool has_response = item && item->has_response;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    if (has_response && item->code == TT_OK) {
+        tt_buf_str(&text, item->text);
+    } else {
+        bool is_refused = has_response && item->code == TT_EINVALID;
+        const char *why = tt_arena_printf(
+            arena, "%s%.*s", is_refused ? "" : "cannot preview this change: ",
+            TT_STR_ARG(has_response ? item->text : TT_STR("timed out waiting for a response")));
+        struct tt_json_writer w;
+        tt_json_begin(&w, &text);
+        tt_json_object(&w, NULL);
+        tt_json_c(&w, "action", is_refused ? "refuse" : "");
+        tt_json_c(&w, "why", why ? why : "cannot preview this change");
+        tt_json_object_end(&w);
+    }
+    return tt_buf_ok(&text) && tt_json_read(arena, tt_buf_view(&text), &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
+
+/* Returns the result of the change's preview from an earlier round, or adds the preview. */
+static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val **ret_plan,
                        struct tt_err *err)
 {
     const struct planning *planning = ctx;
+    struct pending *pending = planning->pending;
     struct tt_previewer *previewer = planning->rq->worker->api->config.previewer;
+    const struct tt_object_ref *ref = &step->resource->ref;
     const struct tt_preview_subject subject = {.version = planning->admission.version,
                                                .kind = step->resource->kind,
-                                               .ref = &step->resource->ref,
+                                               .ref = ref,
                                                .stored = step->stored,
-                                               .desired = step->desired.root,
-                                               .line = line};
-    return previewer ? previewer->add(previewer, planning->preview, &subject, err) : TT_OK;
+                                               .desired = step->desired.root};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_JSON_SIZE_MAX);
+    yyjson_mut_val *spec = yyjson_mut_obj_get(step->desired.root, "spec");
+    tt_json_mut_write(&key, spec ? spec : step->desired.root);
+    uint64_t hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_buf_view(&key));
+    tt_buf_reset(&key);
+    tt_buf_printf(&key, "%.*s/%.*s/%.*s/%llx", TT_STR_ARG(ref->resource), TT_STR_ARG(ref->ns),
+                  TT_STR_ARG(ref->name), (unsigned long long)hash);
+    struct tt_preview_item *item = tt_map_get(pending->items, tt_buf_view(&key));
+    if (item || pending->round_count == ROUNDS_MAX) {
+        *ret_plan = plan_of(planning->arena, item);
+        return *ret_plan ? TT_OK : api_no_memory(err);
+    }
+    item = pending->preview->last;
+    int r = previewer ? previewer->add(previewer, pending->preview, &subject, err) : TT_OK;
+    return r || pending->preview->last == item
+               ? r
+               : tt_map_set(pending->items, tt_buf_view(&key), pending->preview->last, err);
 }
 
 static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_err *err)
@@ -200,121 +255,82 @@ static int respond(struct api_request *rq, yyjson_mut_val *plan, struct tt_err *
 
 /* ---- previews ---- */
 
-/* Overrides a plan line with a preview's result, and updates the summary counts. */
-static bool amend(const struct pending *pending, yyjson_mut_val *line, struct tt_str action,
-                  struct tt_str why)
-{
-    yyjson_mut_val *summary = yyjson_mut_obj_get(pending->plan, "summary");
-    struct tt_str before = tt_json_mut_get_str(line, "action");
-    yyjson_mut_val *old_entry = tt_json_member(summary, before),
-                   *new_entry = tt_json_member(summary, action);
-    int64_t old_count = 0, new_count = 0;
-    bool ok = why.len == 0 || tt_json_put_str(pending->doc, line, TT_STR("why"), why);
-    if (!ok || !new_entry || !tt_json_mut_to_i64(old_entry, &old_count) ||
-        !tt_json_mut_to_i64(new_entry, &new_count) || old_entry == new_entry) {
-        return ok;
-    }
-    return tt_json_put_i64(pending->doc, summary, before, old_count - 1) &&
-           tt_json_put_i64(pending->doc, summary, action, new_count + 1) &&
-           tt_json_put_str(pending->doc, line, TT_STR("action"), action);
-}
+static int start_plan(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
-static bool merge_preview(const struct pending *pending, struct tt_arena *arena,
-                          const struct tt_preview_item *item)
+static void free_pending(struct pending *pending)
 {
-    yyjson_doc *doc = NULL;
-    if (item->has_response && item->code == TT_EINVALID) {
-        return amend(pending, item->line, TT_STR("refuse"), item->text);
-    }
-    if (!item->has_response || item->code != TT_OK) {
-        const char *why = tt_arena_printf(
-            arena, "cannot preview this change: %.*s",
-            TT_STR_ARG(item->has_response ? item->text
-                                          : TT_STR("timed out waiting for a response")));
-        return why && amend(pending, item->line, TT_STR(""), tt_str_c(why));
-    }
-    if (tt_json_read(arena, item->text, &doc, NULL) != TT_OK) {
-        return false;
-    }
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    return amend(pending, item->line, tt_json_get_str(root, "action"),
-                 tt_json_get_str(root, "why"));
+    tt_preview_free(pending->preview);
+    tt_map_free(pending->items);
+    tt_free(pending);
 }
 
 static void on_preview_done(struct tt_preview *preview)
 {
-    const struct pending *pending = preview->ctx;
+    struct pending *pending = preview->ctx;
     struct api_request *rq = pending->rq;
     struct tt_err err;
-    bool ok = true;
     tt_err_init(&err);
-    for (const struct tt_preview_item *item = preview->first; rq && item; item = item->next) {
-        ok = ok && merge_preview(pending, preview->arena, item);
+    pending->is_submitted = false;
+    preview->first = preview->last = NULL;
+    if (!rq) {
+        free_pending(pending);
+    } else if (preview->is_rejected) {
+        api_settle(rq, TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress"), &err);
+    } else {
+        bool is_late = tt_loop_now_ms(rq->worker->loop) >= pending->deadline_ms;
+        pending->round_count = is_late ? ROUNDS_MAX : pending->round_count + 1;
+        api_barrier(rq, start_plan);
     }
-    if (rq) {
-        rq->op = NULL;
-        int r = preview->is_rejected
-                    ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
-                : ok ? respond(rq, pending->plan, &err)
-                     : api_no_memory(&err);
-        api_settle(rq, r, &err);
-    }
-    tt_preview_free(preview);
 }
 
 static void cleanup(struct api_request *rq)
 {
-    struct pending *pending = rq->op;
-    if (pending) {
+    struct pending *pending = TT_TAKE(rq->op);
+    if (pending && pending->is_submitted) {
         pending->rq = NULL;
+    } else if (pending) {
+        free_pending(pending);
     }
 }
 
-/* Submits the preview. Takes ownership of it, even on failure. */
-static int submit_preview(struct api_request *rq, struct tt_preview *preview, yyjson_mut_doc *doc,
-                          yyjson_mut_val *plan, struct tt_err *err)
+static int submit_preview(struct api_request *rq, struct pending *pending, struct tt_err *err)
 {
     struct tt_previewer *previewer = rq->worker->api->config.previewer;
-    struct pending *pending = tt_arena_alloc(preview->arena, sizeof *pending);
+    struct tt_preview *preview = pending->preview;
     struct tt_str user = rq->subject.actor;
     const char *copy = tt_arena_strndup(preview->arena, user.ptr, user.len);
-    if (!pending || !copy) {
-        tt_preview_free(preview);
+    if (!copy) {
         return api_no_memory(err);
     }
-    *pending = (struct pending){.rq = rq, .doc = doc, .plan = plan};
     preview->user = tt_str(copy, user.len);
     preview->reply = tt_loop_mailbox(rq->worker->loop);
     preview->done = on_preview_done;
     preview->ctx = pending;
-    rq->op = pending;
-    rq->cleanup = cleanup;
     int r = previewer->submit(previewer, preview);
-    if (r) {
-        rq->op = NULL;
-        tt_preview_free(preview);
-        return TT_FAIL(err, r, "too many plans are in progress");
-    }
-    return TT_OK;
+    pending->is_submitted = r == TT_OK;
+    return r ? TT_FAIL(err, r, "too many plans are in progress") : TT_OK;
 }
 
 /* ---- planning ---- */
 
-/* Computes the plan and responds. Takes ownership of the preview, even on failure. */
+/* Computes the plan, and responds unless it needs further previews. */
 static int plan_and_respond(struct api_request *rq, struct tt_version *version,
-                            struct tt_preview *preview, struct tt_err *err)
+                            struct pending *pending, struct tt_err *err)
 {
     struct tt_arena *scratch = rq->worker->scratch;
+    TT_AUTO(tt_arena) arena = tt_arena_new(PLAN_CHUNK, PLAN_MEMORY_MAX);
+    tt_arena_hold_secret(arena); /* a plan may contain data that only its reader may see */
     struct planning planning = {.rq = rq,
                                 .admission = {.version = version,
                                               .arena = scratch,
                                               .subject = &rq->subject,
                                               .rbac = api_rbac_index(rq->worker),
                                               .kinds = rq->kinds},
-                                .preview = preview};
+                                .pending = pending,
+                                .arena = arena};
     yyjson_val *body = NULL;
     yyjson_mut_val *plan = NULL;
-    yyjson_mut_doc *doc = tt_json_new(preview->arena);
+    yyjson_mut_doc *doc = tt_json_new(arena);
     int r = doc ? read_body(rq, &body, err) : api_no_memory(err);
     r = r ? r : check_body(body, err);
     struct tt_str ns = tt_json_get_str(body, "namespace");
@@ -338,12 +354,10 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
         !tt_json_put_i64(doc, plan, TT_STR("revision"), (int64_t)tt_version_revision(version))) {
         r = api_no_memory(err);
     }
-    if (!r && preview->first) {
-        return submit_preview(rq, preview, doc, plan, err);
+    if (!r && pending->preview->first) {
+        return submit_preview(rq, pending, err);
     }
-    r = r ? r : respond(rq, plan, err);
-    tt_preview_free(preview);
-    return r;
+    return r ? r : respond(rq, plan, err);
 }
 
 static int start_plan(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -351,15 +365,23 @@ static int start_plan(struct api_request *rq, struct tt_version *version, struct
     struct tt_arena *scratch = rq->worker->scratch;
     tt_arena_reset(scratch);
     tt_arena_hold_secret(scratch);
-    struct tt_preview *preview = tt_preview_new(PLAN_MEMORY_MAX);
-    int r = preview ? plan_and_respond(rq, version, preview, err) : api_no_memory(err);
+    int r = plan_and_respond(rq, version, rq->op, err);
     tt_arena_reset(scratch);
     return r == TT_EPENDING ? api_reviews_send(rq, start_plan, err) : r;
 }
 
 static int handle_plan(struct api_request *rq, struct tt_err *err)
 {
-    (void)err;
+    struct pending *pending = TT_NEW(struct pending);
+    *pending = (struct pending){.rq = rq,
+                                .preview = tt_preview_new(PLAN_MEMORY_MAX),
+                                .items = tt_map_new(PREVIEWS_MAX, NULL),
+                                .deadline_ms = tt_loop_now_ms(rq->worker->loop) + ROUNDS_MS};
+    rq->op = pending;
+    rq->cleanup = cleanup;
+    if (!pending->preview) {
+        return api_no_memory(err);
+    }
     rq->uses_rbac = true; /* the plan's content depends on the user's permissions */
     api_barrier(rq, start_plan);
     return TT_OK;

@@ -11,6 +11,7 @@
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
 #include "model/stack/ignore.h"
+#include "model/stack/provider/plan.h"
 #include "model/stack/sensitive.h"
 #include "model/stack/unknown.h"
 
@@ -287,10 +288,8 @@ static const char *why_not_replace(const struct tt_stack_world *world,
     return text != NULL ? text : "the object cannot be replaced";
 }
 
-/* Makes the change a REPLACE, or rejects it. `fields` names the fields that force the
- * replacement. */
-static int replace_for(const struct tt_stack_world *world, struct tt_stack_change *change,
-                       struct tt_str fields, struct tt_err *err)
+int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
+                            struct tt_str fields, struct tt_err *err)
 {
     change->why = copy_message(world, fields);
     change->kind = TT_STACK_REPLACE;
@@ -321,7 +320,7 @@ static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack
     for (size_t i = 0; i < causes->count; i++) {
         tt_buf_printf(&text, "%s%.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field));
     }
-    return replace_for(world, change, tt_buf_view(&text), err);
+    return tt_stack_change_replace(world, change, tt_buf_view(&text), err);
 }
 
 static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change,
@@ -636,7 +635,7 @@ int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_
         list_immutable(&known, &change->old, false, &fields); /* compares the normalized form */
     }
     if (fields.len > 0) {
-        return replace_for(world, change, tt_buf_view(&fields), err);
+        return tt_stack_change_replace(world, change, tt_buf_view(&fields), err);
     }
     list_immutable(&change->desired, &change->old, true, &fields);
     if (fields.len == 0) {
@@ -649,7 +648,7 @@ int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_
         return TT_OK;
     }
     tt_buf_c(&fields, ", unless the value known after apply is unchanged");
-    return replace_for(world, change, tt_buf_view(&fields), err);
+    return tt_stack_change_replace(world, change, tt_buf_view(&fields), err);
 }
 
 bool tt_stack_change_writes(const struct tt_stack_change *change)

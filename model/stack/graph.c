@@ -10,6 +10,7 @@
 #include "model/stack/expand.h"
 #include "model/stack/ignore.h"
 #include "model/stack/parameters.h"
+#include "model/stack/provider/plan.h"
 
 enum { WORD_MAX = 128, CYCLE_SHOWN_MAX = 16, CYCLE_TEXT_MAX = 8192 };
 
@@ -734,6 +735,9 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
         return TT_TOO_LARGE(err, "the stack");
     }
     r = read_expanded(&reader, list, source->is_refs_only, err);
+    if (r == TT_OK && !source->is_refs_only && !tt_graph_propagate_create_first(&graph)) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
     *ret_graph = graph;
     return r;
 }

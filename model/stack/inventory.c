@@ -1,6 +1,7 @@
 #include "model/stack/inventory.h"
 
 #include "base/json.h"
+#include "model/stack/provider/plan.h"
 
 enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
 
@@ -146,7 +147,9 @@ int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
     for (uint32_t i = 0; i < graph->resource_count; i++) {
         struct tt_stack_resource *resource = &graph->resources[i];
         struct tt_inventory_entry entry;
-        if (!resource->creates_first && !resource->is_protected) {
+        /* A managed resource loses an inherited CreateFirst when its dependent is removed. */
+        if (!resource->creates_first && !resource->is_protected &&
+            !tt_str_eq_c(resource->ref.group, TT_MANAGED_GROUP)) {
             continue;
         }
         int r = tt_inventory_get(version, arena, stack, resource->name, &entry, err);

@@ -10,6 +10,7 @@
 #include "base/elide.h"
 #include "model/stack/dependency_cache.h"
 #include "model/stack/plan_output.h"
+#include "model/stack/provider/plan.h"
 #include "model/stack/settled.h"
 
 enum {
@@ -152,6 +153,21 @@ static int review(const struct planner *planner, const struct tt_stack_world *wo
                : TT_OK;
 }
 
+/* Refines the change of a provider's resource with the provider's plan. */
+static int consult_provider(const struct planner *planner, const struct tt_stack_world *world,
+                            struct tt_stack_change *change, struct tt_err *err)
+{
+    const struct tt_plan_source *source = planner->source;
+    yyjson_val *plan = NULL;
+    int r = source->preview != NULL && tt_stack_change_needs_provider(change)
+                ? source->preview(source->ctx, change, &plan, err)
+                : TT_OK;
+    if (tt_str_eq_c(tt_json_get_str(plan, "action"), "refuse")) {
+        change->kind = TT_STACK_REJECTED;
+    }
+    return r == TT_OK ? tt_stack_change_refine(world, change, plan, err) : r;
+}
+
 /* ---- pruning ---- */
 
 static int report_nested_pruned(struct planner *planner, const struct tt_inventory_entry *entry,
@@ -261,7 +277,9 @@ static int plan_nested(struct planner *planner, const struct tt_stack_change *ch
 static void clear_system_fields(struct tt_stack_change *change)
 {
     static const char *const own[] = {"status", "metadata.uid", "metadata.creationTimestamp"};
-    for (size_t i = 0; change->kind == TT_STACK_REPLACE && i < sizeof own / sizeof own[0]; i++) {
+    size_t first = tt_kind_is_managed(change->resource->kind) ? 1 : 0; /* its status is planned */
+    for (size_t i = first; change->kind == TT_STACK_REPLACE && i < sizeof own / sizeof own[0];
+         i++) {
         (void)tt_json_remove_path(change->desired.root, own[i]); /* may be absent */
     }
 }
@@ -394,6 +412,7 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
                 ? TT_OK
                 : find_change(planner, world, stack, resource, &change, err);
     r = r == TT_OK ? review(planner, world, &change, err) : r;
+    r = r == TT_OK ? consult_provider(planner, world, &change, err) : r;
     tt_settled_record(&stack->settled, &stack->graph, &change);
     r = r == TT_OK ? tt_plan_output_add_change(&planner->output, world, &change, err) : r;
     r = r == TT_OK ? record_planned(planner, &change, err) : r;
@@ -619,6 +638,7 @@ static int plan_object(struct planner *planner, const struct tt_stack_resource *
         r = admit(planner, &change, tt_kind_is_stack(resource->kind) ? &stack : NULL, err);
     }
     r = r == TT_OK ? review(planner, &world, &change, err) : r;
+    r = r == TT_OK ? consult_provider(planner, &world, &change, err) : r;
     r = r == TT_OK ? tt_plan_output_add_change(&planner->output, &world, &change, err) : r;
     r = r == TT_OK && !is_last ? record_planned(planner, &change, err) : r;
     if (r != TT_OK || !is_stack_to_plan(&change) || is_suspended(stack.root)) {

@@ -59,9 +59,9 @@ struct tt_plan_source {
     bool needs_full_stacks; /* `review` reads the resources of Stacks, so none is trimmed */
     /* Called for each planned object, whether or not it exists. May be NULL. */
     void (*visit)(void *ctx, const struct tt_object_ref *ref, bool is_changing);
-    /* Called for each object to be created or updated, to add a preview of its effects to `line`.
-     * May be NULL. */
-    int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_mut_val *line,
+    /* Sets *ret_plan to the provider's plan for the change (provider/plan.h), or to NULL if there
+     * is none. A plan with the action "refuse" rejects the change. May be NULL. */
+    int (*preview)(void *ctx, const struct tt_stack_change *change, yyjson_val **ret_plan,
                    struct tt_err *err);
     void *ctx; /* passed to the other callbacks */
 };

@@ -40,9 +40,8 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
     return ok;
 }
 
-/* Adds a line. Sets *ret_item to its JSON, unless the line is omitted. */
-static int add_line(struct tt_plan_output *output, const struct tt_plan_line *line,
-                    yyjson_mut_val **ret_item, struct tt_err *err)
+int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
+                       struct tt_err *err)
 {
     yyjson_mut_doc *doc = output->doc;
     yyjson_mut_val *item = yyjson_mut_obj(doc);
@@ -59,16 +58,8 @@ static int add_line(struct tt_plan_output *output, const struct tt_plan_line *li
               (line->fields == NULL || tt_json_put(doc, item, TT_STR("fields"), line->fields)) &&
               (line->more_fields == 0 ||
                tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
-    *ret_item = item;
     return ok && yyjson_mut_arr_append(output->changes, item) ? TT_OK
                                                               : TT_TOO_LARGE(err, "the plan");
-}
-
-int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
-                       struct tt_err *err)
-{
-    yyjson_mut_val *item = NULL;
-    return add_line(output, line, &item, err);
 }
 
 /* ---- changes ---- */
@@ -272,12 +263,7 @@ int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_sta
     if (r == TT_OK && output->source->is_full && !is_plain) {
         r = add_needs(output, world->graph, resource, &line, err);
     }
-    yyjson_mut_val *item = NULL;
-    r = r == TT_OK ? add_line(output, &line, &item, err) : r;
-    bool is_written = change->kind == TT_STACK_CREATE || change->kind == TT_STACK_UPDATE;
-    return r == TT_OK && output->source->preview != NULL && is_written
-               ? output->source->preview(output->source->ctx, change, item, err)
-               : r;
+    return r == TT_OK ? tt_plan_output_add(output, &line, err) : r;
 }
 
 int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan,

@@ -2,7 +2,7 @@
  *
  * Ownership: lines and their strings are allocated in the document.
  * Thread: the document's.
- * Errors: TT_ETOOLARGE, and errors of the source's preview callback. */
+ * Errors: TT_ETOOLARGE. */
 #ifndef MODEL_STACK_PLAN_OUTPUT_H
 #define MODEL_STACK_PLAN_OUTPUT_H
 
@@ -46,8 +46,7 @@ struct tt_plan_line {
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err) TT_MUST_USE;
 /* Adds one resource's change to the plan, as tt_plan_output_add does, with a field diff for a
- * create, update or replace. For a create or update, also calls the source's preview callback, if
- * any, and returns its result. */
+ * create, update or replace. */
 int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
                               const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Assembles the plan document, {"summary": counts by action, "changes": [...]}, in *ret_plan.

@@ -155,6 +155,96 @@ static void write_attributes(struct work *work, struct tt_json_writer *w)
     }
 }
 
+/* Replaces the unknown values in `value` with TT_UNKNOWN. The document's depth bounds the
+ * recursion. */
+static void unmark_unknown(yyjson_mut_val *value)
+{
+    size_t i, n;
+    yyjson_mut_val *key, *item;
+    if (tf_is_unknown(value)) {
+        (void)yyjson_mut_set_str(value, TT_UNKNOWN); /* fails only for NULL */
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        unmark_unknown(item);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        unmark_unknown(item);
+    }
+}
+
+/* Writes the attributes that the planned action changes; a hidden one as unknown. Older providers
+ * plan null for empty values that an update leaves as they are. */
+static void write_planned_attributes(struct work *work, struct tt_json_writer *w)
+{
+    const struct tf_operation *op = &work->op;
+    yyjson_mut_val *before = tf_reveal(op->doc, op->schema.type, op->state), *key, *item;
+    yyjson_mut_val *after = tf_reveal(op->doc, op->schema.type, op->planned_values);
+    yyjson_mut_val *changed = yyjson_mut_obj(op->doc);
+    struct tf_attributes planned;
+    size_t i, n;
+    tf_secrets_add_results(&work->secrets, op->schema.type, op->state);
+    tf_secrets_add_results(&work->secrets, op->schema.type, op->planned_values);
+    bool ok = before != NULL && after != NULL && changed != NULL &&
+              tf_secrets_split(&work->secrets, op->schema.type, op->planned_values,
+                               yyjson_obj_get(work->call->request, "argumentSecrets"), &planned);
+    yyjson_mut_obj_foreach(after, i, n, key, item)
+    {
+        struct tt_str name = tt_json_mut_str_of(key);
+        if (ok && !tt_json_equal(item, tt_json_member(before, name)) &&
+            (op->action == TF_REPLACE || !yyjson_mut_is_null(item))) {
+            yyjson_mut_val *visible = tt_json_member(planned.visible, name);
+            ok =
+                tt_json_put(op->doc, changed, name,
+                            visible != NULL ? tt_json_copy(op->doc, visible) : tf_unknown(op->doc));
+        }
+    }
+    w->buf->failed |= !ok;
+    if (ok) {
+        unmark_unknown(changed);
+        tt_json_raw(w, "attributes", TT_STR(""));
+        tt_json_mut_write(w->buf, changed);
+    }
+}
+
+/* Writes the provider's plan in the format of model/stack/provider/plan.h. */
+static void write_plan(struct work *work, struct tt_buf *buf)
+{
+    const struct tf_operation *op = &work->op;
+    bool may_replace = yyjson_is_true(yyjson_obj_get(work->call->request, "mayReplace"));
+    bool is_blocked = op->action == TF_REPLACE && !may_replace;
+    TT_AUTO_BUF struct tt_buf why;
+    struct tt_json_writer w;
+    size_t i, n;
+    yyjson_mut_val *name;
+    tt_buf_init(&why, TT_EFFECT_RESULT_SIZE_MAX);
+    yyjson_mut_arr_foreach(op->forces, i, n, name)
+    {
+        tt_buf_printf(&why, "%sspec.arguments.%.*s", i > 0 ? ", " : "",
+                      TT_STR_ARG(tt_json_mut_str_of(name)));
+    }
+    tt_buf_c(&why, why.len == 0 ? "a partly created resource" : "");
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    if (is_blocked) {
+        tt_json_bool(&w, "blocked", true);
+        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: the resource "
+                       "remains unchanged");
+    } else if (op->action == TF_REPLACE) {
+        tt_json_c(&w, "action", "replace");
+    }
+    if (op->action == TF_REPLACE) {
+        tt_json_str(&w, "why", tt_buf_view(&why));
+    } else {
+        write_warning(op, &w, "why", "warning: ");
+    }
+    if (op->action == TF_UPDATE || (op->action == TF_REPLACE && may_replace)) {
+        write_planned_attributes(work, &w);
+    }
+    tt_json_object_end(&w);
+}
+
 /* Writes the result. `with_attributes` includes the visible attributes, which can be read again
  * later. */
 static int write_result(struct work *work, bool with_attributes, struct tt_buf *buf,
@@ -189,6 +279,10 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
         tt_json_mut_write(buf, op->derived);
     }
     write_warning(op, &w, "warning", "");
+    if (op->plans_values) {
+        tt_json_raw(&w, "plan", TT_STR(""));
+        write_plan(work, buf);
+    }
     tt_json_c(&w, "action", actions[op->action]);
     tt_json_object_end(&w);
     return tt_buf_ok(buf)
@@ -196,38 +290,14 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
                : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to store");
 }
 
-/* Completes a preview with what the plan cannot derive itself: {action, why}. */
 static void report_preview(struct work *work)
 {
-    const struct tf_operation *op = &work->op;
-    bool may_replace = yyjson_is_true(yyjson_obj_get(work->call->request, "mayReplace"));
-    TT_AUTO_BUF struct tt_buf why;
     TT_AUTO_BUF struct tt_buf result;
-    struct tt_json_writer w;
-    size_t i, n;
-    yyjson_mut_val *name;
-    tt_buf_init(&why, TT_EFFECT_RESULT_SIZE_MAX);
     tt_buf_init(&result, TT_EFFECT_RESULT_SIZE_MAX);
-    yyjson_mut_arr_foreach(op->forces, i, n, name)
-    {
-        tt_buf_printf(&why, "%sspec.arguments.%.*s", i > 0 ? ", " : "",
-                      TT_STR_ARG(tt_json_mut_str_of(name)));
-    }
-    tt_json_begin(&w, &result);
-    tt_json_object(&w, NULL);
-    if (op->action == TF_REPLACE && may_replace) {
-        tt_json_c(&w, "action", "replace");
-    } else if (op->action == TF_REPLACE) {
-        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: the resource "
-                       "remains unchanged");
-    }
-    if (op->action == TF_REPLACE) {
-        tt_json_str(&w, "why", tt_buf_view(&why));
-    } else {
-        write_warning(op, &w, "why", "warning: ");
-    }
-    tt_json_object_end(&w);
-    finish(work, TT_OK, TT_STR(""), tt_buf_view(&result));
+    write_plan(work, &result);
+    finish(work, tt_buf_ok(&result) ? TT_OK : TT_ETOOLARGE,
+           tt_buf_ok(&result) ? TT_STR("") : TT_STR("the provider's plan is too large"),
+           tt_buf_ok(&result) ? tt_buf_view(&result) : TT_STR_NONE);
 }
 
 static void report_outcome(struct work *work, const struct tt_err *why)
@@ -449,16 +519,18 @@ static int start_operation(struct work *work, struct tt_err *err)
     yyjson_val *request = work->call->request;
     struct tt_str goal = tt_json_get_str(request, "do");
     struct tf_operation *op = &work->op;
-    *op = (struct tf_operation){.session = work->member.session,
-                                .arena = work->arena,
-                                .type_name = tt_json_get_str(request, "type"),
-                                .derives_arguments =
-                                    yyjson_obj_get(request, "arguments") == NULL &&
-                                    (yyjson_obj_get(request, "import") != NULL ||
-                                     yyjson_obj_get(request, "importSecret") != NULL),
-                                .import = tt_json_get_str(request, "import"),
-                                .done = done,
-                                .ctx = work};
+    *op = (struct tf_operation){
+        .session = work->member.session,
+        .arena = work->arena,
+        .type_name = tt_json_get_str(request, "type"),
+        .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
+                             (yyjson_obj_get(request, "import") != NULL ||
+                              yyjson_obj_get(request, "importSecret") != NULL),
+        .import = tt_json_get_str(request, "import"),
+        .plans_values = work->is_preview || yyjson_obj_get(request, "proposal") != NULL,
+        .is_tainted = tt_json_get_str(request, "flaw").len > 0,
+        .done = done,
+        .ctx = work};
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
@@ -471,7 +543,7 @@ static int start_operation(struct work *work, struct tt_err *err)
         r = settings_of(work, yyjson_obj_get(request, "arguments"),
                         yyjson_obj_get(request, "argumentSecrets"), &op->arguments, err);
     }
-    if (r == TT_OK && work->is_preview) {
+    if (r == TT_OK && op->plans_values) {
         tf_mark_unknown(op->arguments);
     }
     r = r == TT_OK ? tf_operation_start(op, err) : r;

@@ -9,6 +9,7 @@ enum step {
     READ,
     VALIDATE,
     PLAN,
+    PLAN_REPLACEMENT,
     PLAN_DELETION,
     APPLY,
     VALIDATE_DATA,
@@ -190,14 +191,15 @@ static int send_plan(struct request_ctx *ctx)
     Tutti__Tfplugin__PlanRequest request;
     struct tt_str proposed = TT_STR(NIL), none = TT_STR(NIL);
     int r = TT_OK;
-    if (ctx->step == PLAN) {
-        yyjson_mut_val *prior = exists(op) ? op->state : NULL;
+    bool has_prior = exists(op) && ctx->step != PLAN_REPLACEMENT;
+    if (ctx->step != PLAN_DELETION) {
+        yyjson_mut_val *prior = has_prior ? op->state : NULL;
         r = write_value(op, tf_propose(op->doc, op->schema.type, prior, op->settings), &proposed,
                         ctx->err);
     }
-    Tutti__Tfplugin__DynamicValue prior = value_of(exists(op) ? op->state_bytes : none);
+    Tutti__Tfplugin__DynamicValue prior = value_of(has_prior ? op->state_bytes : none);
     Tutti__Tfplugin__DynamicValue proposal = value_of(proposed);
-    Tutti__Tfplugin__DynamicValue config = value_of(ctx->step == PLAN ? op->config : none);
+    Tutti__Tfplugin__DynamicValue config = value_of(ctx->step != PLAN_DELETION ? op->config : none);
     tutti__tfplugin__plan_request__init(&request);
     request.type_name = ctx->type_name;
     request.prior_state = &prior;
@@ -354,6 +356,20 @@ static int keep_for_apply(struct tf_operation *op, const Tutti__Tfplugin__PlanRe
     return r == TT_OK ? copy_bytes(op, reply->planned_identity, &op->identity, err) : r;
 }
 
+/* Returns the step that follows a plan. */
+static enum step after_plan(struct tf_operation *op)
+{
+    if (op->plans_values && exists(op) && (op->is_tainted || op->action == TF_REPLACE)) {
+        op->action = TF_REPLACE;
+        return PLAN_REPLACEMENT;
+    }
+    /* A resource that was deleted since the refresh is created by a new request without a state.
+     * Otherwise an interrupted create would be mistaken for an update. */
+    bool can_apply =
+        op->action == TF_UPDATE || (op->action == TF_CREATE && op->state_json.len == 0);
+    return op->goal == TF_APPLY && can_apply ? APPLY : DONE;
+}
+
 static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
@@ -376,11 +392,8 @@ static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_e
                        "the resource's state would be %zu KiB, but the limit is %d",
                        op->planned.len >> 10, PLANNED_SIZE_MAX >> 10);
     }
-    /* A resource that was deleted since the refresh is created by a new request without a state.
-     * Otherwise an interrupted create would be mistaken for an update. */
-    bool can_apply =
-        op->action == TF_UPDATE || (op->action == TF_CREATE && op->state_json.len == 0);
-    *ret_next = op->goal == TF_APPLY && can_apply ? APPLY : DONE;
+    op->planned_values = planned;
+    *ret_next = after_plan(op);
     return TT_OK;
 }
 
@@ -402,6 +415,14 @@ static int check_plan(struct tf_operation *op, enum step *ret_next, struct tt_er
     }
     *ret_next = VALIDATE;
     return is_corrected ? TT_OK : handle_plan(op, ret_next, err);
+}
+
+static int handle_plan_replacement(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+{
+    const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
+    int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
+    *ret_next = DONE;
+    return r ? r : read_value(op, reply->planned_state, &op->planned, &op->planned_values, err);
 }
 
 static int handle_plan_deletion(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
@@ -446,11 +467,16 @@ static const struct {
     /* Reads the response in op->call.reply and chooses the next step. */
     int (*handle)(struct tf_operation *op, enum step *ret_next, struct tt_err *err);
 } steps[DONE] = {
-    [IMPORT] = {send_import, handle_import}, [UPGRADE] = {send_upgrade, handle_upgrade},
-    [READ] = {send_read, handle_read},       [VALIDATE] = {send_config, handle_validate},
-    [PLAN] = {send_plan, check_plan},        [PLAN_DELETION] = {send_plan, handle_plan_deletion},
-    [APPLY] = {send_apply, handle_apply},    [VALIDATE_DATA] = {send_config, handle_validate},
+    [IMPORT] = {send_import, handle_import},
+    [UPGRADE] = {send_upgrade, handle_upgrade},
+    [READ] = {send_read, handle_read},
+    [VALIDATE] = {send_config, handle_validate},
+    [PLAN] = {send_plan, check_plan},
+    [PLAN_DELETION] = {send_plan, handle_plan_deletion},
+    [APPLY] = {send_apply, handle_apply},
+    [VALIDATE_DATA] = {send_config, handle_validate},
     [DATA] = {send_config, handle_data},
+    [PLAN_REPLACEMENT] = {send_plan, handle_plan_replacement},
 };
 
 static void on_response(struct tt_unary *call, const struct tt_err *err);
@@ -527,7 +553,8 @@ int tf_operation_start(struct tf_operation *op, struct tt_err *err)
 
 bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err)
 {
-    return err->code == TT_EINVALID && (op->step == VALIDATE || op->step == PLAN);
+    return err->code == TT_EINVALID &&
+           (op->step == VALIDATE || op->step == PLAN || op->step == PLAN_REPLACEMENT);
 }
 
 void tf_operation_cancel(struct tf_operation *op)

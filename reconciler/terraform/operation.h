@@ -27,6 +27,8 @@ struct tf_operation {
     struct tt_str type_name;     /* "time_static", "data.aws_ami" */
     yyjson_mut_val *arguments;   /* may be NULL */
     bool derives_arguments;      /* derive missing arguments from the state */
+    bool plans_values;           /* TF_REFRESH: plan a replacement's new resource too */
+    bool is_tainted;             /* with plans_values: replace it regardless of the changes */
     struct tt_str import;        /* ID to import, or empty */
     struct tt_str state_json;    /* the prior state, or empty */
     int64_t state_version;       /* schema version of state_json */
@@ -35,13 +37,14 @@ struct tf_operation {
     void *ctx;
     /* Outputs. private_bytes is updated too. */
     struct tf_schema schema;
-    yyjson_mut_val *state;   /* null if the resource does not exist */
-    enum tf_action action;   /* the pending action */
-    yyjson_mut_val *changes; /* names of the changed attributes */
-    yyjson_mut_val *forces;  /* the changes that force a replacement */
-    yyjson_mut_val *derived; /* arguments derived from the state, or NULL */
-    bool is_applied;         /* an apply request was sent */
-    bool is_lost;            /* a call got no response: exited or cancelled */
+    yyjson_mut_val *state;          /* null if the resource does not exist */
+    enum tf_action action;          /* the pending action */
+    yyjson_mut_val *changes;        /* names of the changed attributes */
+    yyjson_mut_val *forces;         /* the changes that force a replacement */
+    yyjson_mut_val *planned_values; /* the state after apply; may hold unknowns */
+    yyjson_mut_val *derived;        /* arguments derived from the state, or NULL */
+    bool is_applied;                /* an apply request was sent */
+    bool is_lost;                   /* a call got no response: exited or cancelled */
     /* Private. */
     yyjson_mut_doc *doc;             /* owns all values */
     int step;                        /* enum step in operation.c */

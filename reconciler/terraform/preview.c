@@ -82,6 +82,15 @@ static struct tt_str type_of(const struct tt_kind *kind)
     return type != NULL ? tt_json_str_of(type->default_value) : TT_STR("");
 }
 
+/* Adds the state to the request, with the error of a partial create unless an import clears it. */
+static bool add_state(const struct resource_pass *res, struct tt_str state, yyjson_mut_val *request)
+{
+    struct tt_str taint = tt_json_get_str(res->run.request, "flaw");
+    bool is_tainted = taint.len > 0 && resource_import(res, "spec.import").len == 0;
+    return (state.len == 0 || tt_json_set_str(res->object.doc, request, "state", state)) &&
+           (!is_tainted || tt_json_set_str(res->object.doc, request, "flaw", taint));
+}
+
 int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
                      struct tt_effect_preview_request *query, struct tt_err *err)
 {
@@ -106,7 +115,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     bool may_replace = tt_str_eq_c(tt_view_str(&res.view, "spec.replace"), "WhenNeeded");
     bool ok = tt_json_set_str(doc, request, "type", type) &&
               tt_json_set_str(doc, request, "do", TT_STR("preview")) &&
-              (state.len == 0 || tt_json_set_str(doc, request, "state", state)) &&
+              add_state(&res, state, request) &&
               tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
     query->request = request;
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");

@@ -26,6 +26,7 @@ struct resource_pass {
     struct tt_str taint;          /* error of a partial create; see taint_of */
     struct tt_str secret_problem; /* why the connection Secret cannot be written, or "" */
     struct resource_state state;
+    int64_t applies; /* of this spec since the last refresh that found no difference */
     bool is_waiting; /* waiting for a repair slot */
 };
 
@@ -53,6 +54,17 @@ struct tt_str resource_state(const struct tt_effect_row *run);
  * `provider`. The caller adds `do` (the operation) and the previous `state`. Returns NULL if the
  * arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
+
+/* Returns the Stack's request for a provider's plan if it has no response yet, otherwise NULL. */
+yyjson_val *resource_plan_request(const struct resource_pass *res);
+/* Turns res->request into the refresh that serves `request`. Returns false if the arena is full. */
+bool resource_propose(struct resource_pass *res, yyjson_val *request) TT_MUST_USE;
+/* Writes the response to `request`: `error`, unless it is "", and the plan of the last run, if that
+ * served the request. */
+int resource_respond(struct resource_pass *res, yyjson_val *request, struct tt_str error,
+                     struct tt_err *err) TT_MUST_USE;
+/* Reports whether the object belongs to an existing Stack, which then performs its replacements. */
+bool resource_has_stack(const struct resource_pass *res);
 
 /* Builds, in *query, the request that asks a Terraform provider to plan the change to `subject`
  * without applying it. Builds none for a data source or if the Provider cannot be used. Implements

@@ -15,6 +15,7 @@
  * from RETRY_MS. If the Provider is deleted, deletion uses the configuration in the last request.
  */
 #include "lib/json/build.h"
+#include "model/stack/provider/plan.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
@@ -30,6 +31,7 @@ enum {
     REFRESH_TIMEOUT_S = 300, /* default of its spec.timeoutSeconds */
     RETRY_MS = 10000,
     APPLY_MS = 7200000, /* applies can be slow, as for databases */
+    APPLIES_MAX = 4,    /* of one spec without a refresh that finds no difference */
     RESOURCES_MAX = 1 << 20,
     FORCES_SIZE_MAX = 1024, /* for attribute names in a condition */
 };
@@ -66,6 +68,9 @@ static bool is_same_request(const struct resource_pass *res)
 {
     static const char *const parts[] = {"provider", "arguments", "argumentSecrets", "import",
                                         "importSecret"};
+    if (yyjson_obj_get(res->run.request, "proposal") != NULL) {
+        return false;
+    }
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         yyjson_mut_val *now = yyjson_mut_obj_get(res->request, parts[i]);
         yyjson_val *was = yyjson_obj_get(res->run.request, parts[i]);
@@ -148,11 +153,34 @@ static struct tt_str lost_state_of(const struct resource_pass *res)
                : TT_STR("");
 }
 
+/* Counts the applies of the current spec since a refresh last found no difference. A new object
+ * continues the count of the one that it replaces. */
+static int64_t count_applies(const struct resource_pass *res)
+{
+    yyjson_val *request = res->run.request;
+    bool is_ok = res->run.code == TT_OK;
+    uint64_t inherited = 0;
+    if (last_run(res) == RUN_NONE) {
+        bool is_set =
+            tt_str_to_u64(tt_managed_annotation(res->view.root, TT_APPLY_COUNT), &inherited);
+        return is_set && inherited <= APPLIES_MAX ? (int64_t)inherited : 0;
+    }
+    bool is_in_sync = last_run(res) == RUN_REFRESH && is_ok && pending(res) == PENDING_NOTHING &&
+                      res->taint.len == 0 && yyjson_obj_get(request, "proposal") == NULL;
+    if (is_in_sync || tt_json_get_i64(request, "generation", 0) !=
+                          tt_view_i64(&res->view, "metadata.generation", 0)) {
+        return 0;
+    }
+    return tt_json_get_i64(request, "applies", 0) +
+           (last_run(res) == RUN_APPLY && (is_ok || res->taint.len > 0));
+}
+
 static void evaluate(struct resource_pass *res)
 {
     res->tf_state = resource_state(&res->run);
     res->lost_state = lost_state_of(res);
     res->taint = taint_of(res);
+    res->applies = count_applies(res);
     bool is_lost = last_run(res) == RUN_APPLY && res->run.code == TT_ETIMEOUT;
     bool was_unconfirmed = yyjson_is_true(yyjson_obj_get(res->run.request, "unsure"));
     res->state = (struct resource_state){
@@ -165,6 +193,8 @@ static void evaluate(struct resource_pass *res)
             resource_import(res, "spec.import").len > 0 || resource_import_secret(res).len > 0,
         .may_repeat = field_equals(res, "spec.unconfirmedCreatePolicy", "Create"),
         .may_replace = field_equals(res, "spec.replace", "WhenNeeded"),
+        .has_stack = resource_has_stack(res),
+        .is_repeating = res->applies >= APPLIES_MAX,
         .last = last_run(res),
         .has_succeeded = res->run.state == TT_EFFECT_DONE && res->run.code == TT_OK,
         .is_recent = left_ms(res) > 0,
@@ -218,6 +248,9 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
     bool is_refresh = strcmp(verb, "look") == 0 || strcmp(verb, "read") == 0;
     bool ok = tt_json_set_str(doc, res->request, "do", tt_str_c(verb)) &&
               tt_json_set_str(doc, res->request, "by", resource_provider_name(res)) &&
+              tt_json_put_i64(doc, res->request, TT_STR("applies"), res->applies) &&
+              tt_json_put_i64(doc, res->request, TT_STR("generation"),
+                              tt_view_i64(&res->view, "metadata.generation", 0)) &&
               carry_state(res, is_refresh) && carry_sensitive(res) && record_import(res);
     int64_t timeout_s = tt_view_i64(&res->provider, "spec.timeoutSeconds", REFRESH_TIMEOUT_S);
     const struct tt_effect effect = {.name = TF_RUN,
@@ -239,23 +272,45 @@ static int release(struct resource_pass *res, struct tt_err *err)
 
 /* ---- status ---- */
 
-/* Lists the attributes that force a replacement, as in "name, size". */
-static struct tt_str forces_of(const struct resource_pass *res, struct tt_buf *text)
+/* Formats the result's list of attribute names, as in "name, size". */
+static struct tt_str names_of(const struct resource_pass *res, const char *list,
+                              struct tt_buf *text)
 {
     size_t i, n;
     yyjson_val *name;
-    yyjson_arr_foreach(yyjson_obj_get(res->run.result, "forces"), i, n, name)
+    yyjson_arr_foreach(yyjson_obj_get(res->run.result, list), i, n, name)
     {
         tt_buf_printf(text, "%s%.*s", i > 0 ? ", " : "", TT_STR_ARG(tt_json_str_of(name)));
     }
     return tt_buf_view(text);
 }
 
+static struct tt_condition perpetual_diff(const struct resource_pass *res)
+{
+    TT_AUTO_BUF struct tt_buf names;
+    bool is_replaced = res->state.pending == PENDING_REPLACE;
+    tt_buf_init(&names, FORCES_SIZE_MAX);
+    struct tt_str cause =
+        res->taint.len > 0 ? res->taint : names_of(res, is_replaced ? "forces" : "changes", &names);
+    const char *text = tt_arena_printf(
+        res->pass->arena,
+        "stopped after %d consecutive applies, because the provider still plans %s (%.*s): correct "
+        "the arguments or stop what else changes the resource; any change to the spec resumes",
+        APPLIES_MAX, is_replaced ? "a replacement" : "an update", TT_STR_ARG(cause));
+    return (struct tt_condition){"Ready", "False", "PerpetualDiff", tt_str_c(text)};
+}
+
 static struct tt_condition needs_replacement(const struct resource_pass *res)
 {
+    if (res->state.may_replace && res->state.has_stack) {
+        return (struct tt_condition){
+            "Ready", "False", TT_REASON_REPLACEMENT_PENDING,
+            TT_STR("the provider requires a replacement (see "
+                   "status.changes): waiting for the stack to perform it")};
+    }
     TT_AUTO_BUF struct tt_buf forces;
     tt_buf_init(&forces, FORCES_SIZE_MAX);
-    struct tt_str names = forces_of(res, &forces);
+    struct tt_str names = names_of(res, "forces", &forces);
     const char *text =
         tt_arena_printf(res->pass->arena,
                         "the resource cannot be updated in place (see status.changes): %.*s forces "
@@ -310,6 +365,9 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
     }
     if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE || res->is_waiting) {
         return drifted(res);
+    }
+    if (resource_has_perpetual_diff(&res->state)) {
+        return perpetual_diff(res);
     }
     if (res->state.pending == PENDING_REPLACE) {
         return needs_replacement(res);
@@ -478,10 +536,25 @@ static int act(struct resource_pass *res, struct tt_err *err)
     return update_status(res, err);
 }
 
+/* Starts the refresh for a Stack's plan request, or responds if none is outstanding. */
+static int serve_plan(struct resource_pass *res, yyjson_val *request, struct tt_err *err)
+{
+    if (tt_str_eq(tt_json_get_str(request, "id"), tt_json_get_str(res->run.request, "proposal"))) {
+        return resource_respond(res, request,
+                                res->state.has_succeeded ? TT_STR("") : res->run.message, err);
+    }
+    if (!res->state.exists) {
+        return resource_respond(res, request, TT_STR(""), err);
+    }
+    return resource_propose(res, request) ? run(res, "look", err)
+                                          : TT_TOO_LARGE(err, "the plan request");
+}
+
 /* Runs the actions that need the Provider, which must exist and allow this namespace. */
 static int act_with_provider(struct resource_pass *res, struct tt_err *err)
 {
     yyjson_mut_val *provider = resource_provider(res);
+    yyjson_val *plan_request = resource_plan_request(res);
     struct tt_view creator;
     int r = find_creator(res, &creator, err);
     if (r != TT_OK) {
@@ -489,14 +562,17 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
     }
     if (provider == NULL || creator.item != NULL ||
         (!res->state.is_deleting && !resource_is_allowed(res))) {
-        return report_no_provider(res, &creator, err); /* a Provider change requeues this key */
+        /* A Provider change requeues this key. */
+        return plan_request != NULL
+                   ? resource_respond(res, plan_request, TT_STR("its Provider is not ready"), err)
+                   : report_no_provider(res, &creator, err);
     }
     res->request = resource_request(res, provider);
     if (res->request == NULL) {
         return TT_TOO_LARGE(err, "the resource status");
     }
     res->state.is_same_request = is_same_request(res);
-    return act(res, err);
+    return plan_request != NULL ? serve_plan(res, plan_request, err) : act(res, err);
 }
 
 static int sync_resource(struct resource_pass *res, struct tt_err *err)

@@ -27,11 +27,18 @@ enum tt_drift_action resource_drift_action(const struct resource_state *state)
                                                     .policy = state->drift});
 }
 
+bool resource_has_perpetual_diff(const struct resource_state *state)
+{
+    return state->is_repeating && (state->pending == PENDING_UPDATE ||
+                                   (state->pending == PENDING_REPLACE && state->may_replace));
+}
+
 /* Decides after a successful refresh or apply. */
 static enum resource_action decide_pending(const struct resource_state *state)
 {
     enum tt_drift_action drift = resource_drift_action(state);
-    if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE) {
+    if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE ||
+        resource_has_perpetual_diff(state)) {
         return RESOURCE_REPORT;
     }
     switch (state->pending) {
@@ -40,7 +47,7 @@ static enum resource_action decide_pending(const struct resource_state *state)
     case PENDING_UPDATE:
         return RESOURCE_APPLY;
     case PENDING_REPLACE:
-        return state->may_replace ? RESOURCE_DELETE : RESOURCE_REPORT;
+        return state->may_replace && !state->has_stack ? RESOURCE_DELETE : RESOURCE_REPORT;
     case PENDING_NOTHING:
         break;
     }

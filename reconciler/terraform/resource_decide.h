@@ -21,6 +21,8 @@ struct resource_state {
     bool has_import;               /* an import is pending */
     bool may_repeat;               /* an unconfirmed create may be repeated */
     bool may_replace;              /* it may be deleted and recreated */
+    bool has_stack;                /* its Stack performs replacements */
+    bool is_repeating;             /* this spec was applied too often without converging */
     enum resource_run last;        /* the provider's last operation */
     bool has_succeeded;            /* the last run succeeded */
     bool is_same_request;          /* the last run was for the current desired state */
@@ -32,6 +34,10 @@ struct resource_state {
 /* Classifies the provider's pending change as a spec change or as drift, and returns the action
  * that follows under the drift policy. */
 enum tt_drift_action resource_drift_action(const struct resource_state *state);
+
+/* Reports whether the pending update or replacement is withheld because earlier ones did not remove
+ * the difference. */
+bool resource_has_perpetual_diff(const struct resource_state *state);
 
 enum resource_action {
     RESOURCE_REFRESH, /* read the resource and plan */

@@ -3,6 +3,7 @@
 
 #include "lib/json/build.h"
 #include "model/object/renames.h"
+#include "model/stack/provider/plan.h"
 #include "reconciler/terraform/definition.h"
 
 bool resource_is_allowed(const struct resource_pass *res)
@@ -44,7 +45,9 @@ yyjson_mut_val *resource_provider(const struct resource_pass *res)
 struct tt_str resource_import(const struct resource_pass *res, const char *field)
 {
     struct tt_str named = tt_view_str(&res->view, field);
-    return tt_str_eq(named, tt_view_str(&res->view, "status.imported")) ? TT_STR("") : named;
+    bool is_done = tt_str_eq(named, tt_view_str(&res->view, "status.imported")) ||
+                   tt_str_eq(named, tt_managed_annotation(res->view.root, TT_IMPORTED));
+    return is_done ? TT_STR("") : named;
 }
 
 /* spec.import takes precedence, because users add it when importSecret has failed. */

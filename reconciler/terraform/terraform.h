@@ -11,7 +11,8 @@
  *   "apply"     refreshes and applies; `again` allows repeating an unconfirmed create
  *   "delete"    deletes; takes no arguments
  *   "read"      reads a data source → attributes
- *   "preview"   refreshes for a plan (preview.c) → {action, why}; nothing is stored
+ *   "preview"   refreshes for a plan (preview.c) → a plan (model/stack/provider/plan.h); nothing is
+ *               stored. A "look" with a `proposal` returns the same as `plan`
  *
  * A result with attributes also has `sensitive`, the encrypted sensitive attributes, if there are
  * any, and their `sensitiveVersion`. The next request repeats both. Stacks read them from the row.

@@ -6,6 +6,7 @@
  * and what the executable does. Scaling a ServerPool is the exception. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/stack/provider/plan.h"
 
 #define INFRA_GROUP       "infra.tutti.dev"
 #define TERRAFORM_GROUP   "terraform.tutti.dev"
@@ -140,7 +141,15 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
 {
     yyjson_mut_val *after = yyjson_mut_obj_get(object->root, "spec");
     yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
-    return is_subset(after, before) && is_subset(before, after)
+    /* A plan request passes its arguments to the provider, like a spec. */
+    const struct tt_str name = TT_STR(TT_PLAN_REQUEST);
+    yyjson_mut_val *request =
+        tt_json_member(tt_json_mut_get(object->root, "metadata.annotations"), name);
+    bool is_requested =
+        request != NULL &&
+        !tt_json_equal(request,
+                       tt_json_member(tt_json_mut_get(old->root, "metadata.annotations"), name));
+    return !is_requested && is_subset(after, before) && is_subset(before, after)
                ? TT_OK
                : infrastructure_create(admission, object, err);
 }

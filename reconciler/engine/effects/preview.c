@@ -273,7 +273,6 @@ static int add(struct tt_previewer *previewer, struct tt_preview *preview,
         }
         if (part != NULL) {
             part->target = effector;
-            part->line = about->line;
             append(preview, part);
         }
     }

@@ -62,6 +62,8 @@ struct stack_pass {
     bool awaits_parent;     /* deletions wait for a parent Stack */
     size_t ready_count;     /* READY resources */
     size_t settled_count;   /* READY or DRIFTED resources */
+    /* Replacements of managed resources (stack_replace.h); may be NULL. */
+    struct stack_replacements *replacements;
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */

@@ -20,6 +20,7 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
+#include "reconciler/infrastructure/stack/stack_replace.h"
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
@@ -225,12 +226,14 @@ static int record_settled(struct stack_pass *stack, struct tt_err *err)
     return tt_pass_put_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), &json, err);
 }
 
-static int remove_settled(struct stack_pass *stack, struct tt_err *err)
+static int remove_records(struct stack_pass *stack, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf id;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_settled_id(&stack->id, &id);
-    return tt_pass_remove_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
+    int r =
+        tt_pass_remove_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&id), err);
+    return r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
 }
 
 static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
@@ -241,7 +244,7 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     if (left == 0 && stack->pass->write_count == 0) {
-        r = remove_settled(stack, err);
+        r = remove_records(stack, err);
         r = r == TT_OK ? stack_delete_history(stack, err) : r;
         return r == TT_OK ? remove_finalizer(stack, err) : r;
     }
@@ -253,7 +256,9 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
     int r = alloc_states(stack, err);
+    r = r == TT_OK ? stack_plan_replacements(stack, err) : r;
     r = r == TT_OK ? stack_apply(stack, err) : r;
+    r = r == TT_OK ? stack_prune_dependents(stack, err) : r;
     if (r == TT_OK && stack->settled_count == stack->graph.resource_count && !stack->has_moved) {
         r = stack_prune(stack, &left, err);
     }
@@ -443,7 +448,7 @@ static int remove_inventory(struct stack_pass *stack, struct tt_err *err)
         r = r ? r
               : tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
     }
-    return r == TT_OK ? remove_settled(stack, err) : r;
+    return r == TT_OK ? remove_records(stack, err) : r;
 }
 
 static int reconcile_view(struct stack_pass *stack, struct tt_err *err)

@@ -10,7 +10,7 @@
  * because the earlier spec may list the objects again. */
 #include <stdlib.h>
 
-#include "reconciler/infrastructure/stack/stack.h"
+#include "reconciler/infrastructure/stack/stack_replace.h"
 
 enum { NESTING_MAX = 8 };
 
@@ -21,6 +21,7 @@ struct removal {
     bool is_done;                     /* in this pass or earlier */
     bool is_kept;                     /* not deleted, and blocks nothing */
     bool is_held;                     /* a kept entry depends on it */
+    bool is_urgent;                   /* it depends on a resource that is being torn down */
     struct tt_str needed;             /* why it is not deleted, or "" */
 };
 
@@ -320,6 +321,35 @@ struct pruning {
     size_t ready_count;
 };
 
+/* Returns the index of the first entry whose name is not less than `name`. */
+static size_t lower_bound(const struct pruning *pruning, struct tt_str name)
+{
+    size_t low = 0, high = pruning->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (by_name(&name, &pruning->all[middle]) > 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Reports whether `entry`, which depends on the resource `name`, used the object of `other`: the
+ * removed resource itself, or a former object of it ("name@..."). A dependency is set aside after a
+ * removed dependent was last recorded and before a replaced one is set aside. Checking that keeps
+ * rows from different specs from forming a cycle. */
+static bool has_used(const struct tt_inventory_entry *entry, struct tt_str name,
+                     const struct tt_inventory_entry *other)
+{
+    if (other->name.len == name.len) {
+        return true;
+    }
+    bool is_older = other->item->mod_revision <= entry->item->mod_revision;
+    return other->name.ptr[name.len] == '@' && is_older == (tt_str_find(entry->name, '@') >= 0);
+}
+
 /* Adds `change` to the dependent count of each of the entry's dependencies. */
 static void change_dependents(struct pruning *pruning, const struct removal *removal, int change)
 {
@@ -328,9 +358,12 @@ static void change_dependents(struct pruning *pruning, const struct removal *rem
     yyjson_arr_foreach(removal->entry->needs, i, n, need)
     {
         struct tt_str name = tt_json_str_of(need);
-        struct removal *needed =
-            bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
-        if (needed != NULL) {
+        for (size_t at = lower_bound(pruning, name);
+             at < pruning->count && tt_str_starts(pruning->all[at].entry->name, name); at++) {
+            struct removal *needed = &pruning->all[at];
+            if (!has_used(removal->entry, name, needed->entry)) {
+                continue;
+            }
             needed->dependents += (uint32_t)change;
             needed->is_held |= removal->is_kept;
             if (change < 0 && needed->dependents == 0) {
@@ -429,28 +462,77 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
                                             : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
-int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err)
+/* Reports whether the entry depends on a resource that is torn down or on an urgent entry. */
+static bool needs_torn_down(const struct stack_pass *stack, const struct pruning *pruning,
+                            const struct tt_inventory_entry *entry)
+{
+    yyjson_val *need;
+    size_t i, n;
+    yyjson_arr_foreach(entry->needs, i, n, need)
+    {
+        struct tt_str name = tt_json_str_of(need);
+        const struct tt_stack_resource *listed = tt_graph_find(&stack->graph, name);
+        const struct removal *removed =
+            bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
+        if ((listed != NULL && stack_replacement_of(stack, listed)->is_torn_down) ||
+            (removed != NULL && removed->is_urgent)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Marks the entries that block a replacement, and the entries that depend on those. */
+static void find_urgent(const struct stack_pass *stack, struct pruning *pruning)
+{
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        for (size_t i = 0; i < pruning->count; i++) {
+            struct removal *removal = &pruning->all[i];
+            if (!removal->is_urgent && needs_torn_down(stack, pruning, removal->entry)) {
+                removal->is_urgent = has_grown = true;
+            }
+        }
+    }
+}
+
+static int process_removal(struct stack_pass *stack, struct removal *removal, bool *ret_left,
+                           struct tt_err *err)
+{
+    bool is_reused = false;
+    int r = check_reused(stack, removal->entry, &is_reused, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return is_reused || is_managed_elsewhere(stack, removal->entry)
+               ? remove_entry(stack, removal->entry, err)
+           : removal->is_held ? keep_held(removal)
+                              : prune_entry(stack, removal, ret_left, err);
+}
+
+static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
 {
     struct pruning pruning;
     int r = find_removals(stack, &pruning, err);
     *ret_left = 0;
+    if (r == TT_OK && only_urgent) {
+        find_urgent(stack, &pruning);
+        stack->awaits_parent = false; /* the parent waits for the replacement */
+    }
     for (size_t i = 0; r == TT_OK && i < pruning.ready_count; i++) {
         struct removal *removal = pruning.ready[i];
-        bool is_left = false, is_reused = false;
-        r = check_reused(stack, removal->entry, &is_reused, err);
-        if (r == TT_OK) {
-            r = is_reused || is_managed_elsewhere(stack, removal->entry)
-                    ? remove_entry(stack, removal->entry, err)
-                : removal->is_held ? keep_held(removal)
-                                   : prune_entry(stack, removal, &is_left, err);
+        bool is_left = false;
+        if (only_urgent && !removal->is_urgent) {
+            continue;
         }
+        r = process_removal(stack, removal, &is_left, err);
         removal->is_done = r == TT_OK && !is_left;
         if (removal->is_done) {
             change_dependents(&pruning, removal, -1);
         }
         tt_arena_reset(stack->world.arena);
     }
-    for (size_t i = 0; r == TT_OK && i < pruning.count; i++) {
+    for (size_t i = 0; r == TT_OK && !only_urgent && i < pruning.count; i++) {
         const struct removal *removal = &pruning.all[i];
         if (!removal->is_done || removal->is_kept) {
             report_removal(stack, removal);
@@ -458,4 +540,17 @@ int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err)
         *ret_left += !removal->is_done;
     }
     return r;
+}
+
+int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err)
+{
+    return prune(stack, false, ret_left, err);
+}
+
+int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err)
+{
+    size_t left = 0;
+    return stack->replacements != NULL && stack->replacements->is_tearing_down
+               ? prune(stack, true, &left, err)
+               : TT_OK;
 }

@@ -12,7 +12,7 @@
 #include "model/object/renames.h"
 #include "model/object/repair.h"
 #include "reconciler/engine/contention.h"
-#include "reconciler/infrastructure/stack/stack.h"
+#include "reconciler/infrastructure/stack/stack_replace.h"
 
 enum { ROW_SIZE_MAX = 64 << 10 };
 
@@ -352,7 +352,7 @@ static int find_reusable(struct stack_pass *stack, const struct tt_stack_resourc
         }
         former.ref = entry->ref;
         r = tt_stack_change_find(&stack->world, &former, &change, err);
-        if (r == TT_OK && (change.kind == TT_STACK_UNCHANGED || change.kind == TT_STACK_UPDATE)) {
+        if (r == TT_OK && stack_may_reuse(stack, resource, &change)) {
             *ret_name = entry->ref.name;
         }
     }
@@ -522,6 +522,31 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
                                            : replace(stack, change, state, err);
 }
 
+/* Applies a change once its dependencies are ready. A managed resource also waits for the
+ * providers' plans, and is deleted before a dependency that is replaced with it. */
+static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change,
+                        struct stack_state *state, struct tt_err *err)
+{
+    struct stack_replacement *own = stack_replacement_of(stack, change->resource);
+    if (own != NULL && stack->replacements->is_planning && change->item != NULL &&
+        tt_kind_is_managed(change->resource->kind)) {
+        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
+        return sync_row(stack, change, err);
+    }
+    bool deletes_first = own != NULL && own->is_due && !change->resource->creates_first;
+    if (!(deletes_first && own->is_torn_down) && must_wait(stack, change, state)) {
+        return sync_row(stack, change, err);
+    }
+    if (deletes_first) {
+        own->is_torn_down = stack->replacements->is_tearing_down = true;
+    }
+    if (deletes_first && own->has_dependents) {
+        set_step(state, STACK_REPLACING, TT_STR("its dependents are being deleted"));
+        return sync_row(stack, change, err);
+    }
+    return act(stack, change, state, err);
+}
+
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
 static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
@@ -559,12 +584,13 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
     state->blocker = find_blocker(stack, resource);
+    stack_inherit_teardown(stack, resource);
     if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
         set_step(state, STACK_READY, TT_STR(""));
         return TT_OK;
     }
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
-    if (r != TT_OK) {
+    if (r != TT_OK || (r = stack_follow_decision(stack, &change, err)) != TT_OK) {
         return r;
     }
     state->is_stale = change.kind != TT_STACK_UNCHANGED;
@@ -592,8 +618,7 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
     if (change.is_drift && !may_repair) {
         return handle_drift(stack, &change, state, err);
     }
-    return must_wait(stack, &change, state) ? sync_row(stack, &change, err)
-                                            : act(stack, &change, state, err);
+    return act_in_order(stack, &change, state, err);
 }
 
 /* ---- all resources ---- */

@@ -1,0 +1,54 @@
+/* Refines the change of a managed resource (an object that represents a Terraform provider's
+ * resource) with the provider's plan, because only the provider knows whether a change forces a
+ * replacement and which attributes it affects. A provider's plan is JSON; all members are optional:
+ *
+ *   {"action": "replace", "why": the fields that force it,
+ *    "blocked": true (a replacement is required, but spec.replace is Never),
+ *    "attributes": the attributes that change, with TT_UNKNOWN for values known after apply}
+ *
+ * `tuttictl plan` obtains it from a preview. The Stack controller writes TT_PLAN_REQUEST on the
+ * object, whose controller responds in TT_PLAN_RESPONSE.
+ *
+ * Ownership: results are allocated in the world's arena.
+ * Thread: the arena's.
+ * Errors: TT_ETOOLARGE. */
+#ifndef MODEL_STACK_PROVIDER_PLAN_H
+#define MODEL_STACK_PROVIDER_PLAN_H
+
+#include "model/stack/change.h"
+
+#define TT_MANAGED_GROUP "terraform.tutti.dev"
+/* Annotations of a managed resource. The first two hold JSON. */
+#define TT_PLAN_REQUEST  "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
+#define TT_PLAN_RESPONSE "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
+/* Carry state from a replaced object to its replacement. */
+#define TT_APPLY_COUNT "terraform.tutti.dev/consecutive-applies"
+#define TT_IMPORTED    "terraform.tutti.dev/imported"
+/* The reason in the Ready condition of an object that waits for its Stack to replace it. */
+#define TT_REASON_REPLACEMENT_PENDING "ReplacementPending"
+
+/* Reports whether the kind represents a provider's resource. A data source does not. */
+bool tt_kind_is_managed(const struct tt_kind *kind);
+/* Returns the value of the object's annotation `name`, or "". */
+struct tt_str tt_managed_annotation(yyjson_val *object, const char *name);
+/* Reports whether the stored object, which may be NULL, waits for its Stack to replace it. */
+bool tt_managed_awaits_replacement(yyjson_val *stored);
+/* Reports whether the change depends on a provider's plan: it creates or updates a managed
+ * resource, or the resource waits for its replacement. */
+bool tt_stack_change_needs_provider(const struct tt_stack_change *change);
+/* Applies the provider's `plan`, which may be NULL, to the change. The change may become a REPLACE,
+ * or REJECTED if it may not be one. Sets status.attributes in change->desired to the values that
+ * references will find after apply, so the result must not be written to the store. Does nothing
+ * for kinds outside TT_MANAGED_GROUP. */
+int tt_stack_change_refine(const struct tt_stack_world *world, struct tt_stack_change *change,
+                           yyjson_val *plan, struct tt_err *err) TT_MUST_USE;
+/* Makes the change a REPLACE with a successor's name if it needs one, or REJECTED if the object may
+ * not be replaced. `fields` names the fields that force the replacement. Defined in change.c. */
+int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
+                            struct tt_str fields, struct tt_err *err) TT_MUST_USE;
+/* Extends CreateFirst from each managed resource to the managed resources that it depends on,
+ * directly or not, because they cannot be deleted while its old resource exists. Returns false if
+ * the graph's arena is full. */
+bool tt_graph_propagate_create_first(struct tt_graph *graph) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,50 @@
+/* Decides which managed resources (model/stack/provider/plan.h) a Stack replaces, and in which
+ * order it deletes them.
+ *
+ * Ownership: allocated in the pass's arena.
+ * Thread: the reconciling thread.
+ * Errors: see pass.h. */
+#ifndef RECONCILER_INFRASTRUCTURE_STACK_STACK_REPLACE_H
+#define RECONCILER_INFRASTRUCTURE_STACK_STACK_REPLACE_H
+
+#include "model/stack/provider/plan.h"
+#include "reconciler/infrastructure/stack/stack.h"
+
+#define STACK_REPLACEMENTS_TABLE "stack-replacements"
+
+/* The part of one resource in the Stack's replacements. */
+struct stack_replacement {
+    yyjson_val *decision;  /* the recorded decision to replace its object, or NULL */
+    bool is_due;           /* that object still exists and is still the resource's */
+    bool has_dependents;   /* a resource that must be deleted before it still exists */
+    bool is_torn_down;     /* it or a dependency is being deleted to be replaced */
+    struct tt_str problem; /* why the replacements cannot start, or "" */
+};
+struct stack_replacements {
+    bool is_planning;                 /* managed resources must not be changed yet */
+    bool is_tearing_down;             /* some item is_torn_down */
+    struct stack_replacement items[]; /* by resource index */
+};
+
+/* Sets stack->replacements, unless no resource allows replacements. Queries the providers first if
+ * the spec is new or a resource waits for its replacement. Returns TT_EBUSY after recording new
+ * decisions, which the next pass applies. */
+int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
+/* Returns the resource's entry in stack->replacements, or NULL if that is NULL. */
+struct stack_replacement *stack_replacement_of(const struct stack_pass *stack,
+                                               const struct tt_stack_resource *resource);
+/* Marks the resource as torn down if one of its dependencies is. */
+void stack_inherit_teardown(const struct stack_pass *stack,
+                            const struct tt_stack_resource *resource);
+/* Adjusts a change to the recorded decisions: makes it a REPLACE if one is due, and annotates a new
+ * object with the state of the object that it replaces. */
+int stack_follow_decision(const struct stack_pass *stack, struct tt_stack_change *change,
+                          struct tt_err *err) TT_MUST_USE;
+/* Reports whether a resource may return to the former object that `change` describes. */
+bool stack_may_reuse(const struct stack_pass *stack, const struct tt_stack_resource *resource,
+                     const struct tt_stack_change *change);
+/* Deletes the objects that are no longer in the spec and depend on a resource that is
+ * being torn down, in reverse dependency order. Defined in stack_down.c. */
+int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Tests replacements that a provider requires in a Stack, with published providers.
+
+Usage: terraform_edits_test.py [--seed N] [--long N] [unittest arguments]
+"""
+import json
+
+from cluster import Settings, run_tests, wait_for
+from terraform_edits import GROUP, STACKS, EditsTest, stack_resource
+
+
+class Edits(EditsTest):
+    def test_random_edits_match_terraform(self):
+        self.compare(3 * Settings.rounds, steps=3)
+
+
+class Replacements(EditsTest):
+    def apply(self, name, resources):
+        self.plan(name, resources)
+        self.cluster.ctl("apply", f"{self.dir}/{name}.plan")
+
+    def test_a_dependent_that_may_not_be_replaced_prevents_the_replacement(self):
+        cases = [("kept", {"protect": True}, "the resource is protected"),
+                 ("never", {"replace": "Never"}, "spec.replace is Never")]  # fmt: skip
+        for name, options, why in cases:
+            keepers = {"network": f"${{{name}net.status.attributes.hex}}"}
+            resources = [stack_resource(f"{name}net", "random_id", {"byte_length": 4}),
+                         stack_resource(f"{name}db", "random_pet", {"keepers": keepers}, **options)]
+            self.apply(name, resources)
+            self.wait_stack(name)
+            before = self.objects()
+            resources[0]["object"]["spec"]["arguments"]["byte_length"] = 5
+            stack = {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack",
+                     "metadata": {"name": name}, "spec": {"resources": resources}}  # fmt: skip
+            plan = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [stack]})
+            change = plan["changes"][-1]
+            self.assertEqual((change["resource"], change["action"]), (f"{name}db", "refuse"))
+            self.assertIn(why, change["why"])
+            self.cluster.call("PATCH", f"{STACKS}/{name}", {"spec": {"resources": resources}},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+            wait_for("the stack fails", lambda name=name, why=why: why in json.dumps(
+                self.cluster.call("GET", f"{STACKS}/{name}")["status"]))  # fmt: skip
+            self.assertEqual({uid: item["spec"] for uid, item in self.objects().items()},
+                             {uid: item["spec"] for uid, item in before.items()})  # fmt: skip
+
+    def test_a_perpetual_diff_stops(self):
+        self.provide("tls", "eager", checkSeconds=1)
+        resource = stack_resource("owned", "tls_self_signed_cert", {
+            "private_key_pem": self.key, "allowed_uses": ["server_auth"],
+            "validity_period_hours": 1, "early_renewal_hours": 2})  # fmt: skip
+        resource["object"]["spec"]["provider"] = "eager"
+        self.apply("renewing", [resource])
+        path = f"{GROUP}/tlsselfsignedcerts"
+        self.cluster.call("POST", path, {**resource["object"], "metadata": {"name": "alone"}},
+                          codes=(201,))  # fmt: skip
+
+        def has_reason(name, reason):
+            status = self.cluster.call("GET", f"{path}/{name}", codes=(200, 404)).get("status")
+            return f'"reason": "{reason}"' in json.dumps(status)
+
+        for name in ("alone", "owned"):
+            wait_for(f"{name} stops", lambda name=name: has_reason(name, "PerpetualDiff"))
+        self.objects()
+        self.assertEqual([item["metadata"]["name"] for _, what, item in self.events
+                          if what == "ADDED"].count("owned"), 4)  # fmt: skip
+        self.cluster.call("PATCH", f"{path}/alone",
+                          {"spec": {"arguments": {"validity_period_hours": 9}}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("a corrected spec is applied", lambda: has_reason("alone", "Synced"))
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
