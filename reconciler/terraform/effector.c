@@ -21,7 +21,7 @@ enum {
     STARTS_PER_S = 100000, /* providers apply their own rate limits */
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
-    MESSAGE_SIZE_MAX = 64 << 10,
+    MESSAGE_SIZE_MAX = 16 << 20,
     SENSITIVE_SIZE_MAX = 64 << 10, /* they must fit into a request, next to the state */
     HEAD_SIZE_MAX = 4 << 10,       /* of a describe result, without its definitions */
     DEFINITIONS_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX - 2 * HEAD_SIZE_MAX,

@@ -17,7 +17,8 @@ enum {
      * user name, which most attributes contain. */
     CREDENTIAL_SIZE_MIN = 16,
     RETAINED_SIZE_MAX = 2048,
-    MESSAGE_SIZE_MAX = 2048,
+    NUMBER_SIZE_MAX = 2048,
+    MESSAGE_SIZE_MAX = 256 << 10,
     SEARCHED_SIZE_MAX = 256 << 20, /* bytes per search of a state */
     COMPARISON_SIZE = 32,          /* charged for each comparison */
     PATH_DEPTH_MAX = 24,
@@ -154,7 +155,7 @@ static bool is_secret(struct search *search, yyjson_mut_val *value)
     struct tt_str text = tt_json_mut_str_of(value);
     yyjson_mut_val *item;
     size_t i, n, size_min = 1;
-    tt_buf_init(&number, MESSAGE_SIZE_MAX);
+    tt_buf_init(&number, NUMBER_SIZE_MAX);
     if (tt_json_is_number(value)) {
         tt_json_mut_write(&number, value);
         text = tt_buf_view(&number);
@@ -314,9 +315,9 @@ struct window {
 };
 struct message {
     struct tt_str text;
-    struct window windows[MESSAGE_SIZE_MAX]; /* its distinct substrings of WINDOW bytes, sorted */
+    struct window *windows; /* its distinct substrings of WINDOW bytes, sorted */
     size_t window_count;
-    bool is_hidden[MESSAGE_SIZE_MAX]; /* by position */
+    bool *is_hidden; /* by position */
 };
 
 static int compare_windows(const void *a, const void *b)
@@ -368,8 +369,11 @@ void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, str
         tt_buf_c(buf, text.len > 0 ? "the resource has too many sensitive values" : "");
         return;
     }
-    struct message *message = TT_NEW(struct message);
-    message->text = text = tt_utf8_head(text, MESSAGE_SIZE_MAX);
+    text = tt_utf8_head(text, MESSAGE_SIZE_MAX);
+    struct message *message =
+        &(struct message){.text = text,
+                          .windows = tt_xcalloc(text.len + 1, sizeof(struct window)),
+                          .is_hidden = tt_xcalloc(text.len + 1, sizeof(bool))};
     index_windows(message);
     for (unsigned origin = 0; origin < TF_ORIGIN_COUNT; origin++) {
         yyjson_mut_arr_foreach(secrets->values[origin], i, n, item)
@@ -392,7 +396,8 @@ void tf_secrets_redact(const struct tf_secrets *secrets, struct tt_str text, str
                                      : TT_STR(REDACTED));
         was_hidden = is_hidden;
     }
-    tt_free(message);
+    tt_free(message->windows);
+    tt_free(message->is_hidden);
 }
 
 /* ---- arguments ---- */
