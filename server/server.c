@@ -412,6 +412,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
                                       .sandbox = &server->options.sandbox,
+                                      .install = &server->options.install,
                                       .egress_hosts = server->options.egress};
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};

@@ -6,8 +6,8 @@
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
 
-enum { OPTION_COUNT = 39, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
-enum { BACKUP_OPTION_COUNT = 8 }; /* included in OPTION_COUNT */
+enum { OPTION_COUNT = 44, COMMAND_ONLY = 2, RANGE_BITS_MIN = 8, RANGE_BITS_MAX = 24 };
+enum { BACKUP_OPTION_COUNT = 8, PROVIDER_OPTION_COUNT = 7 }; /* included in OPTION_COUNT */
 
 /* Inserts the backup options before the command-only ones, which must remain last. */
 static void insert_backup_rows(struct backup_options *o, struct tt_option table[OPTION_COUNT])
@@ -32,6 +32,35 @@ static void insert_backup_rows(struct backup_options *o, struct tt_option table[
     };
     struct tt_option *rows = table + OPTION_COUNT - BACKUP_OPTION_COUNT - COMMAND_ONLY;
     memmove(rows + BACKUP_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
+    memcpy(rows, options, sizeof options);
+}
+
+/* Inserts the provider options where the backup options will follow them. */
+static void insert_provider_rows(struct server_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[PROVIDER_OPTION_COUNT] = {
+        {"providers", 0, TT_OPTION_STRING, &o->providers, "DIR",
+         "Directory of provider executables that provision Servers; see "
+         "docs/guides/infrastructure/servers.md (default: none)"},
+        {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
+         "If the kernel lacks Landlock, required refuses to run providers and best-effort runs "
+         "them with access to this server's keys (default: required)"},
+        {"provider-allow", 0, TT_OPTION_STRING, &o->install.allow, "SOURCES",
+         "Comma-separated sources of Terraform providers that may be installed, such as "
+         "hashicorp/* (default: only the contents of filesystem mirrors)"},
+        {"provider-mirror", 0, TT_OPTION_STRING, &o->install.mirrors, "LIST",
+         "Where to find Terraform providers: comma-separated directories, https URLs of network "
+         "mirrors, and direct for the source's registry (default: direct)"},
+        {"provider-ca", 0, TT_OPTION_STRING, &o->install.ca_file, "FILE",
+         "CA certificates of private provider registries and mirrors (default: the system's)"},
+        {"provider-proxy", 0, TT_OPTION_STRING, &o->install.proxy, "URL",
+         "HTTP proxy for downloading Terraform providers and for their requests (default: none)"},
+        {"provider-no-proxy", 0, TT_OPTION_STRING, &o->install.no_proxy, "HOSTS",
+         "Comma-separated hosts and domains that bypass --provider-proxy (default: none)"},
+    };
+    struct tt_option *rows =
+        table + OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT - COMMAND_ONLY;
+    memmove(rows + PROVIDER_OPTION_COUNT, rows, COMMAND_ONLY * sizeof *rows);
     memcpy(rows, options, sizeof options);
 }
 
@@ -82,12 +111,6 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "IP range for pods, identical on all servers; each node is allocated a /24 (default: "
          "10.244.0.0/16)"},
         TT_OPTION_ALIAS_OF("pod-range", "pod-network-cidr"),
-        {"providers", 0, TT_OPTION_STRING, &o->providers, "DIR",
-         "Directory of provider executables that provision Servers; see "
-         "docs/guides/infrastructure/servers.md (default: none)"},
-        {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
-         "If the kernel lacks Landlock, required refuses to run providers and best-effort runs "
-         "them with access to this server's keys (default: required)"},
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
          "Comma-separated hosts that workflows, webhooks and AWS account endpoints may call over "
          "HTTPS; accepts *.example.com, and http://HOST:PORT without TLS (default: none)"},
@@ -100,8 +123,11 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Configuration file with \"name = value\" lines; command-line options take precedence"},
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
-    _Static_assert(sizeof options == (OPTION_COUNT - BACKUP_OPTION_COUNT) * sizeof *table, "count");
+    _Static_assert(sizeof options ==
+                       (OPTION_COUNT - BACKUP_OPTION_COUNT - PROVIDER_OPTION_COUNT) * sizeof *table,
+                   "count");
     memcpy(table, options, sizeof options);
+    insert_provider_rows(o, table);
     insert_backup_rows(&o->backup, table);
 }
 
@@ -157,6 +183,9 @@ static int parse_values(struct server_options *o, struct tt_err *err)
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     int r = parse_sandbox(o, err);
+    if (r == TT_OK) {
+        r = tt_install_options_check(&o->install, err);
+    }
     return r != TT_OK ? r : backup_options_check(&o->backup, err);
 }
 

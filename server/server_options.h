@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/options.h"
 #include "reconciler/provider/sandbox.h"
+#include "reconciler/terraform/install/options.h"
 #include "server/backup/options.h"
 #include "store/proposer.h"
 #include "store/usage.h"
@@ -50,6 +51,7 @@ struct server_options {
     struct tt_cidr pods;                         /* IP range for pods */
     struct tt_store_limits store_limits;         /* 0: derived from the memory */
     struct tt_sandbox sandbox;                   /* confines providers */
+    struct tt_install_options install;           /* of Terraform providers */
     enum tt_log_level level;
 };
 

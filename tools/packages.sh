@@ -10,7 +10,7 @@ packages_of() {
         echo build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libnghttp2-dev \
             libllhttp-dev libyyjson-dev libfyaml-dev libldns-dev libnftables-dev \
             libcurl4-openssl-dev libexpat1-dev libzstd-dev libprotobuf-c-dev protobuf-c-compiler \
-            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev python3
+            libmimalloc-dev 'libraft-dev>=0.22.1' libcmocka-dev libzip-dev python3
         ;;
     format)
         echo "clang-format-$(clang_version)"
@@ -30,7 +30,7 @@ packages_of() {
         echo redis-tools
         ;;
     test)
-        echo python3 mold procps openssl strace zsh fish man-db faketime
+        echo python3 mold procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv
         command -v kubectl >/dev/null || echo kubectl
         ;;
     servers)

@@ -21,11 +21,12 @@ enum {
     IDLE_MS = 1000,
     START_TIMEOUT_MS = 60000,
     HELP_MAX = 8192,
-    OPTION_COUNT = 8,
+    OPTION_COUNT = 10,
 };
 
 struct options {
     const char *data_dir, *providers, *provider_sandbox, *egress; /* NULL: not given */
+    const char *provider_allow, *provider_mirror;                 /* NULL: not given */
     const char *log_level;
     uint64_t port; /* 0: the first free one */
     bool disable_agent, help;
@@ -68,6 +69,10 @@ static int parse_options(int argc, char **argv, struct options *o, struct tt_err
          "Directory of provider executables, as for \"tuttid server\" (default: none)"},
         {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
          "required or best-effort, as for \"tuttid server\" (default: required)"},
+        {"provider-allow", 0, TT_OPTION_STRING, &o->provider_allow, "SOURCES",
+         "As for \"tuttid server\" (default without --provider-mirror: hashicorp/*)"},
+        {"provider-mirror", 0, TT_OPTION_STRING, &o->provider_mirror, "LIST",
+         "Mirrors of Terraform providers, as for \"tuttid server\" (default: direct)"},
         {"egress", 0, TT_OPTION_STRING, &o->egress, "HOSTS",
          "Comma-separated hosts that workflows and webhooks may call, as for \"tuttid server\" "
          "(default: none)"},
@@ -161,6 +166,10 @@ static int start_server(struct dev *dev, struct tt_err *err)
         {"pod-network-cidr", DEV_POD_CIDR},
         {"providers", dev->options.providers},
         {"provider-sandbox", dev->options.provider_sandbox},
+        {"provider-allow", dev->options.provider_allow || dev->options.provider_mirror
+                               ? dev->options.provider_allow
+                               : "hashicorp/*"},
+        {"provider-mirror", dev->options.provider_mirror},
         {"egress", dev->options.egress},
         {"log-level", dev->options.log_level},
     };

@@ -15,6 +15,7 @@
 #include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
+#include "api/routes/plan_kinds.h"
 #include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
 #include "api/serve/worker.h"
@@ -334,8 +335,11 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
     int r = doc ? read_body(rq, &body, err) : api_no_memory(err);
     r = r ? r : check_body(body, err);
     struct tt_str ns = tt_json_get_str(body, "namespace");
+    TT_AUTO(tt_kinds)
+    extended = r ? NULL : plan_kinds_new(rq->kinds, yyjson_obj_get(body, "objects"));
+    planning.admission.kinds = extended ? extended : rq->kinds;
     const struct tt_plan_source source = {.version = version,
-                                          .kinds = rq->kinds,
+                                          .kinds = planning.admission.kinds,
                                           .ns = ns.len > 0 ? ns : TT_STR("default"),
                                           .objects = yyjson_obj_get(body, "objects"),
                                           .stacks = yyjson_obj_get(body, "stacks"),

@@ -416,11 +416,23 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
                   : read_file(manifest, path, err);
 }
 
-/* Returns the apply order. A Namespace may contain any object, and a Stack may refer to any. */
+bool ctl_object_is_provider(const struct ctl_object *object)
+{
+    return tt_str_eq_c(ctl_object_str(object, "kind"), "Provider") &&
+           tt_str_eq_c(ctl_object_str(object, "apiVersion"), "infra.tutti.dev/v1");
+}
+
+/* Returns the apply order. A Namespace may contain any object, a Provider reads Secrets and defines
+ * kinds, and a Stack may refer to any object. */
 static int rank_of(const struct ctl_object *object)
 {
     struct tt_str kind = ctl_object_str(object, "kind");
-    return tt_str_eq_c(kind, "Namespace") ? 0 : ctl_is_stack(object->root) ? 2 : 1;
+    bool is_managed = tt_str_eq_c(ctl_object_str(object, "apiVersion"), "terraform.tutti.dev/v1");
+    return tt_str_eq_c(kind, "Namespace")   ? 0
+           : ctl_object_is_provider(object) ? 2
+           : is_managed                     ? 3
+           : ctl_is_stack(object->root)     ? 4
+                                            : 1;
 }
 
 /* Sorts the objects stably so that dependencies come first. */
@@ -431,7 +443,7 @@ static void sort_by_rank(struct ctl_manifest *manifest)
     }
     struct ctl_object *sorted = tt_xcalloc(manifest->count, sizeof *sorted);
     size_t at = 0;
-    for (int rank = 0; rank <= 2; rank++) {
+    for (int rank = 0; rank <= 4; rank++) {
         for (size_t i = 0; i < manifest->count; i++) {
             if (rank_of(&manifest->items[i]) == rank) {
                 sorted[at++] = manifest->items[i];

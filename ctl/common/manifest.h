@@ -53,7 +53,8 @@ void ctl_manifest_fini(struct ctl_manifest *manifest);
 /* Adds the objects in `sources`, which are paths or "-" for standard input, to an initialized
  * manifest. For a directory, reads its *.yaml, *.yml and *.json files in name order, and with
  * `recursive` also its subdirectories; names that start with "." are skipped. Then moves Namespaces
- * to the front and Stacks to the end. Returns TT_EBADREQUEST if there are no objects. */
+ * to the front, and Providers, their resources and Stacks to the end. Returns TT_EBADREQUEST if
+ * there are no objects. */
 int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_values *sources,
                       bool recursive, struct tt_err *err) TT_MUST_USE;
 /* Parses `text` and appends its objects to the manifest in input order; on failure, those before
@@ -77,6 +78,7 @@ bool ctl_object_add_origin(struct ctl_manifest *manifest, struct ctl_object *obj
                            size_t count) TT_MUST_USE;
 
 bool ctl_is_stack(yyjson_mut_val *root);
+bool ctl_object_is_provider(const struct ctl_object *object);
 struct tt_str ctl_object_str(const struct ctl_object *object, const char *dotted);
 
 #endif

@@ -15,6 +15,7 @@
 #include "ctl/common/sources.h"
 #include "ctl/common/status_error.h"
 #include "ctl/objects/progress.h"
+#include "ctl/objects/provider_wait.h"
 #include "ctl/objects/prune.h"
 #include "ctl/stack/plan.h"
 #include "model/kinds/core/normalize.h"
@@ -54,6 +55,7 @@ struct apply {
     enum ctl_format format;              /* parsed from output_text */
     struct ctl_session *session;         /* borrowed */
     struct ctl_resources *resources;     /* owned; NULL until loaded */
+    struct ctl_resources *superseded;    /* owned; `prune` may still refer to them */
     const struct ctl_manifest *manifest; /* borrowed; set when the first object is applied */
     struct ctl_prune *prune;             /* NULL without --prune */
     struct tt_kinds *kinds;              /* referenced; defines how lists are merged */
@@ -372,13 +374,31 @@ static int print_results(const struct apply *apply)
     return TT_OK;
 }
 
+/* Loads the kinds that the manifest's Providers define, if the object at `index` is the first after
+ * them. Only managed resources and Stacks follow Providers. */
+static int await_kinds(struct apply *apply, size_t index, struct tt_err *err)
+{
+    const struct ctl_object *object = &apply->manifest->items[index];
+    if (index == 0 || apply->dry != DRY_NONE || !ctl_object_is_provider(object - 1) ||
+        ctl_object_is_provider(object)) {
+        return TT_OK;
+    }
+    ctl_providers_wait(apply->session, apply->manifest, apply->progress.deadline_ms);
+    apply->superseded = TT_TAKE(apply->resources);
+    return ctl_resources_load(apply->session, &apply->resources, err);
+}
+
 static int apply_all(struct apply *apply, const struct ctl_manifest *manifest, struct tt_err *err)
 {
     int first = TT_OK;
     apply->manifest = manifest;
     size_t failed = 0;
     for (size_t i = 0; i < manifest->count; i++) {
-        int r = apply_one(apply, &manifest->items[i]);
+        int r = await_kinds(apply, i, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        r = apply_one(apply, &manifest->items[i]);
         failed += r != TT_OK;
         first = first != TT_OK ? first : r;
     }
@@ -565,6 +585,7 @@ static int run_apply(const struct ctl_args *given, struct tt_err *err)
     ctl_response_fini(&apply->response);
     ctl_prune_free(apply->prune);
     ctl_resources_free(apply->resources);
+    ctl_resources_free(apply->superseded);
     tt_kinds_unref(apply->kinds);
     tt_arena_free(apply->arena);
     return r;

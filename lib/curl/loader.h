@@ -17,6 +17,7 @@
     X(easy_header)                                                                                 \
     X(easy_init)                                                                                   \
     X(easy_pause)                                                                                  \
+    X(easy_perform)                                                                                \
     X(easy_setopt)                                                                                 \
     X(easy_strerror)                                                                               \
     X(free)                                                                                        \

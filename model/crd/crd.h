@@ -23,5 +23,9 @@
  * exceeded limit. */
 int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
                       struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
+/* Returns a private snapshot with the kinds of `kinds` and of `definitions`, except those that are
+ * invalid or have a name conflict. The caller releases it. Any thread may call it. */
+struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
+                                 const struct tt_definition *definitions, size_t count);
 
 #endif

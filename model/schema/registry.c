@@ -382,6 +382,36 @@ void tt_registry_define(struct tt_registry *registry, const struct tt_definition
     atomic_store_explicit(&registry->revision, revision, memory_order_release);
 }
 
+struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
+                                 const struct tt_definition *definitions, size_t count)
+{
+    const struct tt_type *metadata =
+        tt_kinds_type(kinds, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
+    struct defined *all = tt_xcalloc(count + 1, sizeof *all);
+    size_t total = kinds->count;
+    for (size_t i = 0; i < count; i++) {
+        all[i].name = tt_str_xdup(definitions[i].name);
+        if (kinds_unit_define(&definitions[i], metadata, &all[i].unit, NULL) == TT_OK) {
+            total += all[i].unit->kind_count;
+        }
+    }
+    (void)pthread_mutex_lock(&kinds->registry->lock);
+    struct tt_kinds *next = snapshot_new(kinds->registry, kinds->builtin, total);
+    next->defined = all;
+    next->defined_count = count;
+    for (size_t i = 0; i < kinds->count; i++) {
+        snapshot_push(next, kinds->entries[i].kind, kinds->entries[i].unit);
+    }
+    (void)pthread_mutex_unlock(&kinds->registry->lock);
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].unit != NULL) {
+            accept(next, &all[i]); /* needs no lock, because the unit is not shared */
+        }
+    }
+    qsort(next->entries, next->count, sizeof(struct entry), cmp_entry);
+    return next;
+}
+
 uint64_t tt_registry_revision(const struct tt_registry *registry)
 {
     return atomic_load_explicit(&registry->revision, memory_order_acquire);

@@ -16,6 +16,7 @@ struct tt_cell;
 struct tt_cluster;
 struct tt_controller;
 struct tt_effector;
+struct tt_install_options;
 struct tt_sandbox;
 
 /* The server's settings and services that constructors may use. */
@@ -24,9 +25,10 @@ struct tt_domain_env {
     struct tt_cell *ca_bundle; /* holds a struct tt_ca_bundle */
     struct tt_cidr pod_cidr;
     const char *data_dir;
-    const char *providers_dir;        /* executables that objects may name; NULL: none */
-    const struct tt_sandbox *sandbox; /* confines those executables */
-    const char *egress_hosts;         /* in the format of tt_egress_allows; NULL: none */
+    const char *providers_dir;                /* executables that objects may name; NULL: none */
+    const struct tt_sandbox *sandbox;         /* confines those executables */
+    const char *egress_hosts;                 /* in the format of tt_egress_allows; NULL: none */
+    const struct tt_install_options *install; /* for Terraform providers */
 };
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */

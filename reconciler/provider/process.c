@@ -384,7 +384,9 @@ static size_t write_rules(const struct tt_process_runner *runner,
             rules[count++] = tt_xasprintf("%c%s", own[i].kind, own[i].path);
         }
     }
-    rules[count++] = tt_xasprintf("%c%s.sandbox", SANDBOX_PROFILE, request->argv[0]);
+    if (!request->is_packaged) {
+        rules[count++] = tt_xasprintf("%c%s.sandbox", SANDBOX_PROFILE, request->argv[0]);
+    }
     for (size_t i = 0; i < TT_SANDBOX_HIDDEN_MAX; i++) {
         char real[PATH_MAX]; /* the guard has another working directory */
         if (sandbox->hidden[i] != NULL && realpath(sandbox->hidden[i], real) != NULL) {

@@ -7,6 +7,7 @@
 #include "base/elided.h"
 #include "lib/json/build.h"
 #include "model/crd/terraform_kind.h"
+#include "model/kinds/infra/provider_source.h"
 #include "model/object/renames.h"
 
 enum {
@@ -370,11 +371,29 @@ int tf_definition_write(const struct tf_description *description, struct tt_str 
                    TT_STR_ARG(TT_ELIDED(type_name, NAME_SHOWN_MAX)));
 }
 
-yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *spec)
+bool tf_provider_needs_lock(yyjson_val *provider)
 {
+    struct tt_provider_source source;
+    return tt_provider_source_parse(tt_json_get_str(provider, "spec.source"), false, &source) &&
+           !(tt_provider_source_matches(&source, tt_json_get_str(provider, "status.lock.source")) &&
+             tt_provider_version_matches(tt_json_get_str(provider, "status.lock.version"),
+                                         tt_json_get_str(provider, "spec.version")) &&
+             yyjson_arr_size(tt_json_get(provider, "status.lock.hashes")) > 0);
+}
+
+yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *provider)
+{
+    yyjson_val *spec = yyjson_obj_get(provider, "spec"), *hashes = yyjson_obj_get(spec, "hashes");
+    bool is_locked = tt_json_get_str(spec, "source").len > 0 && !tf_provider_needs_lock(provider);
+    yyjson_val *lock = is_locked ? tt_json_get(provider, "status.lock") : NULL;
     yyjson_mut_val *request = TT_JSON_BUILD(
-        doc, "{program: %, sha256: %, configuration: %?, secrets: %?}",
-        TT_IN(yyjson_obj_get(spec, "program")), TT_IN(yyjson_obj_get(spec, "sha256")),
+        doc,
+        "{program: %?, sha256: %?, source: %?, version: %?, hashes: %?, configuration: %?,"
+        " secrets: %?}",
+        TT_IN(tt_json_get_str(spec, "program")), TT_IN(tt_json_get_str(spec, "sha256")),
+        TT_IN(tt_json_get_str(spec, "source")),
+        TT_IN(tt_json_get_str(is_locked ? lock : spec, "version")),
+        TT_IN(yyjson_arr_size(hashes) > 0 ? hashes : yyjson_obj_get(lock, "hashes")),
         TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")));
     tt_renames_convert_spec("infra.tutti.dev/v1", "Provider", request, TT_SPELLING_STORED);
     return request;

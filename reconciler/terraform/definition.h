@@ -22,9 +22,11 @@ void tf_definition_name(struct tt_str type_name, char out[TF_DEFINITION_NAME_SIZ
 int tf_definition_write(const struct tf_description *description, struct tt_str type_name,
                         struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
 
-/* Builds the `provider` member of an effect request from a Provider's spec: its program, sha256,
+/* Reports whether a Provider has a spec.source for which status.lock selects no package yet. */
+bool tf_provider_needs_lock(yyjson_val *provider);
+/* Builds the `provider` member of an effect request from a Provider: its executable or package,
  * configuration and secrets. Requests are stored and compared, so renamed fields keep their stored
  * names (model/object/renames.h). Returns NULL if the arena is full. */
-yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *spec);
+yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *provider);
 
 #endif

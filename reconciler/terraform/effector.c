@@ -1,6 +1,7 @@
 /* The Terraform effector:
  *
- *   request → configuration with Secrets → session (host.h) → operation (operation.h) → result
+ *   request → executable (install/installer.h) → configuration with Secrets → session (host.h) →
+ *   operation (operation.h) → result
  *
  * A resource's state may be secret, so it is returned encrypted and comes back with the next
  * request. A create whose response was lost is never repeated automatically, because the protocol
@@ -10,6 +11,8 @@
 #include "model/stack/interpolate.h"
 #include "reconciler/provider/installed.h"
 #include "reconciler/terraform/definition.h"
+#include "reconciler/terraform/install/installer.h"
+#include "reconciler/terraform/launch.h"
 #include "reconciler/terraform/operation.h"
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/sensitive.h"
@@ -29,11 +32,16 @@ enum {
 
 struct terraform_effector {
     struct tt_effector base;
-    const char *dir;                  /* the providers directory, or NULL */
-    const struct tt_sandbox *sandbox; /* borrowed */
-    struct tf_host *host;             /* valid from open to close */
+    const char *dir;                          /* the providers directory, or NULL */
+    const struct tt_sandbox *sandbox;         /* borrowed */
+    const char *data_dir;                     /* borrowed */
+    const struct tt_install_options *options; /* borrowed */
+    struct tf_installer *installer;           /* valid from open to close */
+    struct tf_host *host;                     /* valid from open to close */
 };
 struct work {
+    struct terraform_effector *effector;
+    struct tf_install install;   /* pending while the provider is being installed */
     struct tt_effect_call *call; /* the dispatcher's, until tt_effect_done */
     struct tt_arena *arena;      /* owned; holds secrets */
     yyjson_mut_doc *doc;         /* holds the arguments and configuration */
@@ -67,6 +75,7 @@ static void finish(struct work *work, int code, struct tt_str message, struct tt
                                       .message = message.len > 0 ? tt_buf_view(&redacted) : message,
                                       .result = result};
     tt_effect_done(work->call, &end);
+    tf_install_cancel(&work->install);
     if (work->member.session != NULL) {
         tf_session_leave(&work->member);
     }
@@ -570,15 +579,15 @@ static void ready(struct tf_member *member, const struct tt_err *problem)
 }
 
 /* Joins the session of the request's Provider. */
-static int join(struct terraform_effector *self, struct work *work, struct tt_err *err)
+static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
 {
+    const struct terraform_effector *self = work->effector;
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     yyjson_mut_val *settings = NULL;
-    struct tf_session_config config = {.sha256 = tt_json_get_str(provider, "sha256")};
+    struct tf_session_config config = {.launch = launch};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
-    int r = tt_installed_find(self->dir, tt_json_get_str(provider, "program"), work->arena,
-                              &config.path, err);
+    int r = tf_launch_prepare(self->options, work->arena, &config.launch, err);
     r = r == TT_OK ? settings_of(work, yyjson_obj_get(provider, "configuration"),
                                  yyjson_obj_get(provider, "secrets"), &settings, err)
                    : r;
@@ -589,6 +598,42 @@ static int join(struct terraform_effector *self, struct work *work, struct tt_er
     config.settings = tt_buf_view(&text);
     return tt_buf_ok(&text) ? tf_session_join(self->host, &config, &work->member, err)
                             : TT_FAIL(err, TT_ETOOLARGE, "the configuration is too large");
+}
+
+static void on_installed(struct tf_install *install, const struct tf_installed *installed,
+                         const struct tt_err *problem)
+{
+    struct work *work = TT_CONTAINER_OF(install, struct work, install);
+    const char *dir = work->effector->dir;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (problem != NULL) {
+        fail_call(work, problem);
+    } else if (tt_str_eq_c(tt_json_get_str(work->call->request, "do"), "install")) {
+        finish(work, TT_OK, TT_STR(""), tt_str_c(installed->lock));
+    } else {
+        TT_AUTO_FREE char *profile =
+            dir != NULL ? tt_xasprintf("%s/%s.sandbox", dir, installed->address) : tt_xstrdup("");
+        const struct tf_launch launch = {
+            .path = installed->path, .sha256 = tt_str_c(installed->sha256), .profile = profile};
+        if (join(work, launch, &err) != TT_OK) {
+            fail_call(work, &err);
+        }
+    }
+}
+
+/* Finds or installs the executable of the request's Provider, and then joins its session. */
+static int locate(struct work *work, struct tt_err *err)
+{
+    yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
+    struct tf_launch launch = {.sha256 = tt_json_get_str(provider, "sha256")};
+    if (yyjson_obj_get(provider, "source") != NULL) {
+        tf_install_start(work->effector->installer, provider, &work->install);
+        return TT_OK;
+    }
+    int r = tt_installed_find(work->effector->dir, tt_json_get_str(provider, "program"),
+                              work->arena, &launch.path, err);
+    return r != TT_OK ? r : join(work, launch, err);
 }
 
 /* Reports whether a previous leader was interrupted during this create, so that the resource may
@@ -610,6 +655,9 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     call->work = work;
     work->call = call;
     work->is_preview = tt_str_eq_c(tt_json_get_str(call->request, "do"), "preview");
+    work->effector = self;
+    work->install.done = on_installed;
+    tt_list_init(&work->install.link);
     work->member.ready = ready;
     work->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(work->arena);
@@ -618,7 +666,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     if (may_exist(call)) {
         finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"),
                TT_STR_NONE);
-    } else if (join(self, work, &err) != TT_OK) {
+    } else if (locate(work, &err) != TT_OK) {
         fail_call(work, &err);
     }
 }
@@ -639,11 +687,14 @@ static void open_effector(struct tt_effector *base)
 {
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
     self->host = tf_host_new(base->loop, self->sandbox);
+    self->installer = tf_installer_new(base->loop, self->options, self->data_dir);
 }
 
 static void close_effector(struct tt_effector *base)
 {
-    tf_host_close(TT_CONTAINER_OF(base, struct terraform_effector, base)->host);
+    struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
+    tf_installer_close(self->installer);
+    tf_host_close(self->host);
 }
 
 struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt_domain_env *env)
@@ -651,6 +702,8 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
     struct terraform_effector *self = TT_NEW(struct terraform_effector);
     self->dir = env->providers_dir;
     self->sandbox = env->sandbox;
+    self->data_dir = env->data_dir;
+    self->options = env->install;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,

@@ -14,7 +14,6 @@
 #include "base/sm.h"
 #include "lib/tls/seal.h"
 #include "reconciler/provider/sandbox.h"
-#include "reconciler/terraform/plugin.h"
 #include "reconciler/terraform/settings.h"
 
 enum {
@@ -357,7 +356,9 @@ static void plugin_opened(void *ctx)
 static void fingerprint_of(const struct tf_session_config *desired, char out[DIGEST_SIZE])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    const struct tt_str parts[] = {tt_str_c(desired->path), desired->sha256, desired->settings};
+    const struct tt_str parts[] = {tt_str_c(desired->launch.path), desired->launch.sha256,
+                                   tt_str_c(desired->launch.profile), desired->launch.env,
+                                   desired->settings};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */
@@ -381,7 +382,7 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
         return TT_FAIL(err, r, "the limit of %d running providers is reached", SESSIONS_MAX);
     }
     session->host = host;
-    session->sha256 = tt_str_xdup(desired->sha256);
+    session->sha256 = tt_str_xdup(desired->launch.sha256);
     session->settings = tt_secret_new(desired->settings);
     session->since_ms = tt_loop_now_ms(host->loop);
     load_cached_schema(session);
@@ -390,8 +391,7 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
     host->refs++;
     const struct tf_plugin_config config = {.loop = host->loop,
                                             .runner = host->runner,
-                                            .path = desired->path,
-                                            .sha256 = desired->sha256,
+                                            .launch = desired->launch,
                                             .opened = plugin_opened,
                                             .ended = plugin_ended,
                                             .ctx = session};

@@ -11,6 +11,7 @@
 #define RECONCILER_TERRAFORM_HOST_H
 
 #include "lib/http/unary.h"
+#include "reconciler/terraform/plugin.h"
 #include "reconciler/terraform/schema.h"
 
 enum tf_rpc {
@@ -37,8 +38,7 @@ struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandb
 void tf_host_close(struct tf_host *host);
 
 struct tf_session_config {
-    const char *path;       /* the executable; see provider/installed.h */
-    struct tt_str sha256;   /* its required checksum */
+    struct tf_launch launch;
     struct tt_str settings; /* the configuration as JSON, including secrets */
 };
 struct tf_member {

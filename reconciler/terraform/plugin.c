@@ -30,9 +30,11 @@ enum { CHECKING, STARTING, OPEN, ENDING };
 
 struct tf_plugin {
     struct tt_sm sm;
-    struct tf_plugin_config config;  /* path and sha256 are copied below */
+    struct tf_plugin_config config;  /* the strings of `launch` are copied below */
     char *path;                      /* owned */
     char *sha256;                    /* owned */
+    char *profile;                   /* owned; may be NULL */
+    char *env;                       /* owned */
     uv_work_t check;                 /* in state CHECKING */
     struct stat checked;             /* the verified file */
     struct tt_err err;               /* why it is ending */
@@ -65,6 +67,8 @@ static void closed(void *ctx)
     tt_sm_fini(&plugin->sm);
     tt_free(plugin->path);
     tt_free(plugin->sha256);
+    tt_free(plugin->profile);
+    tt_free(plugin->env);
     tt_free(plugin);
 }
 
@@ -189,21 +193,30 @@ static void on_output(void *ctx, struct tt_str out)
 
 static void start(struct tf_plugin *plugin)
 {
-    static const char *const env[] = {
+    const char *env[TT_PROCESS_ENV_MAX + 1] = {
         "TF_PLUGIN_MAGIC_COOKIE=d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
         "PLUGIN_PROTOCOL_VERSIONS=5,6", "GOMEMLIMIT=1GiB",
         /* By default providers log every step, which costs far more than the call itself. */
         "TF_LOG_SDK=error", "TF_LOG_SDK_PROTO=error", "TF_LOG_SDK_FRAMEWORK=error",
         "TF_LOG_PROVIDER=error", NULL};
     const char *const argv[] = {plugin->path, NULL};
-    const struct tt_process_request request = {.argv = argv,
-                                               .env = env,
-                                               .timeout_ms = UINT32_MAX, /* the host stops it */
-                                               .memory_size_max = MEMORY_SIZE_MAX,
-                                               .output_size_max = OUTPUT_SIZE_MAX,
-                                               .on_output = on_output,
-                                               .done = process_ended,
-                                               .ctx = plugin};
+    for (size_t i = 0, at = 0; i < TT_PROCESS_ENV_MAX && at < plugin->config.launch.env.len; i++) {
+        if (env[i] == NULL) {
+            env[i] = plugin->env + at;
+            at += strlen(env[i]) + 1;
+        }
+    }
+    const struct tt_process_request request = {
+        .argv = argv,
+        .env = env,
+        .profile = tt_str_c(plugin->profile).len > 0 ? plugin->profile : NULL,
+        .is_packaged = plugin->profile != NULL,
+        .timeout_ms = UINT32_MAX, /* the host stops it */
+        .memory_size_max = MEMORY_SIZE_MAX,
+        .output_size_max = OUTPUT_SIZE_MAX,
+        .on_output = on_output,
+        .done = process_ended,
+        .ctx = plugin};
     tt_sm_move(&plugin->sm, STARTING);
     if (tt_process_start(plugin->config.runner, &request, &plugin->process, &plugin->err) !=
         TT_OK) {
@@ -263,8 +276,12 @@ struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config)
 {
     struct tf_plugin *plugin = TT_NEW(struct tf_plugin);
     plugin->config = *config;
-    plugin->path = tt_xstrdup(config->path);
-    plugin->sha256 = tt_str_xdup(config->sha256);
+    plugin->path = tt_xstrdup(config->launch.path);
+    plugin->sha256 = tt_str_xdup(config->launch.sha256);
+    plugin->profile = config->launch.profile != NULL ? tt_xstrdup(config->launch.profile) : NULL;
+    plugin->env = config->launch.env.len > 0
+                      ? tt_xmemdup(config->launch.env.ptr, config->launch.env.len)
+                      : NULL;
     tt_err_init(&plugin->err);
     tt_sm_init(&plugin->sm, &machine, CHECKING);
     plugin->check.data = plugin;

@@ -15,12 +15,21 @@
 #include "lib/http/client.h"
 #include "reconciler/provider/process.h"
 
+/* How to start a provider. */
+struct tf_launch {
+    const char *path;     /* the executable; see installed.h and install/installer.h */
+    struct tt_str sha256; /* its required checksum, in hex */
+    /* For an installed package, the path of the operator's sandbox profile, or "" if there can be
+     * none. NULL: the profile is next to the executable. */
+    const char *profile;
+    struct tt_str env; /* additional variables, as NAME=value, each followed by a NUL */
+};
+
 struct tf_plugin;
 struct tf_plugin_config {
-    struct tt_loop *loop;                               /* must outlive the plugin */
-    struct tt_process_runner *runner;                   /* must outlive the plugin */
-    const char *path;                                   /* the executable; see installed.h */
-    struct tt_str sha256;                               /* its required checksum, in hex */
+    struct tt_loop *loop;             /* must outlive the plugin */
+    struct tt_process_runner *runner; /* must outlive the plugin */
+    struct tf_launch launch;
     void (*opened)(void *ctx);                          /* the handshake has succeeded */
     void (*ended)(void *ctx, const struct tt_err *err); /* err is NULL after tf_plugin_stop */
     void *ctx;                                          /* must outlive the plugin */

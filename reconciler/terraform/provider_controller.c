@@ -1,6 +1,7 @@
 /* The Provider controller reads a provider's schemas (effect class "terraform") and creates a
  * CustomResourceDefinition for each type in spec.resources.
  *
+ *   spec.source without a matching status.lock → effect "run": install → status.lock
  *   no result, a stale one, a new spec, or missing kinds → effect "run": describe
  *   definitions in the result → created, or updated if the executable has changed
  *
@@ -21,6 +22,7 @@ enum {
     RESYNC_MS = 600000,
     RETRY_MS = 10000,
     TIMEOUT_MS = 180000,
+    INSTALL_TIMEOUT_MS = 3600000,
     SOON_MS = 50, /* until new definitions are visible */
     MESSAGE_SIZE_MAX = 2 << 10,
 };
@@ -70,8 +72,12 @@ static struct tt_str annotation(const struct tt_view *view, const char *name)
 
 static const char *source_of(const struct provider_pass *prov)
 {
-    return tt_arena_printf(prov->pass->arena, SOURCE_FORMAT "%.*s",
-                           TT_STR_ARG(tt_view_str(&prov->view, "spec.sha256")));
+    struct tt_str sha256 = tt_view_str(&prov->view, "spec.sha256");
+    return sha256.len > 0
+               ? tt_arena_printf(prov->pass->arena, SOURCE_FORMAT "%.*s", TT_STR_ARG(sha256))
+               : tt_arena_printf(prov->pass->arena, SOURCE_FORMAT "%.*s@%.*s",
+                                 TT_STR_ARG(tt_view_str(&prov->view, "status.lock.source")),
+                                 TT_STR_ARG(tt_view_str(&prov->view, "status.lock.version")));
 }
 
 /* Determines whether this Provider may write the definition and has not written it from this
@@ -161,7 +167,12 @@ static int change(struct provider_pass *prov, const struct tt_view *definition, 
 static bool is_current_program(const struct provider_pass *prov)
 {
     yyjson_val *provider = yyjson_obj_get(prov->run.request, "provider");
-    return tt_str_eq(tt_json_get_str(provider, "sha256"), tt_view_str(&prov->view, "spec.sha256"));
+    struct tt_str source = tt_view_str(&prov->view, "spec.source");
+    return tt_str_eq(tt_json_get_str(provider, "sha256"),
+                     tt_view_str(&prov->view, "spec.sha256")) &&
+           tt_str_eq(tt_json_get_str(provider, "source"), source) &&
+           (source.len == 0 || tt_str_eq(tt_json_get_str(provider, "version"),
+                                         tt_view_str(&prov->view, "status.lock.version")));
 }
 
 /* Creates or updates a definition. One that admission rejects does not block the others. */
@@ -203,16 +214,20 @@ static int write_definitions(struct provider_pass *prov, bool *ret_wrote, struct
 
 /* ---- describing ---- */
 
-static int describe(struct provider_pass *prov, struct tt_err *err)
+/* Starts the next run, which installs the provider if it has no lock and otherwise describes it. */
+static int begin_run(struct provider_pass *prov, struct tt_err *err)
 {
-    yyjson_val *spec = yyjson_obj_get(prov->view.root, "spec");
+    bool needs_lock = tf_provider_needs_lock(prov->view.root);
     yyjson_mut_doc *doc = prov->object.doc;
     yyjson_mut_val *request =
-        TT_JSON_BUILD(doc, "{do: %, generation: %, types: %, provider: %}", TT_IN("describe"),
+        TT_JSON_BUILD(doc, "{do: %, generation: %, types: %, provider: %}",
+                      TT_IN(needs_lock ? "install" : "describe"),
                       TT_IN(tt_view_i64(&prov->view, "metadata.generation", 0)),
-                      TT_IN(prov->missing), TT_IN(tf_provider_request(doc, spec)));
-    const struct tt_effect effect = {
-        .name = RUN, .class = "terraform", .request = request, .timeout_ms = TIMEOUT_MS};
+                      TT_IN(prov->missing), TT_IN(tf_provider_request(doc, prov->view.root)));
+    const struct tt_effect effect = {.name = RUN,
+                                     .class = "terraform",
+                                     .request = request,
+                                     .timeout_ms = needs_lock ? INSTALL_TIMEOUT_MS : TIMEOUT_MS};
     return request != NULL ? tt_effect_begin(prov->pass, &prov->view, &effect, err)
                            : TT_TOO_LARGE(err, "the provider status");
 }
@@ -227,13 +242,19 @@ static uint64_t left_ms(const struct provider_pass *prov)
     return prov->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
 
+/* Reports whether the last run is recent and performed `operation` for the current spec. */
+static bool has_run(const struct provider_pass *prov, const char *operation)
+{
+    return left_ms(prov) > 0 && tt_str_eq_c(tt_json_get_str(prov->run.request, "do"), operation) &&
+           tt_json_get_i64(prov->run.request, "generation", 0) ==
+               tt_view_i64(&prov->view, "metadata.generation", 0);
+}
+
 /* Reports whether the last run is recent, is for the current spec, and either failed or left only
  * unusable types without a definition. */
 static bool is_up_to_date(const struct provider_pass *prov)
 {
-    return left_ms(prov) > 0 &&
-           tt_json_get_i64(prov->run.request, "generation", 0) ==
-               tt_view_i64(&prov->view, "metadata.generation", 0) &&
+    return has_run(prov, "describe") &&
            (yyjson_mut_arr_size(prov->missing) == 0 || prov->run.code != TT_OK ||
             tt_json_same(prov->missing, yyjson_obj_get(prov->run.request, "types")));
 }
@@ -277,9 +298,10 @@ static int update_status(struct provider_pass *prov, struct tt_err *err)
     const struct tt_condition ready = {
         .type = "Ready",
         .status = is_healthy ? "True" : "False",
-        .reason = is_healthy                ? "Running"
-                  : prov->run.code == TT_OK ? "NotConfigured"
-                                            : "NotRunning",
+        .reason = is_healthy                 ? "Running"
+                  : prov->run.code == TT_OK  ? "NotConfigured"
+                  : has_run(prov, "install") ? "NotInstalled"
+                                             : "NotRunning",
         .message = is_healthy ? TT_STR("the provider accepts its configuration") : problem};
     int64_t generation = tt_view_i64(&prov->view, "metadata.generation", 0);
     bool ok = tt_json_set(doc, prov->object.root, "status.observedGeneration",
@@ -293,6 +315,24 @@ static int update_status(struct provider_pass *prov, struct tt_err *err)
     ok = ok && (prov->run.code != TT_OK || update_kinds_ready(prov));
     return ok ? tt_pass_update_status(prov->pass, &prov->view, &prov->object, err)
               : TT_TOO_LARGE(err, "the provider status");
+}
+
+/* Selects a version of spec.source by installing it, and records it in status.lock. */
+static int lock_version(struct provider_pass *prov, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = prov->object.doc;
+    prov->missing = yyjson_mut_arr(doc); /* no type can be described yet */
+    if (!has_run(prov, "install")) {
+        return begin_run(prov, err);
+    }
+    if (prov->run.code != TT_OK) {
+        return update_status(prov, err);
+    }
+    prov->pass->requeue_after_ms = SOON_MS;
+    return tt_json_set(doc, prov->object.root, "status.lock",
+                       yyjson_val_mut_copy(doc, prov->run.result))
+               ? tt_pass_update_status(prov->pass, &prov->view, &prov->object, err)
+               : TT_TOO_LARGE(err, "the provider status");
 }
 
 /* Removes the finalizer and the effect row; there is nothing else to clean up. */
@@ -311,6 +351,9 @@ static int sync_provider(struct provider_pass *prov, struct tt_err *err)
     if (tt_view_is_deleting(&prov->view)) {
         return release(prov, err);
     }
+    if (tf_provider_needs_lock(prov->view.root)) {
+        return lock_version(prov, err);
+    }
     int r = is_current_program(prov) ? write_definitions(prov, &wrote, err) : TT_OK;
     if (r != TT_OK || wrote) {
         prov->pass->requeue_after_ms = SOON_MS;
@@ -320,7 +363,7 @@ static int sync_provider(struct provider_pass *prov, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    return is_up_to_date(prov) ? update_status(prov, err) : describe(prov, err);
+    return is_up_to_date(prov) ? update_status(prov, err) : begin_run(prov, err);
 }
 
 static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass,

@@ -38,7 +38,7 @@ bool resource_is_allowed(const struct resource_pass *res);
 struct tt_str resource_provider_name(const struct resource_pass *res);
 /* Builds the `provider` member of an effect request from the object's Provider. If the Provider
  * does not exist, returns that of the last request for an object being deleted, and otherwise NULL.
- * Also returns NULL if the arena is full. */
+ * Also returns NULL if the Provider has no version selected yet, or the arena is full. */
 yyjson_mut_val *resource_provider(const struct resource_pass *res);
 /* Returns the value of the object's `field` ("spec.import" or "spec.importSecret"), which
  * identifies an existing resource to import, or "" if it is unset or equals status.imported (that

@@ -469,13 +469,14 @@ static int report_no_provider(struct resource_pass *res, const struct tt_view *c
                               struct tt_err *err)
 {
     bool exists = res->provider.item != NULL, has_creator = creator->item != NULL;
-    char *message =
-        tt_arena_printf(res->pass->arena,
-                        has_creator ? "the Provider %.*s created this resource: specify that "
-                                      "Provider, or import it into another object"
-                        : exists    ? "the Provider %.*s does not allow this namespace"
-                                    : "the Provider %.*s does not exist",
-                        TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
+    char *message = tt_arena_printf(
+        res->pass->arena,
+        has_creator ? "the Provider %.*s created this resource: specify that "
+                      "Provider, or import it into another object"
+        : tf_provider_needs_lock(res->provider.root) ? "the Provider %.*s is not installed yet"
+        : exists ? "the Provider %.*s does not allow this namespace"
+                 : "the Provider %.*s does not exist",
+        TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",
                                        .reason = "ProviderNotReady",

@@ -38,7 +38,9 @@ yyjson_mut_val *resource_provider(const struct resource_pass *res)
         yyjson_val *last = yyjson_obj_get(res->run.request, "provider");
         return res->state.is_deleting && last != NULL ? yyjson_val_mut_copy(doc, last) : NULL;
     }
-    return tf_provider_request(doc, spec);
+    return tf_provider_needs_lock(res->provider.root)
+               ? NULL
+               : tf_provider_request(doc, res->provider.root);
 }
 
 /* An import happens once. A resource that is deleted later is recreated. */

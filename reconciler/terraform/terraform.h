@@ -1,8 +1,10 @@
 /* Manages the resources and data sources of Terraform providers as objects. See README.md.
  *
  * The effector of class "terraform" serves both controllers. Each request has `provider` {program,
- * sha256, configuration, secrets} and one of these values of `do`:
+ * sha256, configuration, secrets}, or {source, version, hashes} in place of the first two, and one
+ * of these values of `do`:
  *
+ *   "install"   installs the newest version that matches → {source, version, hashes}
  *   "describe"  types → definitions (as many CustomResourceDefinitions as fit), `unusable`
  *               (why types have none) and `problem` (why the configuration is rejected)
  *   "look"      refreshes a resource: type, namespace, arguments, argumentSecrets, import,

@@ -1,7 +1,8 @@
-/* Validation of Servers and LoadBalancers, which have more than one kind of provider. */
+/* Validation of Servers, LoadBalancers and Providers, whose specs have alternative fields. */
 #include "model/schema/validation.h"
 
 #include "model/kinds/infra/hooks.h"
+#include "model/kinds/infra/provider_source.h"
 
 static bool has(yyjson_mut_val *val, const char *name)
 {
@@ -56,7 +57,57 @@ static void validate_health_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+static void validate_provider_source(struct rule_check *ctx, yyjson_mut_val *val,
+                                     const struct tt_field_path *path)
+{
+    struct tt_provider_source source;
+    uint8_t digest[TT_PROVIDER_DIGEST_SIZE];
+    yyjson_mut_val *hash;
+    size_t i, n;
+    if (!tt_provider_source_parse(tt_json_mut_get_str(val, "source"), false, &source)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "source",
+                   "Invalid value: must be [HOST/]NAMESPACE/TYPE, such as hashicorp/aws");
+    }
+    if (!tt_provider_constraints_valid(tt_json_mut_get_str(val, "version"))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "version",
+                   "Invalid value: must be a version or constraints, such as 1.2.0 or ~> 1.2");
+    }
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "hashes"), i, n, hash)
+    {
+        if (i >= TT_PROVIDER_HASHES_MAX ||
+            !tt_provider_hash_parse(tt_json_mut_str_of(hash), digest)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "hashes",
+                       "Invalid value: must be at most 64 h1: or zh: checksums");
+            break;
+        }
+    }
+}
+
+/* Requires either source, or program and sha256. */
+static void validate_provider(struct rule_check *ctx, yyjson_mut_val *val,
+                              const struct tt_field_path *path)
+{
+    static const char *const fields[] = {"program", "sha256"};
+    bool has_source = has(val, "source");
+    for (size_t i = 0; i < 2; i++) {
+        if (has_source && has(val, fields[i])) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, fields[i],
+                       "Forbidden: may not be set together with source");
+        } else if (!has_source && !has(val, fields[i])) {
+            rule_cause(ctx, TT_ISSUE_REQUIRED, path, fields[i],
+                       "Required value: must specify either source, or program and sha256");
+        }
+    }
+    if (has_source) {
+        validate_provider_source(ctx, val, path);
+    } else if (has(val, "version") || yyjson_mut_arr_size(yyjson_mut_obj_get(val, "hashes")) > 0) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "source",
+                   "Required value: version and hashes apply only to a source");
+    }
+}
+
 const struct tt_rule kinds_validate_cloud[] = {
+    {"provider", NULL, validate_provider, NULL},
     {"healthCheck", NULL, validate_health_check, NULL},
     {"server", NULL, validate_server, NULL},
     {"loadBalancer", NULL, validate_load_balancer, NULL},
