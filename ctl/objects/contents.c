@@ -22,26 +22,22 @@ static bool is_stack(const struct ctl_resource *resource)
 
 /* ---- Stacks ---- */
 
-/* Appends the kind and name of the resource's object. The status is preferred, because the name in
- * the spec may contain parameters, but it omits resources of a large Stack. Returns the object's
+/* Appends the kind and name of the resource's object. Its status entry is preferred, because the
+ * name in the spec may contain expressions, but `entry` may be NULL. Returns the object's
  * namespace. */
-static struct tt_str write_object(const struct ctl_contents *contents, yyjson_val *stack,
+static struct tt_str write_object(const struct ctl_contents *contents, yyjson_val *entry,
                                   yyjson_val *resource, struct tt_str ns, struct tt_buf *text)
 {
     struct tt_str kind = tt_json_get_str(resource, "object.kind");
     struct tt_str name = tt_json_get_str(resource, "object.metadata.name");
     struct tt_str own = tt_json_get_str(resource, "object.metadata.namespace");
     const struct ctl_resource *type = NULL;
-    yyjson_val *entry;
-    size_t i, n;
     name = name.len > 0 ? name : tt_json_get_str(resource, "name");
-    ns = own.len > 0 ? own : ns;
-    yyjson_arr_foreach(tt_json_get(stack, "status.resources"), i, n, entry)
-    {
-        if (tt_str_eq(tt_json_get_str(entry, "name"), tt_json_get_str(resource, "name"))) {
-            name = tt_json_get_str(entry, "object");
-            (void)(tt_str_find(name, '/') >= 0 && tt_str_cut(&name, '/', &ns));
-        }
+    if (entry != NULL) {
+        name = tt_json_get_str(entry, "object");
+        (void)(tt_str_find(name, '/') >= 0 && tt_str_cut(&name, '/', &ns));
+    } else if (own.len > 0) {
+        ns = own;
     }
     (void)ctl_write_printable(text, kind);
     tt_buf_char(text, ' ');
@@ -55,26 +51,71 @@ static struct tt_str write_object(const struct ctl_contents *contents, yyjson_va
     return ns;
 }
 
-static void write_resources(const struct ctl_contents *contents, yyjson_val *stack,
-                            struct tt_str ns, int depth, struct tt_buf *text)
+/* A Stack whose objects are being listed. */
+struct level {
+    yyjson_val *stack;
+    struct tt_str ns;
+    int depth;
+};
+
+static void write_resources(const struct ctl_contents *contents, const struct level *level,
+                            struct tt_buf *text);
+
+static void write_resource(const struct ctl_contents *contents, const struct level *level,
+                           yyjson_val *resource, yyjson_val *entry, struct tt_buf *text)
 {
-    bool retains_all = tt_str_eq_c(tt_json_get_str(stack, "spec.deletionPolicy"), "Retain") ||
-                       contents->is_orphaning;
-    yyjson_val *resource;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, resource)
+    bool is_retained =
+        contents->is_orphaning ||
+        tt_str_eq_c(tt_json_get_str(level->stack, "spec.deletionPolicy"), "Retain") ||
+        tt_str_eq_c(tt_json_get_str(resource, "deletionPolicy"), "Retain");
+    bool is_protected = yyjson_is_true(yyjson_obj_get(resource, "protect"));
+    tt_buf_printf(text, "%*s", 2 * level->depth, "");
+    struct level nested = {.stack = yyjson_obj_get(resource, "object"), .depth = level->depth + 1};
+    nested.ns = write_object(contents, entry, resource, level->ns, text);
+    if (entry == NULL && yyjson_obj_get(resource, "forEach") != NULL) {
+        tt_buf_c(text, " (each instance)");
+    } else if (entry == NULL && yyjson_obj_get(resource, "when") != NULL) {
+        tt_buf_c(text, " (if enabled)");
+    }
+    tt_buf_c(text, is_retained    ? " (retained, not deleted)\n"
+                   : is_protected ? " (protected, blocks the deletion)\n"
+                                  : "\n");
+    if (!is_retained && level->depth < DEPTH_MAX &&
+        tt_str_eq_c(tt_json_get_str(resource, "object.kind"), "Stack")) {
+        write_resources(contents, &nested, text);
+    }
+}
+
+/* Reports whether status.resources lists every resource. That of a large Stack does not. */
+static bool is_status_complete(yyjson_val *stack)
+{
+    struct tt_str total = tt_json_get_str(stack, "status.progress"), ready;
+    uint64_t count;
+    return tt_str_cut(&total, '/', &ready) && tt_str_to_u64(total, &count) &&
+           count <= yyjson_arr_size(tt_json_get(stack, "status.resources"));
+}
+
+static void write_resources(const struct ctl_contents *contents, const struct level *level,
+                            struct tt_buf *text)
+{
+    bool is_complete = is_status_complete(level->stack);
+    yyjson_val *resource, *entry;
+    size_t i, n, j, m;
+    yyjson_arr_foreach(tt_json_get(level->stack, "spec.resources"), i, n, resource)
     {
-        bool is_retained =
-            retains_all || tt_str_eq_c(tt_json_get_str(resource, "deletionPolicy"), "Retain");
-        bool is_protected = yyjson_is_true(yyjson_obj_get(resource, "protect"));
-        tt_buf_printf(text, "%*s", 2 * depth, "");
-        struct tt_str own = write_object(contents, stack, resource, ns, text);
-        tt_buf_c(text, is_retained    ? " (retained, not deleted)\n"
-                       : is_protected ? " (protected, blocks the deletion)\n"
-                                      : "\n");
-        if (!is_retained && depth < DEPTH_MAX &&
-            tt_str_eq_c(tt_json_get_str(resource, "object.kind"), "Stack")) {
-            write_resources(contents, yyjson_obj_get(resource, "object"), own, depth + 1, text);
+        bool is_loop = yyjson_obj_get(resource, "forEach") != NULL;
+        bool is_done = is_complete && (is_loop || yyjson_obj_get(resource, "when") != NULL);
+        yyjson_arr_foreach(tt_json_get(level->stack, "status.resources"), j, m, entry)
+        {
+            struct tt_str rest = tt_json_get_str(entry, "name"), name; /* NAME or NAME[KEY] */
+            if ((is_complete || !is_loop) && tt_str_cut(&rest, '[', &name) &&
+                tt_str_eq(name, tt_json_get_str(resource, "name"))) {
+                write_resource(contents, level, resource, entry, text);
+                is_done = true;
+            }
+        }
+        if (!is_done) {
+            write_resource(contents, level, resource, NULL, text);
         }
     }
 }
@@ -85,7 +126,7 @@ static void write_stack(const struct ctl_contents *contents, yyjson_val *stack, 
     tt_buf_printf(text, "Deleting Stack %.*s/%.*s also deletes:\n", TT_STR_ARG(ns),
                   TT_STR_ARG(tt_json_get_str(stack, "metadata.name")));
     size_t before = text->len;
-    write_resources(contents, stack, ns, 1, text);
+    write_resources(contents, &(struct level){stack, ns, 1}, text);
     tt_buf_c(text, text->len == before ? "  no objects\n" : "");
 }
 

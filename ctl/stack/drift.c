@@ -181,7 +181,15 @@ static void find_namespaces(struct search *search)
         yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(response.doc), "spec.resources"));
     yyjson_val *item;
     while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
-        add_namespace(search, tt_json_get_str(item, "object.metadata.namespace"));
+        struct tt_str ns = tt_json_get_str(item, "object.metadata.namespace");
+        add_namespace(search, tt_str_find(ns, '$') < 0 ? ns : own);
+    }
+    /* Only the status has the namespaces that expressions compute. */
+    iter = yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(response.doc), "status.resources"));
+    while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
+        struct tt_str object = tt_json_get_str(item, "object");
+        ptrdiff_t slash = tt_str_find(object, '/');
+        add_namespace(search, slash > 0 ? tt_str_head(object, (size_t)slash) : own);
     }
 }
 

@@ -93,8 +93,9 @@ bool tt_may_vary(yyjson_val *entry)
     const struct tt_reference_visit visit = {stop_visit, NULL};
     yyjson_val *object = yyjson_obj_get(entry, "object");
     yyjson_val *metadata = yyjson_obj_get(object, "metadata");
-    return tt_is_template(entry) || has_expression(yyjson_obj_get(metadata, "name")) ||
-           has_expression(yyjson_obj_get(metadata, "namespace")) ||
+    return tt_is_template(entry) ||
+           (metadata != NULL && (has_expression(yyjson_obj_get(metadata, "name")) ||
+                                 has_expression(yyjson_obj_get(metadata, "namespace")))) ||
            (yyjson_equals_str(yyjson_obj_get(object, "kind"), "Stack") &&
             tt_references_each(NULL, tt_json_get(object, "spec.parameters"), NULL, &visit) != 0);
 }
@@ -452,6 +453,23 @@ int tt_expand(const struct tt_expansion *expansion, yyjson_val *spec, yyjson_val
 
 /* ---- names ---- */
 
+const char *tt_instance_name(struct tt_arena *arena, struct tt_str name,
+                             const struct tt_stack_item *each)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&text, "%.*s[", TT_STR_ARG(name));
+    for (const char *c = yyjson_get_str(each->key); *c != '\0'; c++) {
+        if (strchr("/%\"\\", *c) != NULL) {
+            tt_buf_printf(&text, "%%%02X", (unsigned)*c);
+        } else {
+            tt_buf_char(&text, *c);
+        }
+    }
+    tt_buf_char(&text, ']');
+    return tt_buf_ok(&text) ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
+}
+
 /* Evaluates metadata.name or metadata.namespace. *ret_text is empty if the field is absent. */
 static bool expand_name(const struct tt_expansion *expansion, struct tt_stack_resource *resource,
                         const char *field, struct tt_str *ret_text)
@@ -477,8 +495,10 @@ static bool expand_name(const struct tt_expansion *expansion, struct tt_stack_re
 bool tt_expand_identity(const struct tt_expansion *expansion, struct tt_stack_resource *resource,
                         struct tt_str *ret_ns)
 {
-    if (!expand_name(expansion, resource, "name", &resource->base_name) ||
-        !expand_name(expansion, resource, "namespace", ret_ns)) {
+    *ret_ns = TT_STR_NONE;
+    if (yyjson_obj_get(resource->object, "metadata") != NULL &&
+        (!expand_name(expansion, resource, "name", &resource->base_name) ||
+         !expand_name(expansion, resource, "namespace", ret_ns))) {
         return false;
     }
     if (resource->base_name.len > 0 || resource->each == NULL) {

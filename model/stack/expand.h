@@ -45,6 +45,10 @@ bool tt_expand_identity(const struct tt_expansion *expansion, struct tt_stack_re
 int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resource *resource,
                      struct tt_graph_source *source, struct tt_err *err) TT_MUST_USE;
 
+/* Returns NAME[KEY], or NULL if the arena is full. Slashes, backslashes, quotes and "%" in the key
+ * are percent-encoded, because the name becomes part of a store key and of messages. */
+const char *tt_instance_name(struct tt_arena *arena, struct tt_str name,
+                             const struct tt_stack_item *each);
 /* Reports whether an item of spec.resources has forEach or when. */
 bool tt_is_template(yyjson_val *entry);
 /* Reports whether the set of objects that an item of spec.resources stands for, including those of

@@ -3,7 +3,7 @@
  * misjudges is undeclared in the program and fails to compile, so it cannot escape the checks. */
 #include "model/stack/expression.h"
 
-enum { VARIABLES_MAX = 64, SELECTOR_DEPTH_MAX = 2 };
+enum { VARIABLES_MAX = 64, SELECTOR_SIZE_MAX = 256, NAME_SIZE_MAX = 63 };
 /* At least as large as the arena of an evaluation, so that whatever is evaluated is visited. */
 enum { CHUNK = 4 << 10, ARENA_MAX = 32 << 20 };
 
@@ -20,9 +20,10 @@ struct scanner {
     struct tt_expression *expression; /* borrowed */
     struct variable *variables;       /* VARIABLES_MAX items; innermost last */
     size_t variable_count;
-    unsigned depth;          /* open parentheses */
-    unsigned selector_depth; /* enclosing selectors */
-    bool is_full;            /* a limit was exceeded */
+    unsigned depth;   /* open parentheses */
+    bool is_selector; /* the text is the key of an instance */
+    bool has_types;   /* the text calls type(), so `string` and the like are types */
+    bool is_full;     /* a limit was exceeded */
 };
 /* One member of a path. */
 struct step {
@@ -48,7 +49,7 @@ static bool is_letter(char c)
 
 static bool is_word(char c)
 {
-    return is_letter(c) || is_digit(c);
+    return (c >= 'a' && c <= 'z') || is_digit(c) || is_letter(c);
 }
 
 static bool is_in(char c, const char *set)
@@ -84,7 +85,7 @@ static size_t skip_space(struct tt_str text, size_t i)
 /* Returns the end of the word at `i`, which may also contain the characters in `more`. */
 static size_t word_end(struct tt_str text, size_t i, const char *more)
 {
-    while (is_word(at(text, i)) || is_in(at(text, i), more)) {
+    while (i < text.len && (is_word(text.ptr[i]) || is_in(text.ptr[i], more))) {
         i++;
     }
     return i;
@@ -168,7 +169,7 @@ static size_t root_end(struct tt_str text, size_t i)
 /* Reports whether a name starts at `i`. A resource's name may start with a digit. */
 static bool starts_name(struct tt_str text, size_t i)
 {
-    size_t end = is_digit(at(text, i)) ? name_end(text, i) : i;
+    size_t end = is_digit(at(text, i)) ? name_end(tt_str_head(text, i + NAME_SIZE_MAX), i) : i;
     return is_letter(at(text, i)) ||
            (end > i && at(text, end) == '.' && is_letter(at(text, end + 1)));
 }
@@ -188,16 +189,27 @@ bool tt_expression_is_plain(struct tt_str text)
 
 static int parse(struct scanner *scanner, struct tt_expression *ret_expression);
 
+/* Reports whether `text` mentions a variable of the macros around it. */
+static bool has_variable(const struct scanner *outer, struct tt_str text)
+{
+    for (size_t i = 0; outer->variable_count > 0 && i < text.len;) {
+        size_t end = word_end(text, i, "");
+        if ((i == 0 || text.ptr[i - 1] != '.') && is_variable(outer, span(text, i, end))) {
+            return true;
+        }
+        i = end + 1;
+    }
+    return false;
+}
+
 /* Reports whether `selector` uses only parameters, locals and each. */
 static bool is_static(const struct scanner *outer, struct tt_str selector)
 {
-    struct scanner scanner = {
-        .arena = outer->arena, .text = selector, .selector_depth = outer->selector_depth + 1};
+    struct scanner scanner = {.arena = outer->arena, .text = selector, .is_selector = true};
     struct tt_expression expression = {0};
-    bool is = scanner.selector_depth <= SELECTOR_DEPTH_MAX && parse(&scanner, &expression) == TT_OK;
+    bool is = !has_variable(outer, selector) && parse(&scanner, &expression) == TT_OK;
     for (size_t i = 0; is && i < expression.operand_count; i++) {
-        struct tt_str text = expression.operands[i].text;
-        is = is_static_root(text, 0) && !is_variable(outer, tt_str_head(text, name_end(text, 0)));
+        is = is_static_root(expression.operands[i].text, 0);
     }
     return is;
 }
@@ -206,11 +218,11 @@ static bool is_static(const struct scanner *outer, struct tt_str selector)
 static size_t read_selector(const struct scanner *scanner, size_t i, struct tt_operand *operand)
 {
     struct step step;
-    if (at(scanner->text, i) != '[' || at(scanner->text, i + 1) == '?' ||
+    if (scanner->is_selector || at(scanner->text, i) != '[' || at(scanner->text, i + 1) == '?' ||
         read_key(scanner, i, &step)) {
         return i;
     }
-    struct tt_str rest = tt_str_skip(scanner->text, i + 1);
+    struct tt_str rest = tt_str_head(tt_str_skip(scanner->text, i + 1), SELECTOR_SIZE_MAX);
     ptrdiff_t size = tt_find_closing(rest, '[', ']');
     if (size <= 0 || !is_static(scanner, tt_str_head(rest, (size_t)size))) {
         return i;
@@ -328,7 +340,7 @@ static bool is_builtin(const struct scanner *scanner, struct tt_str word, size_t
     }
     return is_in(next, "('\"") || (next != '-' && is_one_of(word, "true false null in ")) ||
            (is_one_of(word, "bool int uint double string bytes list map null_type ") &&
-            tt_str_find_str(text, TT_STR("type(")) >= 0);
+            scanner->has_types);
 }
 
 static void scan_name(struct scanner *scanner)
@@ -371,6 +383,7 @@ static int parse(struct scanner *scanner, struct tt_expression *ret_expression)
     *ret_expression = (struct tt_expression){
         .operands = tt_arena_alloc(scanner->arena, capacity * sizeof(struct tt_operand))};
     scanner->program = &program;
+    scanner->has_types = tt_str_find_str(text, TT_STR("type(")) >= 0;
     scanner->expression = ret_expression;
     scanner->variables = variables;
     scanner->is_full = ret_expression->operands == NULL || text.len > TT_EXPRESSION_SIZE_MAX;

@@ -272,8 +272,7 @@ static void read_resource(struct reader *reader, yyjson_val *val, size_t positio
     const struct tt_stack_template *template = tt_template_find(reader->graph, resource->name);
     resource->is_computed = template != NULL;
     if (each != NULL) {
-        const char *name = tt_arena_printf(reader->graph->arena, "%.*s[%s]",
-                                           TT_STR_ARG(resource->name), yyjson_get_str(each->key));
+        const char *name = tt_instance_name(reader->graph->arena, resource->name, each);
         reader->is_full |= name == NULL;
         resource->name = name != NULL ? tt_str_c(name) : resource->name;
     }
@@ -313,8 +312,9 @@ static void read_resources(struct reader *reader, yyjson_val *list)
     yyjson_arr_foreach(list, i, n, val)
     {
         struct tt_stack_template *template =
-            tt_is_template(val) ? tt_template_find(reader->graph, tt_json_get_str(val, "name"))
-                                : NULL;
+            reader->graph->template_count > 0 && tt_is_template(val)
+                ? tt_template_find(reader->graph, tt_json_get_str(val, "name"))
+                : NULL;
         if (template == NULL) {
             read_resource(reader, val, i, NULL);
             continue;
@@ -528,13 +528,29 @@ static void read_edges(struct reader *reader, struct tt_stack_resource *resource
     resource->need_count = copy != NULL ? reader->edge_count : 0;
 }
 
+static void check_needs_size(struct reader *reader, const struct tt_stack_resource *resource)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < resource->need_count; i++) {
+        size += reader->graph->resources[resource->needs[i]].name.len + sizeof "\"\"";
+    }
+    if (size > TT_STACK_NEEDS_SIZE_MAX) {
+        resource_issue(reader, TT_ISSUE_TOO_MANY, "object",
+                       "depends on too many instances: use shorter keys or split the loop",
+                       resource->name);
+    }
+}
+
 static int read_all_edges(struct reader *reader, struct tt_err *err)
 {
     size_t edge_count = 0;
     int r = TT_OK;
     for (uint32_t i = 0; r == TT_OK && i < reader->graph->resource_count; i++) {
         reader->index = i;
+        size_t before = reader->issues->count;
         read_edges(reader, &reader->graph->resources[i]);
+        check_needs_size(reader, &reader->graph->resources[i]);
+        tt_issues_name_instance(reader->issues, before, reader->graph->resources[i].each);
         edge_count += reader->edge_count;
         r = edge_count <= EDGES_MAX
                 ? tt_work_charge(reader->work, 0, err)

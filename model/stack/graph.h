@@ -20,6 +20,8 @@
 #define TT_STACK_VERSION "infra.tutti.dev/v1"
 
 enum { TT_STACK_RESOURCES_MAX = 10000 };
+/* Bytes of the names of one resource's dependencies, which its inventory row lists as JSON. */
+enum { TT_STACK_NEEDS_SIZE_MAX = 240 << 10 };
 
 /* An item of a resource's forEach. */
 struct tt_stack_item {

@@ -74,7 +74,8 @@ static yyjson_mut_val *without_objects(const struct tt_kind *kind, yyjson_mut_do
         copy = tt_json_copy_values(doc, root);
         yyjson_mut_arr_foreach(tt_json_mut_get(copy, "spec.resources"), i, n, item)
         {
-            (void)tt_json_remove(item, TT_STR("object")); /* absent in an invalid resource */
+            (void)tt_json_remove(item, TT_STR("object"));  /* absent in an invalid resource */
+            (void)tt_json_remove(item, TT_STR("forEach")); /* may hold the values of Secrets */
         }
     }
     return copy;
@@ -164,7 +165,9 @@ static void find_secrets(const struct tt_plan_output *output, yyjson_val *stack,
         if (kind != NULL && tt_kind_is_stack(kind) && yyjson_obj_size(definitions) > 0) {
             visit_sensitive(yyjson_obj_get(object, "spec"), &visit);
         } else if (kind != NULL && (tt_kind_holds_secrets(kind) || tt_kind_is_stack(kind))) {
-            TT_IGNORE(tt_references_each(kind, object, NULL, &visit)); /* always returns 0 */
+            /* Both always return 0. The object can use the items of forEach. */
+            TT_IGNORE(tt_references_each(kind, object, NULL, &visit));
+            TT_IGNORE(tt_references_each(NULL, yyjson_obj_get(item, "forEach"), NULL, &visit));
         }
     }
 }

@@ -22,6 +22,19 @@ static yyjson_val *author_of(yyjson_val *object)
     return author != NULL ? author : tt_json_get(object, "spec.author");
 }
 
+/* Returns what follows the ${...} at the start of `pattern`, which may contain map literals. */
+static struct tt_str skip_expression(struct tt_str pattern)
+{
+    size_t depth = 0;
+    for (size_t i = 0; i < pattern.len; i++) {
+        depth += pattern.ptr[i] == '{';
+        if (pattern.ptr[i] == '}' && --depth == 0) {
+            return tt_str_skip(pattern, i + 1);
+        }
+    }
+    return TT_STR("");
+}
+
 /* Reports whether `text` can result from `pattern`, in which each reference stands for any text. */
 static bool is_rendered_text(struct tt_str pattern, struct tt_str text)
 {
@@ -33,12 +46,11 @@ static bool is_rendered_text(struct tt_str pattern, struct tt_str text)
         struct tt_str literal = tt_str_head(pattern, (size_t)open);
         ptrdiff_t at = literal.len > 0 ? tt_str_find_str(text, literal) : 0;
         pattern = tt_str_skip(pattern, (size_t)open);
-        ptrdiff_t close = tt_str_find(pattern, '}');
         if (at < 0 || (is_first && at > 0)) {
             return false;
         }
         text = tt_str_skip(text, (size_t)at + literal.len);
-        pattern = tt_str_skip(pattern, close >= 0 ? (size_t)close + 1 : pattern.len);
+        pattern = skip_expression(pattern);
     }
 }
 

@@ -31,10 +31,40 @@ static bool is_resource_removed(yyjson_val *before, yyjson_mut_val *now)
     return !all_exist;
 }
 
+static bool is_same_member(yyjson_val *before, yyjson_mut_val *now, const char *name)
+{
+    yyjson_val *old = yyjson_obj_get(before, name);
+    yyjson_mut_val *current = yyjson_mut_obj_get(now, name);
+    return (old == NULL && current == NULL) || tt_json_same(current, old);
+}
+
+/* Reports whether the edit of a Stack's spec changes the inputs of a loop or a condition. */
+static bool may_remove_instances(yyjson_val *before, yyjson_mut_val *now)
+{
+    bool has_same_values = is_same_member(before, now, "parameters") &&
+                           is_same_member(before, now, "parameterDefinitions") &&
+                           is_same_member(before, now, "locals");
+    yyjson_arr_iter olds = yyjson_arr_iter_with(yyjson_obj_get(before, "resources"));
+    yyjson_mut_val *resource;
+    size_t index, count;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(now, "resources"), index, count, resource)
+    {
+        yyjson_val *old = yyjson_arr_iter_next(&olds);
+        bool varies = yyjson_obj_get(old, "forEach") != NULL || yyjson_obj_get(old, "when") != NULL;
+        if (old != NULL &&
+            ((varies && !has_same_values) || !is_same_member(old, resource, "forEach") ||
+             !is_same_member(old, resource, "when"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now)
 {
     bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* defaults to 1 */
     return (had_pods && tt_json_mut_get_i64(now, "spec.replicas", 1) == 0) ||
+           may_remove_instances(yyjson_obj_get(before, "spec"), yyjson_mut_obj_get(now, "spec")) ||
            is_resource_removed(tt_json_get(before, "spec.resources"),
                                tt_json_mut_get(now, "spec.resources"));
 }

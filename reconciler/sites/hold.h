@@ -25,7 +25,8 @@ struct hold {
     bool is_held;              /* nothing is changed in this pass */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
- * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources. */
+ * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove
+ * instances of its loops and conditions. */
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
  * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of

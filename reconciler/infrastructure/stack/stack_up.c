@@ -14,7 +14,7 @@
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_replace.h"
 
-enum { ROW_SIZE_MAX = 64 << 10 };
+enum { ROW_SIZE_MAX = TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
 
 static struct stack_state *state_of(struct stack_pass *stack,
                                     const struct tt_stack_resource *resource)

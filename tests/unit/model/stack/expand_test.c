@@ -108,6 +108,9 @@ static const char *expand(const struct world *world, const char *spec)
     "{`name`:`m`,`object`:{`apiVersion`:`infra.tutti.dev/"                                         \
     "v1`,`kind`:`Stack`,`spec`:{`parameters`:{`p`:" value                                          \
     "},`locals`:{`l`:`${parameters.p}`},`resources`:[" resource "]}}}"
+#define SENSITIVE(resource)                                                                        \
+    "{`parameterDefinitions`:{`m`:{`type`:`object`,`default`:{}},`t`:{`type`:`string`,`sensitive`" \
+    ":true,`default`:`x`}},`locals`:{`l`:`${parameters.t}`},`resources`:[" resource "]}"
 #define TEN "[0,1,2,3,4,5,6,7,8,9]"
 
 /* An expected text that starts with "!" is a part of the error. */
@@ -146,6 +149,23 @@ static const struct {
      "z[a]=z-a;z[b]=z-b;c=c<z[b] z-bz-bz-b;"},
     {WITH(LOOP, "${parameters.zones.map(k, z[k].data.id).join()}"),
      "z[a]=z-a;z[b]=z-b;c=c<z[a]<z[b] z-bz-a;"},
+    {WITH(LOOP, "${parameters.m.map(j, z[parameters.m[j]].data.id)[0]}"),
+     "z[a]=z-a;z[b]=z-b;c=c<z[a]<z[b] z-a;"},
+    {WITH(LOOP, "${values(z).map(o, o.data.id).join()}"),
+     "z[a]=z-a;z[b]=z-b;c=c<z[a]<z[b] z-az-b;"},
+    {WITH(MAP("d", OFF, ""), "${try(d.data.id, parameters.m.none, 'off')}"), "c=c off;"},
+    {WITH(PLAIN("new"), "${try(new.status.id, 'none')}"), "!no such field"},
+    {WITH(PLAIN("new"), "${try(new.data.other, 'none')}"), "new=new;c=c<new ?;"},
+    {WITH(PLAIN("d"), "${try(d.data.other, 'none')}"), "d=d;c=c<d none;"},
+    {WITH(SECRETS, "${jsonencode(s)}"), "!Secret data can only"},
+    {WITH(SECRETS, "${try(lookup(s['a'], 'data', {}).id, '')}"), "!Secret data can only"},
+    {ALL(MAP("z",
+             "`forEach`:`${flatten(range(101).map(i, range(100).map(j, string(i * 100 + j))))}`,",
+             "")),
+     "!has too many items"},
+    {SENSITIVE(MAP("z", "`forEach`:[`${locals.l}`],", "")), "!cannot use a sensitive value"},
+    {SENSITIVE(OF("Secret", "z", "", ",`stringData`:{`x`:`${parameters.m[locals.l]}`}")),
+     "!the cause is hidden"},
     {WITH(LOOP, "${z['c'].data.id}"), "!forEach has no such key"},
     {ALL(LOOP "," MAP("c", "`dependsOn`:[`z[b]`],", "")), "z[a]=z-a;z[b]=z-b;c=c<z[b];"},
     {ALL(MAP("z", ZONES "`when`:`${each.key != 'a'}`,", "")), "z[b]=z-b;"},

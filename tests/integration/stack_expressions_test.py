@@ -1,0 +1,258 @@
+#!/usr/bin/env python3
+"""Tests expressions, forEach, when, locals and ignoreChanges in Stacks.
+
+Usage: stack_expressions_test.py [unittest arguments]
+"""
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+from cluster import HANG_S, Cluster, run_tests, wait_for
+
+HEAD = "apiVersion: infra.tutti.dev/v1\nkind: Stack\nmetadata: {name: net}\nspec:\n"
+NETWORK = HEAD + """\
+  parameters: {zones: [a, b, c], nat: true, cidr: 10.0.0.0/16}
+  locals:
+    numbers: {a: 0, b: 1, c: 2}
+    blocks: ${parameters.zones.transformMapEntry(i, z, {z:cidrsubnet(parameters.cidr, 8,
+      locals.numbers[z])})}
+  resources:
+  - name: subnet
+    forEach: ${locals.blocks}
+    object: {apiVersion: v1, kind: ConfigMap, data: {cidr: "${each.value}"}}
+  - name: nat-gateway
+    when: ${parameters.nat}
+    object: {apiVersion: v1, kind: ConfigMap}
+  - name: route
+    forEach: ${parameters.zones}
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      data:
+        subnet: ${subnet[each.key].metadata.uid}
+        via: ${try(nat-gateway.metadata.name, null)}
+  - name: never
+    when: false
+    object: {apiVersion: v1, kind: ConfigMap}
+  - name: none
+    forEach: []
+    object: {apiVersion: v1, kind: ConfigMap}
+  outputs:
+    cidrs: ${values(subnet).map(s, s.data.cidr)}
+    empty: ${size(none)}
+"""
+NESTED = HEAD + """\
+  parameters: {keys: [x, z]}
+  resources:
+  - name: source
+    object: {apiVersion: v1, kind: ConfigMap, data: {key: x}}
+  - name: part
+    forEach: [one, two]
+    object:
+      apiVersion: infra.tutti.dev/v1
+      kind: Stack
+      spec:
+        parameters:
+          keys: ${parameters.keys}
+          prefix: ${each.key}
+          uid: ${source.metadata.uid}
+        resources:
+        - name: item
+          forEach: ${parameters.keys}
+          protect: true
+          object:
+            apiVersion: v1
+            kind: ConfigMap
+            metadata: {name: "${parameters.prefix}-${each.key}"}
+            data: {uid: "${upper(parameters.uid)}"}
+        outputs: {count: "${size(item)}"}
+  outputs: {counts: "${values(part).map(p, p.status.outputs.count)}"}
+"""
+
+
+class Expressions(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.ns = self.id().rsplit(".", 1)[1].replace("_", "-")[:60].rstrip("-")
+        with self.cluster.client() as client:
+            body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": self.ns}}
+            self.assertEqual(client.call("POST", "/api/v1/namespaces", body).code, 201)
+
+    def ctl(self, line, manifest=None, ok=True):
+        """Runs tuttictl, with the manifest if one is given, and returns its output."""
+        words = line.split() + ["-n", self.ns]
+        if manifest is not None:
+            (self.dir / "net.yaml").write_text(manifest)
+            words += ["-f", "net.yaml"]
+        done = subprocess.run(
+            [os.path.abspath(f"{self.cluster.build}/tuttictl"), *words], cwd=self.dir,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=HANG_S,
+            env=dict(os.environ, KUBECONFIG=f"{self.cluster.dir}/admin.kubeconfig"),
+        )  # fmt: skip
+        if ok is not None:
+            self.assertEqual(done.returncode == 0, ok, f"{line}: {done.stdout}")
+        return done.stdout
+
+    def maps(self):
+        items = json.loads(self.ctl("get configmaps -o json"))["items"]
+        return {m["metadata"]["name"]: m for m in items if "ca.crt" not in m.get("data", {})}
+
+    def status(self):
+        return json.loads(self.ctl("get stack net -o json"))["status"]
+
+    def actions(self, manifest):
+        changes = json.loads(self.ctl("plan -o json", manifest, ok=None))["changes"]
+        return {c["resource"]: c["action"] for c in changes
+                if c.get("resource") and c["action"] != "unchanged"}  # fmt: skip
+
+    def set_data(self, name, data):
+        path = f"/api/v1/namespaces/{self.ns}/configmaps/{name}"
+        edited = self.maps()[name]
+        edited["data"].update(data)
+        with self.cluster.client() as client:
+            self.assertEqual(client.call("PUT", path, edited).code, 200)
+
+    def test_instances_are_identified_by_key(self):
+        self.assertIn("known after apply", self.ctl("plan", NETWORK, ok=None))
+        self.ctl("apply --wait", NETWORK)
+        before = self.maps()
+        self.assertEqual(len(before), 7)
+        self.assertEqual(before["route-b"]["data"],
+                         {"subnet": before["subnet-b"]["metadata"]["uid"], "via": "nat-gateway"})
+        self.assertEqual(self.status()["outputs"],
+                         {"cidrs": ["10.0.0.0/24", "10.0.1.0/24", "10.0.2.0/24"], "empty": 0})
+        self.assertRegex(self.ctl("graph net"), r"route\[b\] .* subnet\[b\], ?nat-gateway\n")
+        self.assertEqual(self.actions(NETWORK.replace("[a, b, c]", "[c, b, a]")), {})
+
+        smaller = NETWORK.replace("[a, b, c], nat: true", "[c, b], nat: false")
+        self.assertEqual(self.actions(smaller), {
+            "subnet[a]": "delete", "route[a]": "delete", "nat-gateway": "delete",
+            "route[b]": "update", "route[c]": "update"})  # fmt: skip
+        self.ctl("apply --wait", smaller)
+        after = self.maps()
+        self.assertEqual(sorted(after), ["route-b", "route-c", "subnet-b", "subnet-c"])
+        self.assertEqual(after["subnet-c"], before["subnet-c"])
+        self.assertNotIn("via", after["route-c"]["data"])
+        self.assertEqual(self.actions(smaller), {})
+
+        self.ctl("rollback net")
+        wait_for("the instances to return", lambda: len(self.maps()) == 7)
+        listed = self.ctl("delete stack net --dry-run=server")
+        self.assertIn("/subnet-a\n", listed)
+        self.assertNotIn("/never", listed)
+        self.ctl("delete stack net")
+        wait_for("the instances to be deleted", lambda: not self.maps())
+
+    def test_errors_name_the_line_and_delete_nothing(self):
+        self.ctl("apply --wait", NETWORK)
+        for old, new, line, text in [
+            ("[a, b, c]", "[a, d]", 8, "no such key: d"),
+            ("nat: true", "nat: maybe", 15, "must be true or false"),
+            ("${locals.blocks}", "${nat-gateway.data}", 12, "can use only parameters"),
+            ("subnet[each.key]", "subnet[each.key + 'x']", 23, 'no such key (for the key "a")'),
+        ]:
+            for verb in "plan", "apply":
+                output = self.ctl(verb, NETWORK.replace(old, new), ok=False)
+                self.assertIn(f"net.yaml:{line}", output)
+                self.assertIn(text, output)
+        self.assertEqual(len(self.maps()), 7)
+
+    def test_nested_stacks_expand_before_apply(self):
+        late = NESTED.replace("keys: ${parameters.keys}", 'keys: ["${source.data.key}"]')
+        self.assertIn("outer Stack computes from a resource", self.ctl("apply", late, ok=False))
+        self.assertEqual(self.actions(NESTED)["item[z]"], "create")
+        self.ctl("apply --wait", NESTED)
+        self.assertEqual(sorted(self.maps()), ["one-x", "one-z", "source", "two-x", "two-z"])
+        self.assertEqual(self.status()["outputs"], {"counts": [2, 2]})
+        for verb in "plan", "apply":
+            output = self.ctl(verb, NESTED.replace("[x, z]", "[x]"), ok=False)
+            self.assertIn("resource item[z] is protected", output)
+
+    def test_permissions_cover_what_is_used(self):
+        self.ctl("apply", f"""\
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{name: robot}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{name: maps}}
+rules:
+- apiGroups: ["", infra.tutti.dev]
+  resources: [configmaps, stacks]
+  verbs: [get, create, update, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{name: maps}}
+roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: Role, name: maps}}
+subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
+""")
+        head = HEAD + "  serviceAccountName: robot\n"
+        nested = head + NESTED[len(HEAD):]
+        self.ctl("apply --dry-run=server", nested)
+        escape = nested.replace('{name: "${parameters.prefix}-${each.key}"}',
+                                "{namespace: \"${parameters.prefix == 'two' ? 'kube-system' : '"
+                                + self.ns + "'}\"}")  # fmt: skip
+        self.assertIn("in kube-system", self.ctl("apply", escape, ok=False))
+        reader = head + """\
+  resources:
+  - name: copy
+    when: %s
+    object: {apiVersion: v1, kind: ConfigMap, data: {x: "${upper(service/db:spec.clusterIP)}"}}
+"""
+        self.assertIn("permission to get services", self.ctl("apply", reader % "true", ok=False))
+        self.ctl("apply", reader % "false")
+
+    def test_plans_hide_values_that_reach_secrets(self):
+        manifest = HEAD + """\
+  parameters: {word: hidden1, plain: shown1}
+  locals: {salt: hidden2, both: "${parameters.word + locals.salt}"}
+  resources:
+  - name: login
+    forEach: {a: "${locals.both}", b: hidden3}
+    object: {apiVersion: v1, kind: Secret, stringData: {password: "${each.value}"}}
+"""
+        plans = self.ctl("plan -o json", manifest, ok=None)
+        self.ctl("apply --wait", manifest)
+        edited = manifest.replace("hidden", "hidden-").replace("shown1", "shown2")
+        plans += self.ctl("plan -o json", edited, ok=None)
+        self.assertIn("shown2", plans)
+        self.assertNotIn("hidden", plans)
+
+    def test_ignored_fields_and_drift(self):
+        manifest = HEAD + """\
+  driftPolicy: Report
+  resources:
+  - name: state
+    forEach: {10.0.0.0/8: ten}
+    ignoreChanges: [data.count]
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: "${each.value}"}
+      data: {count: "1", colour: red}
+"""
+        self.ctl("apply --wait", manifest)
+        self.set_data("ten", {"count": "7"})
+        manifest = manifest.replace('"1"', '"2"')
+        self.assertEqual(self.actions(manifest), {})
+        self.ctl("apply --wait", manifest.replace("red", "blue"))
+        self.assertEqual(self.maps()["ten"]["data"], {"count": "7", "colour": "blue"})
+        self.set_data("ten", {"colour": "green"})
+        wait_for("the drift", lambda: self.status()["resources"][0]["step"] == "Drifted")
+        self.assertIn("state[10.0.0.0%2F8]", self.ctl("why stack net", ok=None))
+        drift = self.ctl("drift net", ok=None)
+        self.assertIn("data[colour]", drift)
+        self.assertNotIn("data[count]", drift)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
