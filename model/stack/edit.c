@@ -157,6 +157,10 @@ int tt_edit_trim(const struct tt_object *desired, yyjson_val *stored, struct tt_
     }
     yyjson_arr_foreach(before, i, n, val)
     {
+        /* Reading a nested Stack's parameters needs the resources that they reference. */
+        if (tt_str_eq_c(tt_json_get_str(val, "object.kind"), "Stack") && tt_may_vary(val)) {
+            return TT_OK;
+        }
         trimmer.items[i] = (struct item){.stored = val};
     }
     bool is_in_order = pair_up(&trimmer, type->item, list);

@@ -260,6 +260,11 @@ int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_sta
                    : change->is_drift  ? "changed outside the stack"
                                        : NULL;
     }
+    if (change->successor.len > 0 && resource->is_retained) {
+        const char *why = tt_arena_printf(output->scratch, "%s; the old object is retained",
+                                          line.why != NULL ? line.why : "replaced");
+        line.why = why != NULL ? why : line.why;
+    }
     if (tt_stack_change_writes(change)) {
         r = add_fields(output, change, &line, err);
     }

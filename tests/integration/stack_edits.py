@@ -319,7 +319,7 @@ class Sequence:
         self.path = f"{cluster.dir}/{self.namespace}.json"
         self.log = []
         self.action_count = 0
-        self.is_nested_refusal = False
+        self.must_fail = False  # the last plan refuses a change of the outermost Stack
 
     def ctl(self, *args):
         done = subprocess.run(
@@ -331,7 +331,7 @@ class Sequence:
         return done
 
     def step(self, client, watches, old, new):
-        """Plans and applies `new`. Returns False if the plan refuses it."""
+        """Plans and applies `new`. Returns False if the plan refuses it, or may."""
         manifest = {"apiVersion": KINDS["Stack"], "kind": "Stack", "metadata": {"name": "s"},
                     "spec": render_spec(new, "g")}  # fmt: skip
         with open(self.path, "w", encoding="utf-8") as handle:
@@ -343,10 +343,13 @@ class Sequence:
         self.log[-1] = "\n".join(map(str, plan["changes"]))
         if planning.returncode == 1:
             assert old and plan["summary"]["refuse"], planning.stderr
-            self.is_nested_refusal = any(
+            self.must_fail = not any(
                 change["action"] == "refuse" and not change.get("stack", "/s").endswith("/s")
                 for change in plan["changes"]
             )
+            return False
+        if any("this fails if" in change.get("why", "") for change in plan["changes"]):
+            self.must_fail = False  # an unknown value may replace a protected object
             return False
         applied = self.ctl("apply", f"{self.path}.plan", "--wait", f"--timeout={HANG_S}s")
         assert applied.returncode == 0, "the apply failed"
@@ -368,7 +371,7 @@ class Sequence:
         for left in range(EDITS, -1, -1):
             if self.step(client, watches, old, new):
                 old = new
-            elif left == 0 and not self.is_nested_refusal:  # those wait for the progress deadline
+            elif left == 0 and self.must_fail:  # a nested Stack's failure takes until the deadline
                 done = self.ctl("apply", "-f", self.path, "--wait", f"--timeout={HANG_S}s")
                 assert done.returncode and "timed out" not in done.stderr, "the refusal was wrong"
             new = copy.deepcopy(old)

@@ -377,6 +377,15 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
     if (!*ret_moved) {
         return r;
     }
+    /* The spec decides whether the old object is retained, as it does if the resource waits. */
+    if (entry.is_retained && !next.is_retained && !stack->is_rollback &&
+        tt_is_same_object(&entry.ref, &change->resource->ref)) {
+        r = write_row(stack, change->resource, entry.flags, err);
+        return r != TT_OK
+                   ? r
+                   : TT_FAIL(err, TT_EBUSY,
+                             "an inventory row was just written: continuing in the next pass");
+    }
     set_step(
         state, STACK_REPLACING,
         stack_printf(stack, "%s%sreplacing it with %.*s", change->why != NULL ? change->why : "",
@@ -601,7 +610,9 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
         set_step(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
         return sync_row(stack, &change, err);
     case TT_STACK_REJECTED:
-        set_step(state, STACK_FAILED, stack_printf(stack, "%s", change.why));
+        if (!has_stale_needs(stack, resource, state)) { /* their new values may be acceptable */
+            set_step(state, STACK_FAILED, stack_printf(stack, "%s", change.why));
+        }
         return sync_row(stack, &change, err);
     case TT_STACK_CREATE:
         r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation,
