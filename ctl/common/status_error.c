@@ -55,6 +55,14 @@ static bool starts_part(struct tt_str text)
            tt_str_starts(text, TT_STR("duplicate field \""));
 }
 
+/* Returns the size of the quoted Stack expression "${...}: " that starts `text`, whose commas
+ * separate no parts, or 1 if there is none. */
+static size_t step_size(struct tt_str text)
+{
+    ptrdiff_t end = tt_str_starts(text, TT_STR("${")) ? tt_str_find_str(text, TT_STR("}: ")) : -1;
+    return end > 0 ? (size_t)end : 1;
+}
+
 /* Removes the first part from *message and returns it. */
 static struct tt_str cut_part(struct tt_str *message)
 {
@@ -62,7 +70,7 @@ static struct tt_str cut_part(struct tt_str *message)
     while (size < message->len &&
            !(size + 2 < message->len && strchr(",;", message->ptr[size]) != NULL &&
              message->ptr[size + 1] == ' ' && starts_part(tt_str_skip(*message, size + 2)))) {
-        size++;
+        size += step_size(tt_str_skip(*message, size));
     }
     struct tt_str part = tt_str_head(*message, size);
     *message = tt_str_skip(*message, size + 2);

@@ -199,6 +199,16 @@ spec:
         self.ctl("apply -f s.yaml --dry-run=server")
         self.assertIn("cost", self.ctl("apply -f s.yaml --dry-run=server --set count=999", None))
 
+    def test_an_error_quotes_its_expression_on_one_line(self):
+        self.write("s.yaml", HEAD + """\
+metadata: {name: quoted}
+spec:
+  parameters: {cidr: 10.0.0.0/30, index: 1}
+  outputs: {range: "${cidrsubnet(parameters.cidr, 8, parameters.index)}"}
+""")  # fmt: skip
+        self.assertRegex(self.ctl("plan -f s.yaml", None),
+                         r"s\.yaml:\d+: .*8, parameters\.index\)}: cidrsubnet: a /30")  # fmt: skip
+
     def test_output(self):
         self.edit("shop.yaml", "  outputs:\n", '  outputs:\n    limits: "${parameters.limits}"\n')
         options = self.environment("output")
