@@ -38,7 +38,10 @@ static bool is_condition_true(bool needs_condition, yyjson_val *root, char missi
     struct tt_str message = tt_json_get_str(condition, "message");
     missing[0] = '\0';
     if (condition == NULL) {
-        (void)snprintf(missing, TT_MISSING_SIZE, "%s", needs_condition ? "not reconciled yet" : "");
+        /* A provider's resource gets its condition only when its creation ends. */
+        bool is_creating = tt_str_eq_c(tt_json_get_str(root, "status.pending"), "Create");
+        const char *reason = is_creating ? "being created" : "not reconciled yet";
+        (void)snprintf(missing, TT_MISSING_SIZE, "%s", needs_condition ? reason : "");
     } else if (!ready_is_true(condition)) {
         (void)snprintf(missing, TT_MISSING_SIZE, "%.*s",
                        TT_STR_ARG(message.len > 0 ? message : TT_STR("not ready")));

@@ -252,6 +252,9 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
               tt_json_put_i64(doc, res->request, TT_STR("generation"),
                               tt_view_i64(&res->view, "metadata.generation", 0)) &&
               carry_state(res, is_refresh) && carry_sensitive(res) && record_import(res);
+    if (ok && strcmp(verb, "apply") == 0 && !res->state.exists) {
+        ok = tt_json_set_str(doc, res->object.root, "status.pending", TT_STR("Create"));
+    }
     int64_t timeout_s = tt_view_i64(&res->provider, "spec.timeoutSeconds", REFRESH_TIMEOUT_S);
     const struct tt_effect effect = {.name = TF_RUN,
                                      .class = "terraform",
