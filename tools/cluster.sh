@@ -22,14 +22,16 @@ cluster_usage() {
     cat >&2 <<'TEXT'
 usage: ./dev cluster start --dir DIR --servers N --agents M [--base-port P]
                    [--providers DIR] [--egress HOSTS] [--store-limit SIZE]
+                   [--provider-allow SOURCES] [--provider-mirror DIR]
        ./dev cluster stop --dir DIR
 TEXT
     exit 2
 }
 
-# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT from the arguments.
+# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT and PROVIDER_OPTIONS.
 cluster_options() {
     DIR='' SERVERS=3 AGENTS=0 BASE_PORT=16440 PROVIDERS='' EGRESS='' STORE_LIMIT=''
+    PROVIDER_OPTIONS=()
     while [ $# -gt 0 ]; do
         [ $# -ge 2 ] || cluster_usage
         case $1 in
@@ -38,6 +40,8 @@ cluster_options() {
         --agents) AGENTS=$2 ;;
         --base-port) BASE_PORT=$2 ;;
         --providers) PROVIDERS=$(realpath "$2") ;;
+        --provider-allow) PROVIDER_OPTIONS+=("$1" "$2") ;;
+        --provider-mirror) PROVIDER_OPTIONS+=("$1" "$(realpath "$2")") ;;
         --egress) EGRESS=$2 ;;
         --store-limit) STORE_LIMIT=$2 ;;
         *) cluster_usage ;;
@@ -45,6 +49,8 @@ cluster_options() {
         shift 2
     done
     [ -n "$DIR" ] || cluster_usage
+    [ -z "$PROVIDERS" ] || PROVIDER_OPTIONS+=(--providers "$PROVIDERS")
+    [ ${#PROVIDER_OPTIONS[@]} = 0 ] || PROVIDER_OPTIONS+=(--provider-sandbox best-effort)
     local number
     for number in "$SERVERS" "$AGENTS" "$BASE_PORT"; do
         [[ $number =~ ^(0|[1-9][0-9]{0,4})$ ]] || usage_error "'$number' is not a whole number"
@@ -131,8 +137,7 @@ cluster_write_servers() {
             --workflow-listen "127.0.0.1:$((BASE_PORT + 50 + i))" \
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
             --key "$pki/s$i.key" --ca "$pki/ca.crt" --ca-key "$pki/ca.key" \
-            --encryption-key "$pki/seal.key" ${PROVIDERS:+--providers "$PROVIDERS"} \
-            ${PROVIDERS:+--provider-sandbox best-effort} \
+            --encryption-key "$pki/seal.key" "${PROVIDER_OPTIONS[@]}" \
             ${STORE_LIMIT:+--store-limit "$STORE_LIMIT" --namespace-store-limit "$STORE_LIMIT"} \
             ${EGRESS:+--egress "$EGRESS"} --bootstrap "$list"
     done

@@ -3,6 +3,7 @@
 #
 #   moto_install             the program
 #   moto_start DIR PORT      serves https://127.0.0.1:PORT; DIR/ca.crt vouches for it
+#   moto_start DIR PORT http serves http://127.0.0.1:PORT
 #   moto_stop DIR
 
 MOTO_VERSION=5.2.1
@@ -22,15 +23,16 @@ moto_install() {
 }
 
 moto_start() {
-    local dir=$1 port=$2
+    local dir=$1 port=$2 scheme=${3:-https} tls=()
+    [ "$scheme" = http ] || tls=(-c "$dir/ca.crt" -k "$dir/key")
     mkdir -p "$dir"
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 \
         -subj /CN=moto -addext subjectAltName=IP:127.0.0.1 -keyout "$dir/key" -out "$dir/ca.crt" \
         2>/dev/null
-    setsid "$MOTO_DIR/bin/python" -m moto.server -H 127.0.0.1 -p "$port" -c "$dir/ca.crt" \
-        -k "$dir/key" </dev/null >"$dir/log" 2>&1 &
+    setsid "$MOTO_DIR/bin/python" -m moto.server -H 127.0.0.1 -p "$port" "${tls[@]}" \
+        </dev/null >"$dir/log" 2>&1 &
     echo $! >"$dir/moto.pid"
-    until curl -fsS --cacert "$dir/ca.crt" "https://127.0.0.1:$port/moto-api/data.json" \
+    until curl -fsS --cacert "$dir/ca.crt" "$scheme://127.0.0.1:$port/moto-api/data.json" \
         >/dev/null 2>&1; do
         kill -0 "$(cat "$dir/moto.pid")" 2>/dev/null || die "moto failed to start: see $dir/log"
         sleep 0.1
@@ -38,7 +40,7 @@ moto_start() {
     # Warm up: the first EC2 request takes seconds.
     curl -fsS --cacert "$dir/ca.crt" -d 'Action=DescribeVpcs&Version=2016-11-15' \
         -H "Authorization: AWS4-HMAC-SHA256 Credential=a/20260101/eu-central-1/ec2/aws4_request" \
-        "https://127.0.0.1:$port/" >/dev/null
+        "$scheme://127.0.0.1:$port/" >/dev/null
 }
 
 moto_stop() {

@@ -10,9 +10,9 @@ from cluster import ROOT, programs
 HANG_S = 700
 
 
-def run_example(name):
-    """Runs docs/examples/NAME/run and returns its output."""
-    environment = dict(os.environ, TUTTI_BUILD=programs())
+def run_example(name, **variables):
+    """Runs docs/examples/NAME/run with the given environment variables and returns its output."""
+    environment = dict(os.environ, TUTTI_BUILD=programs(), **variables)
     with subprocess.Popen([f"{ROOT}/docs/examples/{name}/run"], env=environment, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           start_new_session=True) as example:  # fmt: skip
