@@ -389,12 +389,14 @@ yyjson_mut_val *tf_provider_request(yyjson_mut_doc *doc, yyjson_val *provider)
     yyjson_mut_val *request = TT_JSON_BUILD(
         doc,
         "{program: %?, sha256: %?, source: %?, version: %?, hashes: %?, configuration: %?,"
-        " secrets: %?}",
+        " secrets: %?, workloadIdentity: %?, hostIdentity: %?}",
         TT_IN(tt_json_get_str(spec, "program")), TT_IN(tt_json_get_str(spec, "sha256")),
         TT_IN(tt_json_get_str(spec, "source")),
         TT_IN(tt_json_get_str(is_locked ? lock : spec, "version")),
         TT_IN(yyjson_arr_size(hashes) > 0 ? hashes : yyjson_obj_get(lock, "hashes")),
-        TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")));
+        TT_IN(yyjson_obj_get(spec, "configuration")), TT_IN(yyjson_obj_get(spec, "secrets")),
+        TT_IN(yyjson_obj_get(spec, "workloadIdentity")),
+        TT_IN((bool)yyjson_is_true(yyjson_obj_get(spec, "hostIdentity"))));
     tt_renames_convert_spec("infra.tutti.dev/v1", "Provider", request, TT_SPELLING_STORED);
     return request;
 }

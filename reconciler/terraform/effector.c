@@ -7,6 +7,7 @@
  * request. A create whose response was lost is never repeated automatically, because the protocol
  * cannot determine whether it happened. */
 #include "base/json.h"
+#include "base/rng.h"
 #include "lib/json/build.h"
 #include "model/stack/interpolate.h"
 #include "reconciler/provider/installed.h"
@@ -36,6 +37,7 @@ struct terraform_effector {
     const struct tt_sandbox *sandbox;         /* borrowed */
     const char *data_dir;                     /* borrowed */
     const struct tt_install_options *options; /* borrowed */
+    char token_file[TT_UUID_TEXT_SIZE];       /* see launch.h */
     struct tf_installer *installer;           /* valid from open to close */
     struct tf_host *host;                     /* valid from open to close */
 };
@@ -587,7 +589,9 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     struct tf_session_config config = {.launch = launch};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
-    int r = tf_launch_prepare(self->options, work->arena, &config.launch, err);
+    const struct tf_launch_source source = {self->options, self->token_file, work->call,
+                                            work->arena};
+    int r = tf_launch_prepare(&source, &config.launch, err);
     r = r == TT_OK ? settings_of(work, yyjson_obj_get(provider, "configuration"),
                                  yyjson_obj_get(provider, "secrets"), &settings, err)
                    : r;
@@ -704,6 +708,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
     self->sandbox = env->sandbox;
     self->data_dir = env->data_dir;
     self->options = env->install;
+    tt_uuid_v4(self->token_file);
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,

@@ -1,17 +1,26 @@
-/* Builds the environment of a provider process, which inherits nothing from the server.
+/* Builds the environment of a provider process, which inherits nothing from the server: the proxy
+ * and the cloud identity (docs/adr/0362-give-providers-workload-identity.md).
  *
- * Ownership: results are in the arena.
- * Thread: any.
- * Errors: TT_ETOOLARGE. */
+ * Ownership: results are in the arena, which must be one for secrets.
+ * Thread: the dispatcher's loop.
+ * Errors: TT_EUNAVAILABLE if no token can be issued; TT_ETOOLARGE. */
 #ifndef RECONCILER_TERRAFORM_LAUNCH_H
 #define RECONCILER_TERRAFORM_LAUNCH_H
 
 #include "base/mem.h"
+#include "reconciler/engine/effects/effector.h"
 #include "reconciler/terraform/install/options.h"
 #include "reconciler/terraform/plugin.h"
 
-/* Sets launch->env. */
-int tf_launch_prepare(const struct tt_install_options *options, struct tt_arena *arena,
-                      struct tf_launch *launch, struct tt_err *err) TT_MUST_USE;
+struct tf_launch_source {
+    const struct tt_install_options *options;
+    /* Unguessable, because users can make some providers upload any file that they can name. */
+    const char *token_file;
+    const struct tt_effect_call *call; /* its request names the Provider's identity */
+    struct tt_arena *arena;
+};
+/* Sets launch->env and launch->token. */
+int tf_launch_prepare(const struct tf_launch_source *source, struct tf_launch *launch,
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

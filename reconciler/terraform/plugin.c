@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "base/sm.h"
+#include "lib/tls/seal.h"
 
 enum {
     READ_SIZE = 1 << 20,
@@ -35,6 +36,8 @@ struct tf_plugin {
     char *sha256;                    /* owned */
     char *profile;                   /* owned; may be NULL */
     char *env;                       /* owned */
+    char *token_file;                /* owned; NULL without a token */
+    struct tt_secret *token;         /* owned */
     uv_work_t check;                 /* in state CHECKING */
     struct stat checked;             /* the verified file */
     struct tt_err err;               /* why it is ending */
@@ -69,6 +72,8 @@ static void closed(void *ctx)
     tt_free(plugin->sha256);
     tt_free(plugin->profile);
     tt_free(plugin->env);
+    tt_free(plugin->token_file);
+    tt_secret_free(plugin->token);
     tt_free(plugin);
 }
 
@@ -206,9 +211,13 @@ static void start(struct tf_plugin *plugin)
             at += strlen(env[i]) + 1;
         }
     }
+    const struct tt_process_file token = {
+        plugin->token_file, plugin->token != NULL ? tt_secret_reveal(plugin->token) : TT_STR("")};
     const struct tt_process_request request = {
         .argv = argv,
         .env = env,
+        .files = &token,
+        .file_count = plugin->token != NULL,
         .profile = tt_str_c(plugin->profile).len > 0 ? plugin->profile : NULL,
         .is_packaged = plugin->profile != NULL,
         .timeout_ms = UINT32_MAX, /* the host stops it */
@@ -282,6 +291,10 @@ struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config)
     plugin->env = config->launch.env.len > 0
                       ? tt_xmemdup(config->launch.env.ptr, config->launch.env.len)
                       : NULL;
+    if (config->launch.token.name != NULL) {
+        plugin->token_file = tt_xstrdup(config->launch.token.name);
+        plugin->token = tt_secret_new(config->launch.token.content);
+    }
     tt_err_init(&plugin->err);
     tt_sm_init(&plugin->sm, &machine, CHECKING);
     plugin->check.data = plugin;

@@ -23,6 +23,8 @@ struct tf_launch {
      * none. NULL: the profile is next to the executable. */
     const char *profile;
     struct tt_str env; /* additional variables, as NAME=value, each followed by a NUL */
+    /* A file for the process's directory, unless it has no name. Sessions do not compare it. */
+    struct tt_process_file token;
 };
 
 struct tf_plugin;

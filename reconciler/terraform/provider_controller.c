@@ -311,6 +311,9 @@ static int update_status(struct provider_pass *prov, struct tt_err *err)
         int64_t types = tt_json_get_i64(prov->run.result, "types", 0);
         ok = tt_json_set(doc, prov->object.root, "status.types", yyjson_mut_sint(doc, types));
     }
+    if (tt_view_str(&prov->view, "spec.source").len == 0) {
+        (void)yyjson_mut_obj_remove_key(tt_json_mut_get(prov->object.root, "status"), "lock");
+    }
     prov->pass->requeue_after_ms = left_ms(prov);
     ok = ok && (prov->run.code != TT_OK || update_kinds_ready(prov));
     return ok ? tt_pass_update_status(prov->pass, &prov->view, &prov->object, err)

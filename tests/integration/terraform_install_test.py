@@ -6,6 +6,7 @@ must accept the same packages and compute the same hashes, and it writes one of 
 
 Usage: terraform_install_test.py [unittest arguments]
 """
+import base64
 import glob
 import hashlib
 import http.server
@@ -120,6 +121,73 @@ class Together(unittest.TestCase):
             cluster.call("POST", PROVIDERS, manifest, codes=(422,))
 
 
+class Environment(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = cls.enterClassContext(tempfile.TemporaryDirectory())
+        package = f"{folder}/example.com/acme/env/1.0.0/{PLATFORM}/terraform-provider-env"
+        cls.secret = write(f"{folder}/secret", "readable")
+        os.chmod(write(package, STUB.format(
+            "$HTTPS_PROXY|$AWS_EC2_METADATA_DISABLED|$AWS_ROLE_ARN$ARM_CLIENT_ID|"
+            f"$(cut -d. -f2 ./*-*-*)|$(cat {cls.secret})|")), 0o755)  # fmt: skip
+        write(f"{package}.sandbox", "unconfined = true\n")
+        cls.providers = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.cluster = cls.enterClassContext(Cluster(count=1, options=[
+            "--provider-mirror", folder, "--provider-proxy", "http://proxy:1",
+            "--providers", cls.providers]))  # fmt: skip
+        cls.cluster.call("POST", "/api/v1/namespaces/default/serviceaccounts",
+                         {"metadata": {"name": "cloud"}}, codes=(201,))  # fmt: skip
+
+    def seen(self, name, **spec):
+        """Returns the proxy, the metadata switch, the role, the claims and the secret's text."""
+        message = create(self.cluster, name, "example.com/acme/env", **spec)[0]["message"]
+        return message.partition("panic: ")[2].split("|")[:5] if "|" in message else message
+
+    def test_host_identity_is_off_by_default(self):
+        self.assertEqual(self.seen("plain")[:4], ["http://proxy:1", "true", "", ""])
+        self.assertEqual(self.seen("host", hostIdentity=True)[1], "")
+
+    @unittest.skipUnless(landlock_abi(), "the kernel has no Landlock")
+    def test_only_the_operator_extends_the_sandbox(self):
+        self.assertEqual(self.seen("confined")[4], "")
+        path = write(f"{self.providers}/example.com/acme/env.sandbox", f"read = {self.secret}\n")
+        self.addCleanup(os.remove, path)
+        os.chmod(path, 0o644)
+        self.assertEqual(self.seen("extended")[4], "readable")
+
+    def test_token_is_for_the_cloud(self):
+        account = {"namespace": "default", "serviceAccount": "cloud"}
+        for cloud, fields, role, audience in (
+            ("aws", {"roleArn": "role"}, "role", "sts.amazonaws.com"),
+            ("azure", {"clientId": "id", "tenantId": "t"}, "id", "api://AzureADTokenExchange"),
+            ("google", {"provider": "projects/1"}, "", "//iam.googleapis.com/projects/1"),
+        ):
+            seen = self.seen(cloud, workloadIdentity={**account, cloud: fields})
+            claims = json.loads(base64.urlsafe_b64decode(seen[3] + "=="))
+            self.assertEqual((seen[2], claims["aud"], claims["sub"]),
+                             (role, [audience], "system:serviceaccount:default:cloud"))  # fmt: skip
+        self.assertIn("ServiceAccount none not found", self.seen("none", workloadIdentity={
+            **account, "serviceAccount": "none", "aws": {"roleArn": "role"}}))  # fmt: skip
+
+    def test_identities_need_permission(self):
+        rbac = "rbac.authorization.k8s.io"
+        self.cluster.issue("user", "author")
+        self.cluster.call("POST", f"/apis/{rbac}/v1/clusterroles", {
+            "metadata": {"name": "author"}, "rules": [
+                {"apiGroups": ["infra.tutti.dev"], "resources": ["providers"], "verbs": ["create"]}]
+        }, codes=(201,))  # fmt: skip
+        self.cluster.call("POST", f"/apis/{rbac}/v1/clusterrolebindings", {
+            "metadata": {"name": "author"}, "subjects": [{"kind": "User", "name": "author"}],
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "author"},
+        }, codes=(201,))  # fmt: skip
+        identity = {"namespace": "default", "serviceAccount": "cloud", "aws": {"roleArn": "role"}}
+        with self.cluster.client(user="author") as client:
+            for spec, code in (({"hostIdentity": True}, 403), ({"workloadIdentity": identity}, 403),
+                               ({}, 201)):  # fmt: skip
+                response = client.call("POST", PROVIDERS, provider("own", "a/b", **spec))
+                self.assertEqual(response.code, code, response.text)
+
+
 @unittest.skipUnless(shutil.which("gpg") and shutil.which("gpgv"), "gpg is not installed")
 class Network(unittest.TestCase):
     @classmethod
@@ -138,10 +206,12 @@ class Network(unittest.TestCase):
         cls.addClassCleanup(server.server_close)
         cls.addClassCleanup(server.shutdown)
         cls.host = f"localhost:{server.server_port}"
-        cls.gpg = ["gpg", "--homedir", cls.dir, "--batch", "--passphrase", ""]
+        # The keys have expired, which must not invalidate the releases that they signed before.
+        cls.gpg = ["gpg", "--homedir", cls.dir, "--batch", "--passphrase", "",
+                   "--faked-system-time", "20200101T000000!"]  # fmt: skip
         cls.addClassCleanup(command, "gpgconf", "--homedir", cls.dir, "--kill", "all")
         for user in ("publisher", "stranger"):
-            command(*cls.gpg, "--quick-generate-key", user, "ed25519")
+            command(*cls.gpg, "--quick-generate-key", user, "ed25519", "sign", "1y")
         write(f"{cls.www}/.well-known/terraform.json", {"providers.v1": "/v1/"})
         cls.cluster = cls.enterClassContext(Cluster(count=1, options=cls.options()))
 
@@ -251,7 +321,11 @@ class Network(unittest.TestCase):
         source, url = "example.com/acme/copied", f"https://{self.host}/m/"
         _, hashes = self.terraform(source, "1.0.0", "init",
                                    installation=f'network_mirror {{ url = "{url}" }}')  # fmt: skip
-        for mirror in (url, f"{self.www}/m"):
+        (archive,) = glob.glob(f"{self.www}/m/{source}/*.zip")
+        unpacked = f"{self.dir}/unpacked/{source}/1.0.0/{PLATFORM}"
+        shutil.unpack_archive(archive, unpacked)
+        os.chmod(f"{unpacked}/terraform-provider-copied", 0o755)
+        for mirror in (url, f"{self.www}/m", f"{self.dir}/unpacked"):
             with Cluster(count=1, options=self.options("--provider-mirror", mirror)) as cluster:
                 ready, lock = create(cluster, "copied", source)
                 self.assertIn("panic: ok", ready["message"])

@@ -1,6 +1,38 @@
 /* A Provider passes Secrets to an executable, which uses them on behalf of other users' objects. A
- * user who references a Secret in a Provider must therefore be allowed to read it. */
+ * user who references a Secret in a Provider must therefore be allowed to read it. The same
+ * holds for the identities of a ServiceAccount and of the server's host. */
 #include "api/admission/plugin.h"
+
+static int authorize_identities(struct tt_admission *admission, struct tt_object *provider,
+                                yyjson_mut_val *spec, struct tt_err *err)
+{
+    yyjson_mut_val *workload = yyjson_mut_obj_get(spec, "workloadIdentity");
+    const struct tt_rbac_request token = {.verb = TT_STR("create"),
+                                          .group = TT_STR(""),
+                                          .resource = TT_STR("serviceaccounts"),
+                                          .subresource = TT_STR("token"),
+                                          .ns = tt_json_mut_get_text(workload, "namespace"),
+                                          .name = tt_json_mut_get_text(workload, "serviceAccount")};
+    const struct tt_rbac_request host = {.verb = TT_STR("use"),
+                                         .group = TT_STR("infra.tutti.dev"),
+                                         .resource = TT_STR("hostidentities"),
+                                         .subresource = TT_STR(""),
+                                         .ns = TT_STR(""),
+                                         .name = TT_STR("")};
+    bool uses_host = yyjson_mut_is_true(yyjson_mut_obj_get(spec, "hostIdentity"));
+    if (yyjson_mut_is_obj(workload) && !tt_admission_allows(admission, &token)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is forbidden: the user cannot create tokens of ServiceAccount %.*s/%.*s",
+                       admission_title(provider, admission->arena), TT_STR_ARG(token.ns),
+                       TT_STR_ARG(token.name));
+    }
+    return !uses_host || tt_admission_allows(admission, &host)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: the host's identity requires permission to use "
+                         "hostidentities.infra.tutti.dev",
+                         admission_title(provider, admission->arena));
+}
 
 static int provider_update(struct tt_admission *admission, struct tt_object *provider,
                            const struct tt_object *old, struct tt_err *err)
@@ -26,7 +58,7 @@ static int provider_update(struct tt_admission *admission, struct tt_object *pro
                            TT_STR_ARG(read.name));
         }
     }
-    return TT_OK;
+    return authorize_identities(admission, provider, spec, err);
 }
 
 static int provider_create(struct tt_admission *admission, struct tt_object *provider,

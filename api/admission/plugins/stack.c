@@ -178,6 +178,7 @@ static int check_specified(const struct checker *checker, struct tt_err *err)
 static int check_literal_grants(const struct checker *checker, struct tt_err *err)
 {
     static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
+    static const char *const of_providers[] = {"secrets", "workloadIdentity", "hostIdentity"};
     const struct tt_kind *kind = checker->part->kind;
     if (is_placement(kind)) {
         int r = check_literal(checker, "kinds", err);
@@ -186,13 +187,13 @@ static int check_literal_grants(const struct checker *checker, struct tt_err *er
         }
         return check_literal(checker, "siteNames", err);
     }
-    if (admission_plugin_applies(&admission_provider_plugin, kind)) {
-        return check_literal(checker, "secrets", err);
-    }
-    bool is_policy = admission_plugin_applies(&admission_webhook_configuration_plugin, kind);
+    const char *const *fields =
+        admission_plugin_applies(&admission_provider_plugin, kind)                ? of_providers
+        : admission_plugin_applies(&admission_webhook_configuration_plugin, kind) ? of_policies
+                                                                                  : NULL;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && is_policy && i < 3; i++) {
-        r = check_literal(checker, of_policies[i], err);
+    for (size_t i = 0; r == TT_OK && fields != NULL && i < 3; i++) {
+        r = check_literal(checker, fields[i], err);
     }
     return r;
 }

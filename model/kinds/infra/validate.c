@@ -106,7 +106,17 @@ static void validate_provider(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+static void validate_workload_identity(struct rule_check *ctx, yyjson_mut_val *val,
+                                       const struct tt_field_path *path)
+{
+    if (has(val, "aws") + has(val, "azure") + has(val, "google") != 1) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "aws",
+                   "Invalid value: must specify exactly one of aws, azure and google");
+    }
+}
+
 const struct tt_rule kinds_validate_cloud[] = {
+    {"workloadIdentity", NULL, validate_workload_identity, NULL},
     {"provider", NULL, validate_provider, NULL},
     {"healthCheck", NULL, validate_health_check, NULL},
     {"server", NULL, validate_server, NULL},
