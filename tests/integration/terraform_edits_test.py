@@ -43,6 +43,20 @@ class Replacements(EditsTest):
             self.assertEqual({uid: item["spec"] for uid, item in self.objects().items()},
                              {uid: item["spec"] for uid, item in before.items()})  # fmt: skip
 
+    def test_a_saved_plan_holds_every_value_type(self):
+        for values in ([1, 0.1, -1e-7, 2**70, True, "\u00e9\n\"", [], {}, {"a": [1.5]}],
+                       [1e22, 2, False, [[0]]]):  # fmt: skip
+            with open(f"{self.dir}/values.json", "w", encoding="ascii") as file:
+                json.dump({"apiVersion": "infra.tutti.dev/v1", "kind": "Stack",
+                           "metadata": {"name": "values"},
+                           "spec": {"parameters": {"all": values}, "resources": [{
+                               "name": "values",
+                               "object": {"apiVersion": "v1", "kind": "ConfigMap"}}]}}, file)
+            self.cluster.ctl("plan", "-f", file.name, "--out", f"{file.name}.plan", code=2)
+            self.cluster.ctl("apply", f"{file.name}.plan")
+            stored = self.cluster.call("GET", f"{STACKS}/values")
+            self.assertEqual(stored["spec"]["parameters"]["all"], values)
+
     def test_a_perpetual_diff_stops(self):
         self.provide("tls", "eager", checkSeconds=1)
         resource = stack_resource("owned", "tls_self_signed_cert", {
