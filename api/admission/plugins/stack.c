@@ -320,7 +320,9 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     for (size_t i = 0; r == TT_OK && i < sizeof verbs / sizeof verbs[0]; i++) {
         r = authorize_verb(checker, verbs[i], &ref, err);
     }
-    r = r == TT_OK ? tt_references_each(part->kind, part->object, NULL, &visit) : r;
+    if (r == TT_OK && part->has_external_refs) {
+        r = tt_references_each(part->kind, part->object, NULL, &visit);
+    }
     r = r == TT_OK ? check_specified(checker, err) : r;
     r = r == TT_OK ? authorize_grants(checker, err) : r;
     r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
