@@ -8,6 +8,7 @@ import copy
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import tempfile
@@ -257,6 +258,21 @@ class EditsTest(unittest.TestCase):
         return {line["change"]["resource"]["resource_name"]: line["change"]["action"]
                 for line in lines if line["type"] == "planned_change"}  # fmt: skip
 
+    def apply_acyclic(self, sequences):
+        """Runs apply_terraform, and reverts each edit that terraform rejects with a cycle. Some
+        edits around create_before_destroy cause one, before anything is changed."""
+        while True:
+            try:
+                return self.apply_terraform(sequences)
+            except AssertionError as error:
+                names = re.findall(r"Error: Cycle: \w+\.(s\d+)r", str(error))
+                edited = [s for s in sequences if s.name in names and s.resources != s.before]
+                if not edited:
+                    raise
+                for sequence in edited:
+                    print(f"terraform cannot apply the edit of {sequence.name}", flush=True)
+                    sequence.resources = copy.deepcopy(sequence.before)
+
     def apply_tutti(self, sequence):
         """Applies a saved plan of the configuration and returns its actions by resource."""
         resources = [stack_resource(
@@ -309,7 +325,7 @@ class EditsTest(unittest.TestCase):
         for step in range(steps):
             for sequence in sequences if step > 0 else ():
                 sequence.edit()
-            theirs = self.apply_terraform(sequences)
+            theirs = self.apply_acyclic(sequences)
             before, since, planned = self.objects(), len(self.events), {}
             for sequence in sequences:
                 planned.update(self.apply_tutti(sequence))
