@@ -148,6 +148,7 @@ def render_resource(stack, name):
     if is_repeated(resource):
         entry["forEach"] = "${parameters.keys}"
         metadata["name"] += "-${each.key}"
+        metadata["annotations"]["resource"] += "-${each.key}"
     settings = {"createFirst": {"replacementPolicy": "CreateFirst"}, "protect": {"protect": True},
                 "retain": {"deletionPolicy": "Retain"}, "adopt": {"adopt": True},
                 "when": {"when": "${parameters.enabled}"},
@@ -169,13 +170,24 @@ def render_spec(stack, given):
             "resources": resources, "outputs": {"v": output}}  # fmt: skip
 
 
+def instances(stack, name):
+    """Returns the (Stack, resource) of each object that an entry expands to, sorted by key."""
+    if not is_present(stack, name):
+        return []
+    if is_repeated(stack["resources"][name]):
+        return [(stack["name"], f"{name}-{key}") for key in sorted(stack["keys"])]
+    return [(stack["name"], name)]
+
+
 def dependencies(stack):
     """Returns {(Stack, resource): all of its direct and indirect dependencies}, at any depth."""
     found = {}
     for name, resource in stack["resources"].items():
-        if is_present(stack, name):
-            direct = {(stack["name"], need) for need in resource["needs"]} & set(found)
-            found[stack["name"], name] = direct.union(*(found[need] for need in direct))
+        direct = set()
+        for need, how in resource["needs"].items():  # a reference reads only the first instance
+            direct.update(instances(stack, need)[: None if how == "dependsOn" else 1])
+        for instance in instances(stack, name):
+            found[instance] = direct.union(*(found[need] for need in direct))
             found.update(dependencies(resource["inner"]) if "inner" in resource else {})
     return found
 
