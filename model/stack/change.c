@@ -288,6 +288,23 @@ static const char *why_not_replace(const struct tt_stack_world *world,
     return text != NULL ? text : "the object cannot be replaced";
 }
 
+/* Gives a replacement the manifest's values of its ignored fields, as any new object has. */
+static int restore_ignored(const struct tt_stack_world *world, struct tt_stack_change *change,
+                           struct tt_err *err)
+{
+    struct tt_stack_change fresh = {.resource = change->resource};
+    if (yyjson_arr_size(yyjson_obj_get(change->resource->entry, "ignoreChanges")) == 0) {
+        return TT_OK;
+    }
+    int r = build_desired(world, &fresh, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    change->unknown_count = fresh.unknown_count;
+    change->unknown = fresh.unknown;
+    return tt_ignore_restore(change->resource, fresh.desired.root, &change->desired, err);
+}
+
 int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_str fields, struct tt_err *err)
 {
@@ -297,6 +314,10 @@ int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_
     if (rejection != NULL) {
         change->kind = TT_STACK_REJECTED;
         change->why = rejection;
+    }
+    int r = rejection == NULL ? restore_ignored(world, change, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
     }
     return change->why != NULL && name_successor(world, change) ? TT_OK
                                                                 : TT_TOO_LARGE(err, "the stack");

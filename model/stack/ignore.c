@@ -115,3 +115,23 @@ int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored
                ? TT_OK
                : TT_TOO_LARGE(err, "the stack");
 }
+
+int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *specified,
+                      const struct tt_object *desired, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    size_t i, n;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_json_mut_write(&text, specified);
+    bool ok =
+        tt_buf_ok(&text) && tt_json_read(desired->arena, tt_buf_view(&text), &doc, NULL) == TT_OK;
+    yyjson_arr_foreach(yyjson_obj_get(resource->entry, "ignoreChanges"), i, n, item)
+    {
+        struct tt_str path = tt_json_str_of(item);
+        ok = ok && replace_field(desired->doc, desired->root, path,
+                                 tt_path_value(yyjson_doc_get_root(doc), path));
+    }
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the stack");
+}

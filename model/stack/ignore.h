@@ -16,5 +16,8 @@ void tt_ignore_check(const struct tt_stack_resource *resource, const struct tt_f
  * their values in `stored`, unless that is NULL. */
 int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored,
                     const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
+/* Sets the ignored fields of `desired` to their values in `specified`, the manifest's object. */
+int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *specified,
+                      const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
 
 #endif
