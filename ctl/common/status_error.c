@@ -91,37 +91,63 @@ static struct tt_str unwrap(struct tt_str message)
     return is_list ? tt_str(message.ptr + 1, message.len - 2) : message;
 }
 
-/* Appends the path of the Stack's resource `name`, if `object` is a Stack that has one. */
-static void write_resource_path(struct tt_buf *path, const struct ctl_object *object,
-                                struct tt_str name)
+/* Appends the path of the resource `name` of `stack` and returns its object, or NULL if there is
+ * no such resource. `path` is empty or leads to the resource whose object is `stack`. */
+static yyjson_mut_val *enter_resource(struct tt_buf *path, yyjson_mut_val *stack,
+                                      struct tt_str name)
 {
     yyjson_mut_val *entry;
     size_t i, n;
     ptrdiff_t key_at = tt_str_find(name, '['); /* an instance is named NAME[KEY] */
     name = key_at < 0 ? name : tt_str_head(name, (size_t)key_at);
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.resources"), i, n, entry)
+    yyjson_mut_arr_foreach(tt_json_mut_get(stack, "spec.resources"), i, n, entry)
     {
         if (name.len > 0 && tt_str_eq(tt_json_mut_get_str(entry, "name"), name)) {
-            tt_buf_printf(path, "spec.resources[%zu]", i);
-            return;
+            tt_buf_printf(path, "%sspec.resources[%zu]", path->len > 0 ? ".object." : "", i);
+            return yyjson_mut_obj_get(entry, "object");
         }
     }
+    return NULL;
 }
 
-/* Locates the field that `part` names. `resource` is the name of the Stack's resource
- * that the field is relative to, or empty. */
-static struct ctl_location line_of(const struct ctl_object *object, struct tt_str resource,
+/* Enters the nested Stacks that `text` names innermost first, each as " (within NAME)". Returns the
+ * innermost one, or NULL if the manifest lacks it. */
+static yyjson_mut_val *enter_named(struct tt_buf *path, yyjson_mut_val *stack, struct tt_str text)
+{
+    const struct tt_str mark = TT_STR(" (within ");
+    for (size_t end = text.len, at = end; at-- > 0;) {
+        if (tt_str_starts(tt_str_skip(text, at), mark) && end > at + mark.len) {
+            stack = enter_resource(path, stack,
+                                   tt_str_skip(tt_str_head(text, end - 1), at + mark.len));
+            end = at;
+        }
+    }
+    return stack;
+}
+
+/* Locates the field that `part` names. `change` is the plan's change that the field is relative to,
+ * or NULL. */
+static struct ctl_location line_of(const struct ctl_object *object, yyjson_val *change,
                                    struct tt_str part)
 {
+    const struct tt_str subject = TT_STR("stacks.infra.tutti.dev: "); /* resembles a field */
+    part = tt_str_skip(part, tt_str_starts(part, subject) ? subject.len : 0);
     TT_AUTO_BUF struct tt_buf path;
-    struct tt_str field = leading_field(part);
+    struct tt_str field = leading_field(part), resource = tt_json_get_str(change, "resource");
     struct tt_str mistyped = text_between(part, " into field ", " of type ");
+    yyjson_arr_iter within = yyjson_arr_iter_with(yyjson_obj_get(change, "within"));
+    yyjson_mut_val *stack = object->root;
     tt_buf_init(&path, FORMAT_SIZE);
     field = field.len > 0 ? field : text_between(part, " field \"", "\"");
     bool has_field = field.len + mistyped.len > 0;
-    write_resource_path(&path, object,
-                        resource.len > 0 || has_field ? resource
-                                                      : text_between(part, "resource ", " "));
+    for (yyjson_val *name; (name = yyjson_arr_iter_next(&within)) != NULL;) {
+        stack = enter_resource(&path, stack, tt_json_str_of(name));
+    }
+    if (resource.len == 0 && !has_field) {
+        stack = enter_named(&path, stack, part);
+        resource = text_between(part, "resource ", " ");
+    }
+    (void)enter_resource(&path, stack, resource); /* an ancestor remains otherwise */
     if (path.len > 0 && has_field && !tt_str_starts(field, TT_STR("object."))) {
         tt_buf_c(&path, ".object");
     }
@@ -132,12 +158,12 @@ static struct ctl_location line_of(const struct ctl_object *object, struct tt_st
 
 /* Appends a line for each part of the message. Returns the number of lines. */
 static size_t add_parts(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
-                        struct tt_str resource, struct tt_str message)
+                        yyjson_val *change, struct tt_str message)
 {
     size_t count = 0;
     for (message = unwrap(message); message.len > 0 && count < CAUSES_MAX; count++) {
         struct tt_str part = cut_part(&message);
-        begin_line(buf, line_of(object, resource, part), label);
+        begin_line(buf, line_of(object, change, part), label);
         tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(part));
     }
     return count;
@@ -189,7 +215,7 @@ void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, 
         message = tt_json_get_str(root, "message");
         bool is_strict = tt_str_find_str(message, TT_STR("strict decoding error")) >= 0;
         count = is_strict ? 0 : add_causes(buf, object, label, root);
-        count = count > 0 ? count : add_parts(buf, object, label, TT_STR(""), message);
+        count = count > 0 ? count : add_parts(buf, object, label, NULL, message);
     }
     if (count == 0) {
         TT_AUTO_FREE char *text = tt_err_text(err);
@@ -209,14 +235,5 @@ void ctl_explain_change(struct tt_buf *buf, const struct ctl_object *object, yyj
     TT_AUTO_FREE char *label =
         tt_xasprintf("%.*s/%.*s", TT_STR_ARG(tt_json_get_str(change, "kind")),
                      TT_STR_ARG(tt_json_get_str(change, "name")));
-    struct tt_str stack = tt_json_get_str(change, "stack"), ns;
-    struct tt_str why = tt_json_get_str(change, "why");
-    if (tt_str_find(stack, '/') >= 0 && tt_str_cut(&stack, '/', &ns) &&
-        !tt_str_eq(stack, ctl_object_str(object, "metadata.name"))) {
-        /* The fields of a nested Stack's resource are not relative to this object. */
-        begin_line(buf, ctl_field_location(object, TT_STR("")), tt_str_c(label));
-        tt_buf_printf(buf, "%.*s\n", TT_STR_ARG(why));
-        return;
-    }
-    (void)add_parts(buf, object, tt_str_c(label), tt_json_get_str(change, "resource"), why);
+    (void)add_parts(buf, object, tt_str_c(label), change, tt_json_get_str(change, "why"));
 }

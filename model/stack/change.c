@@ -701,7 +701,6 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
                                     .work = world->read_size,
                                     .find = find_value,
                                     .ctx = (void *)(uintptr_t)world};
-    struct tt_field_path path = {.name = TT_STR("outputs")};
     yyjson_val *key, *val;
     size_t i, n;
     *ret_outputs = outputs != NULL ? yyjson_mut_obj(doc) : NULL;
@@ -711,7 +710,7 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
         size_t before = interp.unknown_count;
         yyjson_mut_val *value = NULL;
         tt_err_init(&cause);
-        int r = tt_interpolate(&interp, NULL, val, &path, &value, &cause);
+        int r = tt_interpolate(&interp, NULL, val, NULL, &value, &cause);
         if (is_bad_value(r)) {
             *ret_why = tt_arena_printf(world->arena, "spec.outputs.%s: %s", yyjson_get_str(key),
                                        tt_err_cause(&cause));

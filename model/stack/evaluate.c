@@ -57,7 +57,7 @@ static int copy_value(struct evaluator *ev, yyjson_val *val, struct tt_cel_value
 {
     if (tt_value_has_unknown(val)) {
         *ret_value = pending(ev, true);
-        return TT_OK;
+        return tt_work_charge(ev->interp->work, tt_value_size(val), err);
     }
     yyjson_mut_val *copy = yyjson_val_mut_copy(ev->doc, val);
     *ret_value = tt_cel_json(copy);
@@ -174,7 +174,7 @@ static int bind_field(struct evaluator *ev, const struct tt_source *source,
                        TT_STR_ARG(source->kind->kind));
     }
     int r = read_object(ev, source, &root, err);
-    yyjson_val *val = r == TT_OK ? tt_value_at(root, path) : NULL;
+    yyjson_val *val = r == TT_OK ? tt_value_at(root, path, ev->interp->work) : NULL;
     if (val == NULL) {
         /* A Stack omits the outputs that it does not know yet. */
         *ret_absent = exists(root) && !tt_kind_is_stack(source->kind);
@@ -195,7 +195,7 @@ static int bind_source(struct evaluator *ev, const struct tt_source *source,
         return TT_OK;
     }
     if (is_value) {
-        yyjson_val *val = tt_value_at(source->value, source->path);
+        yyjson_val *val = tt_value_at(source->value, source->path, ev->interp->work);
         const char *why = tt_arena_printf(ev->arena, "%.*s is not set", TT_STR_ARG(ev->written));
         *ret_absent = val == NULL;
         *ret_value = failure(why != NULL ? why : "the value is not set");
@@ -228,6 +228,9 @@ static int bind_operand(struct evaluator *ev, const struct tt_operand *operand,
     struct tt_cel_value value = {0};
     bool is_absent = false;
     tt_source_find(ev->interp, operand, &source);
+    if (tt_work_charge(ev->interp->work, 0, err) != TT_OK) {
+        return TT_EINVALID;
+    }
     if (source.is_sensitive && !ev->is_secret) {
         return TT_FAIL(err, TT_EINVALID, "%s", tt_source_leak(&source, false));
     }

@@ -31,7 +31,8 @@ struct tt_source {
     struct tt_str path;                       /* within the object or value */
     const char *why;                          /* static; INVALID, DISABLED, MISSING */
 };
-/* Finds the target of `operand`, evaluating its selector if it has one. Reads no object. */
+/* Finds the target of `operand`, evaluating its selector if it has one. Reads no object. Adds
+ * the cost to interp->work; the caller checks the limit. */
 void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand *operand,
                     struct tt_source *ret_source);
 /* Returns source->path with renamed fields under their current names. May use `buf`. */
@@ -44,8 +45,9 @@ const char *tt_source_leak(const struct tt_source *source, bool is_secret_field)
 int tt_source_read(const struct tt_interpolate *interp, const struct tt_source *source,
                    bool is_secret_field, yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Returns the value at `path` below `root` like tt_path_value, but also an explicit null, or the
- * unknown value that the path leads into. */
-yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path);
+ * unknown value that the path leads into. Adds the cost of the search to *work, which may be NULL;
+ * the caller checks the limit. */
+yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path, size_t *work);
 /* Reports whether `val`, which may be NULL, is or contains an unknown value. */
 bool tt_value_has_unknown(yyjson_val *val);
 /* Returns the bytes of a parsed value, including its strings. */

@@ -539,6 +539,12 @@ int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resourc
     if (r != TT_OK) {
         return r;
     }
+    if (yyjson_mut_is_str(tt_json_mut_get(object, "spec.parameters"))) {
+        /* The defaults would be validated and authorized in place of the values. */
+        return TT_FAIL(err, TT_EINVALID,
+                       "spec.parameters: an expression for all parameters can use only parameters, "
+                       "locals and each: give each parameter its own expression");
+    }
     source->spec = freeze(source->arena, yyjson_mut_obj_get(object, "spec"));
     return source->spec != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }

@@ -464,7 +464,7 @@ static int found_expression(void *ctx, struct tt_str text, const struct tt_field
     struct tt_expression expression = {0};
     if (tt_expression_is_plain(text)) {
         found_operand(reader, &interp, &(struct tt_operand){.text = text, .written = text}, path);
-        return 0;
+        return tt_work_charge(reader->work, 0, NULL);
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(EXPRESSION_CHUNK, EXPRESSION_ARENA_MAX);
     struct tt_err cause;

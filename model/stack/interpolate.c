@@ -88,7 +88,7 @@ static bool find_plain(const struct tt_interpolate *interp, struct tt_str text,
     }
     return ret_source->type == TT_SOURCE_VALUE
                ? ret_source->is_parameter ||
-                     tt_value_at(ret_source->value, ret_source->path) != NULL
+                     tt_value_at(ret_source->value, ret_source->path, interp->work) != NULL
                : ret_source->type == TT_SOURCE_OBJECT && ret_source->path.len > 0 &&
                      !interp->is_static;
 }
@@ -122,6 +122,9 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
                    struct tt_evaluation *ret_result, struct tt_err *err)
 {
     struct tt_source source;
+    if (tt_work_charge(interp->work, 0, err) != TT_OK) {
+        return TT_EINVALID;
+    }
     if (!find_plain(interp, text, target, &source)) {
         return evaluate(interp, text, target, ret_result, err);
     }
@@ -132,18 +135,21 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
                 : TT_OK;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
-    yyjson_val *value = r == TT_OK ? tt_value_at(root, tt_source_path(&source, &path)) : NULL;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *value = tt_value_at(root, tt_source_path(&source, &path), interp->work);
+    r = tt_work_charge(interp->work, tt_value_size(value), err);
     /* A null field of an object has no value yet, but a Stack publishes only known outputs. */
     bool is_unset = yyjson_is_null(value) && source.kind != NULL && !tt_kind_is_stack(source.kind);
-    if (value == NULL || is_unset || (yyjson_is_str(value) && tt_value_has_unknown(value))) {
+    if (r != TT_OK || value == NULL || is_unset || (yyjson_is_str(value) && tt_value_has_unknown(value))) {
         return r;
     }
     if (tt_value_has_unknown(value) && interp->unknown_count++ == 0) {
         interp->unknown = text;
     }
     ret_result->value = yyjson_val_mut_copy(interp->doc, value);
-    return ret_result->value != NULL ? tt_work_charge(interp->work, tt_value_size(value), err)
-                                     : TT_TOO_LARGE(err, "the object");
+    return ret_result->value != NULL ? TT_OK : TT_TOO_LARGE(err, "the object");
 }
 
 /* ---- validation ---- */
@@ -230,6 +236,9 @@ static bool check_text(struct tt_interpolate *interp, struct tt_str text,
     enum tt_segment segment_type;
     bool is_whole = tt_is_reference(text, &whole);
     while ((segment_type = tt_segment_next(&text, &segment)) != TT_SEGMENT_END) {
+        if (tt_work_charge(interp->work, 0, NULL) != TT_OK) {
+            return false; /* the interpolation reports it */
+        }
         const struct tt_type *type =
             segment_type == TT_SEGMENT_TEXT ? NULL : check_reference(interp, segment, target);
         if (is_any(type)) {
@@ -508,6 +517,22 @@ static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val,
     return TT_OK;
 }
 
+/* Rejects metadata that is one expression and yields another name or namespace, because the graph
+ * has already identified the object. */
+static void check_computed_identity(struct tt_interpolate *interp, const struct tt_object_ref *ref,
+                                    yyjson_mut_val *object, const struct tt_field_path *path)
+{
+    const struct tt_field_path metadata = {.parent = path, .name = TT_STR("metadata")};
+    struct tt_str name = tt_json_mut_get_str(object, "metadata.name");
+    struct tt_str ns = tt_json_mut_get_str(object, "metadata.namespace");
+    if ((name.len > 0 && !tt_str_eq(name, ref->name)) || (ns.len > 0 && !tt_str_eq(ns, ref->ns))) {
+        tt_issues_add(interp->issues, TT_ISSUE_INVALID,
+                      tt_field_path_format(&metadata, interp->issues->arena),
+                      "an expression for the whole metadata cannot set the name or namespace: "
+                      "write metadata.name and metadata.namespace as separate fields");
+    }
+}
+
 int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
                             const struct tt_field_path *path, yyjson_mut_val **ret_object,
                             struct tt_err *err)
@@ -517,6 +542,9 @@ int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack
     int r = tt_interpolate(interp, resource->kind, resource->object, path, ret_object, err);
     if (r != TT_OK) {
         return r;
+    }
+    if (interp->issues != NULL && yyjson_is_str(interp->metadata)) {
+        check_computed_identity(interp, &resource->ref, *ret_object, path);
     }
     bool ok = tt_json_set_str(interp->doc, *ret_object, "metadata.name", resource->ref.name) &&
               (resource->ref.ns.len == 0 ||

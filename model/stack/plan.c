@@ -268,8 +268,13 @@ static int plan_nested(struct planner *planner, const struct tt_stack_change *ch
     if (r != TT_OK) {
         return r;
     }
+    const struct tt_field_path within = {.parent = planner->output.within,
+                                         .name = change->resource->name};
     tt_settled_init(&stack.settled, planner->source->version, change, &stack.graph);
-    return plan_stack(planner, &stack, ret_seen, err);
+    planner->output.within = &within;
+    r = plan_stack(planner, &stack, ret_seen, err);
+    planner->output.within = within.parent;
+    return r;
 }
 
 /* Removes the system-set fields from a replacement, so that they and values derived from them are

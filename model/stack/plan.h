@@ -9,6 +9,7 @@
  *    "successor": "web-2" (the replacement that is created before the deletion),
  *    "object": 0 (index of the input object that causes the change),
  *    "fields": [see diff.h], "moreFields": 0 (unlisted fields), "moreHash" (their hash),
+ *    "within": ["network"] (for a refusal: the resources that are the enclosing nested Stacks),
  *    "needs": [...]}]}
  *
  * Ownership: the result is allocated in the given document.

@@ -40,6 +40,18 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
     return ok;
 }
 
+/* Lists the resources that enclose a nested Stack's resource, outermost first. */
+static bool put_within(const struct tt_plan_output *output, yyjson_mut_val *item)
+{
+    yyjson_mut_val *names = yyjson_mut_arr(output->doc);
+    bool ok = tt_json_put(output->doc, item, TT_STR("within"), names);
+    for (const struct tt_field_path *at = output->within; ok && at != NULL; at = at->parent) {
+        ok = yyjson_mut_arr_prepend(names,
+                                    yyjson_mut_strncpy(output->doc, at->name.ptr, at->name.len));
+    }
+    return ok;
+}
+
 int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                        struct tt_err *err)
 {
@@ -58,6 +70,9 @@ int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line 
               (line->fields == NULL || tt_json_put(doc, item, TT_STR("fields"), line->fields)) &&
               (line->more_fields == 0 ||
                tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
+    if (ok && line->action == TT_ACTION_REJECT && output->within != NULL) {
+        ok = put_within(output, item);
+    }
     return ok && yyjson_mut_arr_append(output->changes, item) ? TT_OK
                                                               : TT_TOO_LARGE(err, "the plan");
 }

@@ -25,6 +25,8 @@ struct tt_plan_output {
     struct tt_arena *scratch;            /* borrowed; holds one object */
     int64_t counts[TT_ACTION_COUNT];     /* changes by action */
     size_t object;                       /* index of the current input object */
+    /* The names of the resources that are the nested Stacks being planned; may be NULL. */
+    const struct tt_field_path *within;
 };
 /* One line of the plan. */
 struct tt_plan_line {

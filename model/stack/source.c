@@ -12,6 +12,17 @@
     " can only be used in a Secret's data or a nested Stack's sensitive parameter; a Terraform "   \
     "resource reads a Secret with spec.argumentSecrets"
 
+/* Costs in the bytes of *work. Maps, parameters and kinds are searched linearly. */
+enum { REFERENCE_COST = 128, COMPARISON_COST = 2, COMPARISON_SIZE = 16 };
+
+/* Counts a search for `name` among `count` names. */
+static void charge_search(size_t *work, size_t count, struct tt_str name)
+{
+    if (work != NULL) {
+        *work += count * COMPARISON_COST * (1 + name.len / COMPARISON_SIZE);
+    }
+}
+
 static void find_external(const struct tt_graph *graph, struct tt_str text,
                           struct tt_source *source)
 {
@@ -76,6 +87,7 @@ static bool find_value(const struct tt_interpolate *interp, struct tt_str root,
     struct tt_str name = TT_STR("");
     bool is_named = tt_path_next(&source->path, &name);
     if (tt_str_eq_c(root, "parameters")) {
+        charge_search(interp->work, yyjson_obj_size(interp->graph->parameters), name);
         source->is_parameter = is_named;
         source->is_sensitive = tt_parameter_is_sensitive(interp->graph->spec, name);
         source->value = yyjson_obj_getn(interp->graph->parameters, name.ptr, name.len);
@@ -104,7 +116,9 @@ void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand
 {
     struct tt_str root = TT_STR("");
     *ret_source = (struct tt_source){.path = operand->text};
+    TT_IGNORE(tt_work_charge(interp->work, REFERENCE_COST, NULL)); /* the caller checks it */
     if (tt_reference_is_external(operand->text)) {
+        charge_search(interp->work, tt_kinds_count(interp->graph->kinds), root);
         find_external(interp->graph, operand->text, ret_source);
         return;
     }
@@ -208,12 +222,18 @@ static bool is_unknown(yyjson_val *val)
     return tt_str_find_str(tt_json_str_of(val), TT_STR(TT_UNKNOWN)) >= 0;
 }
 
-yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path)
+yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path, size_t *work)
 {
     struct tt_str member;
-    while (root != NULL && path.len > 0 && !is_unknown(root)) {
+    while (root != NULL && path.len > 0) {
         uint64_t index;
-        if (!tt_path_next(&path, &member)) {
+        bool is_valid = tt_path_next(&path, &member);
+        /* The length of a string or list counts too, because they are scanned. */
+        charge_search(work, yyjson_get_len(root), is_valid ? member : TT_STR(""));
+        if (is_unknown(root)) {
+            return root;
+        }
+        if (!is_valid) {
             return NULL;
         }
         if (yyjson_is_arr(root)) {

@@ -325,6 +325,19 @@ spec:
                              expected)  # fmt: skip
             self.write(name, FILES[name])
 
+    def test_refusals_name_the_file_and_line_in_the_module(self):
+        options = self.environment("refusals")
+        self.cluster.call("POST", "/api/v1/namespaces/refusals/configmaps",
+                          {"metadata": {"name": "shop-back-log-config"}}, codes=(201,))
+        self.assertRegex(self.ctl(f"plan {options}", 1), r"log\.yaml:5: .*already exists")
+        self.ctl("delete configmap shop-back-log-config -n refusals")
+        self.edit("service/main.yaml", "log.yaml}", "log.yaml}\n    protect: true")
+        self.ctl(f"apply {options} --wait")
+        self.edit("service/main.yaml", "protect: true", "when: false")
+        for verb in "plan", "apply":
+            self.assertRegex(self.ctl(f"{verb} {options}", None),
+                             r"main\.yaml:7: .*log is protected.*\(within front\)")  # fmt: skip
+
     def test_other_clients_need_the_rendered_manifest(self):
         self.write("default.yaml", "environment: default\n")
         rendered = json.loads(self.ctl("render -f . -R --values default.yaml -o json"))

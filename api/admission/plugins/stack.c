@@ -309,6 +309,17 @@ static struct tt_object_ref scope_of(const struct tt_stack_resource *part)
     return ref;
 }
 
+/* Appends the nested stack `part` to the message of the error `r`, if there is one, and returns
+ * `r`. tuttictl uses these suffixes to find the file and line in a module. */
+static int name_nested(int r, const struct tt_stack_resource *part, struct tt_err *err)
+{
+    if (r != TT_EFORBIDDEN || err == NULL) {
+        return r;
+    }
+    TT_AUTO_FREE char *cause = tt_xasprintf("%s", tt_err_cause(err));
+    return TT_FAIL(err, r, "%s (within %.*s)", cause, TT_STR_ARG(part->name));
+}
+
 static int authorize_resource(struct checker *checker, const struct tt_stack_resource *part,
                               struct tt_err *err)
 {
@@ -326,7 +337,7 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     r = r == TT_OK ? check_specified(checker, err) : r;
     r = r == TT_OK ? authorize_grants(checker, err) : r;
     r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
-    return r == TT_OK && tt_kind_is_stack(part->kind) ? authorize_stack(checker, part, err) : r;
+    return r == TT_OK && tt_kind_is_stack(part->kind) ? name_nested(authorize_stack(checker, part, err), part, err) : r;
 }
 
 static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)
@@ -490,7 +501,7 @@ static int authorize_removals(struct checker *before, const struct tt_graph *aft
             after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
         r = kept == NULL ? authorize_delete(before, part, err) : TT_OK;
         if (r == TT_OK && tt_kind_is_stack(part->kind)) {
-            r = authorize_nested(before, part, after, kept, err);
+            r = name_nested(authorize_nested(before, part, after, kept, err), part, err);
         }
     }
     before->work = shared;

@@ -111,6 +111,10 @@ static const char *expand(const struct world *world, const char *spec)
 #define SENSITIVE(resource)                                                                        \
     "{`parameterDefinitions`:{`m`:{`type`:`object`,`default`:{}},`t`:{`type`:`string`,`sensitive`" \
     ":true,`default`:`x`}},`locals`:{`l`:`${parameters.t}`},`resources`:[" resource "]}"
+#define PASSING(parameters)                                                                        \
+    "{`name`:`m`,`object`:{`apiVersion`:`infra.tutti.dev/v1`,`kind`:`Stack`,`spec`:{"              \
+    "`parameterDefinitions`:{`p`:{`type`:`string`,`default`:`own`}},`parameters`:`" parameters     \
+    "`,`resources`:[" OF("ConfigMap", "c", "", ",`metadata`:{`namespace`:`${parameters.p}`}") "]}}}"
 #define TEN "[0,1,2,3,4,5,6,7,8,9]"
 
 /* An expected text that starts with "!" is a part of the error. */
@@ -212,6 +216,12 @@ static const struct {
      "!spec.resources[1].object.spec.resources[0].forEach: locals.l: must be known before apply"},
     {ALL(PLAIN("d") "," NESTED("`${d.data.id}`", MAP("z", "`when`:`${has(parameters.p)}`,", ""))),
      "!must be known before apply"},
+    {ALL(MAP("d", OFF, "") "," PASSING("${d == null ? {'p': 'other'} : {}}")),
+     "!an expression for all parameters can use only"},
+    {ALL(PASSING("${{'p': parameters.m.k}}")), "m=m;"},
+    {ALL(OF("ConfigMap", "c", "", ",`metadata`:`${{'name': 'other'}}`")),
+     "!spec.resources[0].object.metadata: an expression for the whole metadata"},
+    {ALL(OF("ConfigMap", "c", "", ",`metadata`:`${{'labels': parameters.m}}`")), "c=c;"},
     /* Limits. */
     {VALUE("${" TEN ".all(a," TEN ".all(b," TEN ".all(c," TEN ".all(d," TEN ".all(e," TEN
            ".all(f, true))))))}"),
@@ -242,8 +252,42 @@ static void test_cases(void **state)
     assert_int_equal(failed_count, 0);
 }
 
+/* Returns the work of interpolating `text`. The parameters are a map `m` and a list `u` with
+ * `count` items each; the last item of `u` is unknown. */
+static size_t work_of(const char *text, unsigned count)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
+    TT_AUTO_BUF struct tt_buf json;
+    size_t work = 0;
+    yyjson_mut_val *value = NULL;
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(&json, "{`m`:{");
+    for (unsigned i = 0; i < count; i++) {
+        tt_buf_printf(&json, "`k%u`:0,", i);
+    }
+    tt_buf_c(&json, "`last`:0},`u`:[");
+    for (unsigned i = 0; i < count; i++) {
+        tt_buf_c(&json, "0,");
+    }
+    tt_buf_c(&json, "`\\u0001`]}");
+    const struct tt_graph graph = {.parameters = parse(arena, json.ptr)};
+    struct tt_interpolate interp = {.graph = &graph, .doc = tt_json_new(arena), .work = &work};
+    assert_int_equal(tt_interpolate(&interp, NULL, parse(arena, text), NULL, &value, NULL), 0);
+    return work;
+}
+
+static void test_searches_count_as_work(void **state)
+{
+    static const char *const texts[] = {"`${parameters.m.last}`", "`${has(parameters.m.none)}`",
+                                        "`${size(parameters.u)}`"};
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        assert_true(work_of(texts[i], 5000) >= work_of(texts[i], 0) + 5000);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases), cmocka_unit_test(test_searches_count_as_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
