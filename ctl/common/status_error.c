@@ -117,8 +117,8 @@ static yyjson_mut_val *enter_named(struct tt_buf *path, yyjson_mut_val *stack, s
     const struct tt_str mark = TT_STR(" (within ");
     for (size_t end = text.len, at = end; at-- > 0;) {
         if (tt_str_starts(tt_str_skip(text, at), mark) && end > at + mark.len) {
-            stack = enter_resource(path, stack,
-                                   tt_str_skip(tt_str_head(text, end - 1), at + mark.len));
+            stack =
+                enter_resource(path, stack, tt_str_skip(tt_str_head(text, end - 1), at + mark.len));
             end = at;
         }
     }

@@ -157,6 +157,15 @@ static int bind_loop(struct evaluator *ev, const struct tt_stack_template *templ
     return r;
 }
 
+/* Reports whether `path` names a map of results, which is incomplete for a new object. */
+static bool is_results(struct tt_str path)
+{
+    struct tt_str member;
+    return tt_path_next(&path, &member) && tt_str_eq_c(member, "status") &&
+           (!tt_path_next(&path, &member) || (path.len == 0 && (tt_str_eq_c(member, "attributes") ||
+                                                                tt_str_eq_c(member, "outputs"))));
+}
+
 /* Binds a field of an object. Sets *ret_absent if the object exists without that field. */
 static int bind_field(struct evaluator *ev, const struct tt_source *source,
                       struct tt_cel_value *ret_value, bool *ret_absent, struct tt_err *err)
@@ -175,7 +184,7 @@ static int bind_field(struct evaluator *ev, const struct tt_source *source,
     }
     int r = read_object(ev, source, &root, err);
     yyjson_val *val = r == TT_OK ? tt_value_at(root, path, ev->interp->work) : NULL;
-    if (val == NULL) {
+    if (val == NULL || (!exists(root) && is_results(path))) {
         /* A Stack omits the outputs that it does not know yet. */
         *ret_absent = exists(root) && !tt_kind_is_stack(source->kind);
         *ret_value = pending(ev, !*ret_absent);

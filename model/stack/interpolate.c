@@ -142,7 +142,8 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
     r = tt_work_charge(interp->work, tt_value_size(value), err);
     /* A null field of an object has no value yet, but a Stack publishes only known outputs. */
     bool is_unset = yyjson_is_null(value) && source.kind != NULL && !tt_kind_is_stack(source.kind);
-    if (r != TT_OK || value == NULL || is_unset || (yyjson_is_str(value) && tt_value_has_unknown(value))) {
+    if (r != TT_OK || value == NULL || is_unset ||
+        (yyjson_is_str(value) && tt_value_has_unknown(value))) {
         return r;
     }
     if (tt_value_has_unknown(value) && interp->unknown_count++ == 0) {

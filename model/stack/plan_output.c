@@ -40,9 +40,12 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
     return ok;
 }
 
-/* Lists the resources that enclose a nested Stack's resource, outermost first. */
-static bool put_within(const struct tt_plan_output *output, yyjson_mut_val *item)
+/* Lists the resources that enclose a refused resource, outermost first. */
+static bool put_within(const struct tt_plan_output *output, yyjson_mut_val *item, const struct tt_plan_line *line)
 {
+    if (line->action != TT_ACTION_REJECT || output->within == NULL) {
+        return true;
+    }
     yyjson_mut_val *names = yyjson_mut_arr(output->doc);
     bool ok = tt_json_put(output->doc, item, TT_STR("within"), names);
     for (const struct tt_field_path *at = output->within; ok && at != NULL; at = at->parent) {
@@ -64,15 +67,12 @@ int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line 
     if (line->action == TT_ACTION_UNCHANGED && !output->source->is_full) {
         return TT_OK;
     }
-    bool ok = put_names(output, item, line) &&
+    bool ok = put_names(output, item, line) && put_within(output, item, line) &&
               tt_json_put_i64(doc, item, TT_STR("object"), (int64_t)output->object) &&
               (line->needs == NULL || tt_json_put(doc, item, TT_STR("needs"), line->needs)) &&
               (line->fields == NULL || tt_json_put(doc, item, TT_STR("fields"), line->fields)) &&
               (line->more_fields == 0 ||
                tt_json_put_i64(doc, item, TT_STR("moreFields"), (int64_t)line->more_fields));
-    if (ok && line->action == TT_ACTION_REJECT && output->within != NULL) {
-        ok = put_within(output, item);
-    }
     return ok && yyjson_mut_arr_append(output->changes, item) ? TT_OK
                                                               : TT_TOO_LARGE(err, "the plan");
 }

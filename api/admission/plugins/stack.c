@@ -337,7 +337,9 @@ static int authorize_resource(struct checker *checker, const struct tt_stack_res
     r = r == TT_OK ? check_specified(checker, err) : r;
     r = r == TT_OK ? authorize_grants(checker, err) : r;
     r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
-    return r == TT_OK && tt_kind_is_stack(part->kind) ? name_nested(authorize_stack(checker, part, err), part, err) : r;
+    return r == TT_OK && tt_kind_is_stack(part->kind)
+               ? name_nested(authorize_stack(checker, part, err), part, err)
+               : r;
 }
 
 static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)

@@ -36,7 +36,7 @@ static int find(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_roo
     *ret_root =
         parse(arena, tt_arena_printf(arena,
                                      "{`metadata`:{`name`:`%.*s`,`annotations`:{`a.b/c`:`d`}%s},"
-                                     "`data`:{`id`:`%s%.*s`}}",
+                                     "`status`:{`outputs`:{}},`data`:{`id`:`%s%.*s`}}",
                                      TT_STR_ARG(ref->name), is_new ? "" : ",`uid`:`u`",
                                      is_new ? "\\u0001" : "", TT_STR_ARG(ref->name)));
     return TT_OK;
@@ -114,7 +114,8 @@ static const char *expand(const struct world *world, const char *spec)
 #define PASSING(parameters)                                                                        \
     "{`name`:`m`,`object`:{`apiVersion`:`infra.tutti.dev/v1`,`kind`:`Stack`,`spec`:{"              \
     "`parameterDefinitions`:{`p`:{`type`:`string`,`default`:`own`}},`parameters`:`" parameters     \
-    "`,`resources`:[" OF("ConfigMap", "c", "", ",`metadata`:{`namespace`:`${parameters.p}`}") "]}}}"
+    "`,`resources`:[" OF("ConfigMap", "c", "",                                                     \
+                         ",`metadata`:{`namespace`:`${parameters.p}`}") "]}}}"
 #define TEN "[0,1,2,3,4,5,6,7,8,9]"
 
 /* An expected text that starts with "!" is a part of the error. */
@@ -145,6 +146,8 @@ static const struct {
     {WITH(PLAIN("d"), "${d.data.other + '!'}"), "d=d;c=c<d ?;"},
     {WITH(OF("ConfigMap", "new", ZONES, ""), "${new.map(k, new[k].data.id).join()}"),
      "new[a]=new-a;new[b]=new-b;c=c<new[a]<new[b] ?;"},
+    {VALUE("${lookup(stack/new:status.outputs, 'id', 'none')}"), "c=c ?;"},
+    {VALUE("${lookup(stack/old:status.outputs, 'id', 'none')}"), "c=c none;"},
     /* Loops and conditions. */
     {ALL(MAP("z", "`forEach`:{`k`:{`v`:1}},", "${each.key}${each.value.v}")), "z[k]=z-k k1;"},
     {ALL(LOOP "," MAP("c", ZONES, "${z[each.key].data.id}")),
@@ -288,6 +291,7 @@ static void test_searches_count_as_work(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases), cmocka_unit_test(test_searches_count_as_work)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases),
+                                       cmocka_unit_test(test_searches_count_as_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
