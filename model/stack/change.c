@@ -119,11 +119,8 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
         *ret_root = world->planned[resource - world->graph->resources];
         return TT_OK;
     }
-    if (world->read_size != NULL && *world->read_size > TT_STACK_READ_SIZE_MAX) {
-        return TT_FAIL(err, TT_EINVALID,
-                       "the references read more than %d MiB of objects in total: use fewer "
-                       "references to large objects",
-                       TT_STACK_READ_SIZE_MAX >> 20);
+    if (tt_work_charge(world->read_size, 0, err) != TT_OK) {
+        return TT_EINVALID;
     }
     int r = resource != NULL ? get_resource(world, resource, &item, ret_root, err)
                              : find_external(world, ref, ret_root, err);

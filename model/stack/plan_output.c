@@ -41,7 +41,8 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
 }
 
 /* Lists the resources that enclose a refused resource, outermost first. */
-static bool put_within(const struct tt_plan_output *output, yyjson_mut_val *item, const struct tt_plan_line *line)
+static bool put_within(const struct tt_plan_output *output, yyjson_mut_val *item,
+                       const struct tt_plan_line *line)
 {
     if (line->action != TT_ACTION_REJECT || output->within == NULL) {
         return true;
