@@ -41,7 +41,7 @@ static void strip_local_fields(const struct deliver_input *input, yyjson_mut_val
     size_t index, count;
     yyjson_arr_foreach(input->local_fields, index, count, field)
     {
-        if (tt_str_starts(tt_json_str_of(field), TT_STR("spec."))) {
+        if (tt_placed_may_be_local(input->kind->kind, tt_json_str_of(field))) {
             (void)tt_json_remove_path(object, yyjson_get_str(field)); /* may be absent */
         }
     }

@@ -41,6 +41,7 @@ struct tt_admission {
     /* Additional writes of the transaction; in the arena. */
     struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX];
     size_t extra_op_count; /* pending extra_ops are treated as stored */
+    size_t grant_work;     /* spent on checking the roles and bindings of this request */
 };
 
 /* Admits a new object, whether a client or the control plane creates it. Applies defaults and

@@ -193,6 +193,10 @@ static void add_rule(struct builder *b, uint32_t role, yyjson_val *from)
         uint32_t id = intern(&rbac->strings, rbac->arena, RBAC_RESOURCE, tt_json_str_of(text));
         struct rbac_pair *chain = pair_at(&rbac->chains, rbac_key(role + 1, id));
         uint32_t link = count_of(&rbac->links);
+        if (chain->value != 0 &&
+            ((const struct rbac_link *)rbac->links.items)[chain->value].rule == index) {
+            continue; /* the rule repeats the resource */
+        }
         *(struct rbac_link *)push(&rbac->links) = (struct rbac_link){index, chain->value};
         chain->value = link;
     }
@@ -392,16 +396,26 @@ static int cmp_binding(const void *a, const void *b)
     return tt_str_cmp(x->item->key, y->item->key);
 }
 
+/* Sorts the entries and keeps the first one for each subject, namespace and role, so that the cost
+ * of a lookup does not grow with repeated bindings of a role. */
 static void index_bindings(struct tt_rbac *rbac)
 {
     struct rbac_binding *all = rbac->bindings.items;
+    TT_AUTO_FREE uint64_t *last_keys = tt_xcalloc(rbac->roles.count + 1, sizeof *last_keys);
+    uint32_t kept = 0;
     if (rbac->bindings.count > 0) {
         qsort(all, rbac->bindings.count, sizeof *all, cmp_binding);
     }
     for (uint32_t i = 0; i < rbac->bindings.count; i++) {
+        if (last_keys[all[i].role] == all[i].key) {
+            continue;
+        }
+        last_keys[all[i].role] = all[i].key;
         struct rbac_pair *span = pair_at(&rbac->spans, all[i].key);
-        span->value = span->count++ == 0 ? i : span->value;
+        span->value = span->count++ == 0 ? kept : span->value;
+        all[kept++] = all[i];
     }
+    rbac->bindings.count = kept;
 }
 
 /* Allocates at least 32 bits per binding, for a false positive rate of about 1 in 30. */

@@ -33,7 +33,7 @@ static void build(struct tt_work *work)
     struct api_rbac_cache *cache = TT_CONTAINER_OF(work, struct api_rbac_cache, work);
     struct tt_api *api = TT_CONTAINER_OF(cache, struct tt_api, rbac_cache);
     (void)pthread_mutex_lock(&cache->lock);
-    for (;;) {
+    for (bool is_repeated = false;; is_repeated = true) {
         struct tt_version *version = tt_store_version(api->config.store);
         bool is_covered = api_rbac_covers(version, tt_rbac_revision(cache->newest));
         if (cache->closed ||
@@ -43,7 +43,9 @@ static void build(struct tt_work *work)
         }
         (void)pthread_mutex_unlock(&cache->lock);
         struct tt_rbac *next = is_covered ? NULL : tt_rbac_new(version);
-        if (next == NULL) { /* RBAC goes first, because more depends on it */
+        /* RBAC goes first, because more depends on it, but must not starve the definitions. */
+        if (next == NULL ||
+            (is_repeated && !tt_definitions_are_loaded(api->config.registry, version))) {
             tt_definitions_load(api->config.registry, version);
         }
         tt_version_unref(version);

@@ -8,6 +8,7 @@ import json
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
+from link import Link
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 INFRA, FLOW, SITE = (f"{group}.tutti.dev" for group in ("infra", "workflow", "site"))
@@ -96,6 +97,11 @@ class Deputies(unittest.TestCase):
         self.call("POST", f"{base}/{prefix}rolebindings",
                   named(name, roleRef=role, subjects=subjects))  # fmt: skip
         return f"{base}/{prefix}rolebindings/{name}"
+
+    def grant_admin(self):
+        binding = named("admin", roleRef={"kind": "ClusterRole", "name": "admin"},
+                        subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
 
     def account(self, name):
         self.call("POST", f"/api/v1/namespaces/{self.ns}/serviceaccounts", named(name))
@@ -493,6 +499,73 @@ class Deputies(unittest.TestCase):
             "policyName": "final", "validationActions": ["Deny"]}))  # fmt: skip
         path, body = f"/api/v1/namespaces/{self.ns}/finalize", named(self.ns, spec={})
         wait_for("the denial", lambda: "not by hand" in self.send("PUT", path, body).text)
+
+    def test_placed_stack_keeps_account(self):
+        """Without its ServiceAccount, the Stack would run as the site agent's user."""
+        site = self.enterContext(Cluster(count=1))
+        link = Link("shop", self.cluster, site)
+        link.join()
+        self.addCleanup(self.call, "DELETE", f"/apis/{SITE}/v1/sites/shop")
+        link.start()
+        self.addCleanup(link.stop)
+        site.call("POST", "/api/v1/namespaces", named(self.ns), codes=(201,))
+        self.grant_admin()
+        binding = self.grant("shop", rule(SITE, "sites", "place"), is_cluster_wide=True)
+        self.addCleanup(self.call, "DELETE", binding)
+        placements = self.path(SITE, "placements")
+
+        def placed():
+            with site.client() as client:
+                response = client.call("GET", f"{self.stacks}/a")
+            return response.json["spec"] if response.code == 200 else None
+
+        def rejection():
+            self.assertNotIn("outside", json.dumps(placed()))
+            path = f"/apis/{SITE}/v1/namespaces/site-shop/deliveries/{self.ns}.stacks.a"
+            return self.status(path).get("message")
+
+        self.call("POST", self.stacks, stack("a", config_map("inside")), user="ann")
+        spec = {"selector": {}, "sites": {}, "kinds": ["Stack", "Deployment"],
+                "local": ["spec.serviceAccountName"]}  # fmt: skip
+        self.call("POST", placements, named("a", spec=spec), user="ann")
+        wait_for("the site has the Stack", placed)
+        patch = {"serviceAccountName": "default", "resources": [config_map("outside", "default")]}
+        change = {"spec": {"overrides": [{"sites": {}, "spec": patch}]}}
+        self.call("PATCH", f"{placements}/a", change, user="ann")
+        self.assertIn("ServiceAccount default", wait_for("the site rejects it", rejection))
+        response = self.send("PATCH", f"{placements}/a", {"spec": {"kinds": ["Stack"]}}, "ann")
+        self.assertIn("cannot be site-local", response.text)
+        self.call("DELETE", f"{placements}/a")
+
+    def test_rbac_size_is_limited(self):
+        roles = f"{RBAC}/namespaces/{self.ns}/roles"
+        self.grant_admin()
+        one = rule("", "pods", "get")
+        self.call("POST", roles, named("many", rules=[one] * 1999), user="ann")
+        self.forbidden("2000 rules", "POST", roles, named("more", rules=[one] * 2), user="ann")
+        self.call("PUT", f"{roles}/many", named("many", rules=[one] * 2000), user="ann")
+        self.call("DELETE", f"{roles}/many", user="ann")
+        large = [{**one, "resourceNames": ["x" * 800000]}]
+        for name in "ab":
+            self.call("POST", roles, named(name, rules=large), user="ann")
+        self.forbidden("2 MiB", "POST", roles, named("c", rules=large), user="ann")
+        self.call("POST", roles, named("c", rules=large))
+        self.call("PUT", f"{roles}/c", named("c", rules=[one]), user="ann")
+
+    def test_rbac_work_is_bounded(self):
+        """Repeated subjects and resources cost nothing, and a Stack's roles share one budget."""
+        base = f"{RBAC}/namespaces/{self.ns}"
+        self.grant_admin()
+        role = named("a", rules=[rule("", "pods " * 9000, "get", resourceNames=["x"])])
+        self.call("POST", f"{base}/roles", role, user="ann")
+        binding = named("a", roleRef={"kind": "Role", "name": "a"},
+                        subjects=[{"kind": "User", "name": "ann"}] * 2000)  # fmt: skip
+        self.call("POST", f"{base}/rolebindings", binding, user="ann")
+        wide = [rule("", "pods " * 100, "get " * 90)]
+        self.call("POST", f"{base}/roles", named("b", rules=wide), user="ann")
+        item = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": wide}
+        many = stack("many", *({"name": f"r{i}", "object": item} for i in range(30)))
+        self.forbidden("too many", "POST", self.stacks, many, user="ann")
 
     def test_namespace_deletion_needs_permissions(self):
         self.call("POST", self.stacks, stack("web", config_map("outside", "default")))

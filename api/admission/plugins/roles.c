@@ -8,11 +8,25 @@
  * granted.
  *
  * Failure: 403 naming the first missing permission, as in Kubernetes. Without escalate or bind, a
- * role that expands to more than CHECKS_MAX permissions is rejected. */
+ * role that expands to more than CHECKS_MAX permissions is rejected.
+ *
+ * The plugin also limits a namespace's Roles and RoleBindings, because every change rebuilds the
+ * index that all namespaces share, and every permission check may visit all of their rules. */
 #include "api/admission/plugin.h"
+#include "api/auth/auth.h"
 #include "api/auth/rbac.h"
 
 enum { CHECKS_MAX = 20000, RULE_SHOWN_MAX = 512 };
+enum {
+    NAMESPACE_MIB_MAX = 2,      /* of Roles and RoleBindings */
+    NAMESPACE_RULES_MAX = 2000, /* in Roles; a Role without rules counts as one */
+    /* The work of one request, which may be a Stack or a plan with many roles, in rules visited. */
+    WORK_MAX = 20000000,
+    CHECK_WORK_MIN = 100, /* of one check in a namespace with few rules */
+    BYTES_PER_WORK = 16,  /* when reading a namespace's roles */
+    SCRATCH_CHUNK = 64 << 10,
+    SCRATCH_MAX = 64 << 20,
+};
 
 /* State for checking that the user holds every permission of a role. */
 struct checker {
@@ -20,6 +34,7 @@ struct checker {
     const struct tt_object *object; /* the object being written, for messages */
     struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
     unsigned check_count;           /* permissions checked so far */
+    size_t check_work;              /* the cost of checking one permission */
     int code;                       /* result for the bound role's parts */
     struct tt_err *err;             /* reports the first missing permission */
 };
@@ -71,7 +86,8 @@ static int missing(struct checker *checker, yyjson_val *rule)
 static int check_permission(struct checker *checker, yyjson_val *rule,
                             const struct tt_rbac_request *request)
 {
-    if (++checker->check_count > CHECKS_MAX) {
+    checker->admission->grant_work += checker->check_work;
+    if (++checker->check_count > CHECKS_MAX || checker->admission->grant_work > WORK_MAX) {
         return forbid(checker->object,
                       "its rules expand to too many permissions to check: split the role, or "
                       "obtain the verb escalate",
@@ -209,24 +225,117 @@ static int admit_binding(struct checker *checker, const struct tt_object *object
     return checker->code;
 }
 
-static int rbac_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
+/* ---- limits of a namespace ---- */
+
+struct usage {
+    size_t bytes, rules;
+};
+struct census {
+    struct tt_arena *scratch; /* borrowed */
+    struct tt_str key;        /* of the object being written */
+    bool has_rules;           /* Roles are being counted */
+    struct usage all, own;    /* of the namespace, and of the stored object at `key` */
+};
+
+static size_t rule_count(size_t listed)
 {
-    if (!admission->subject) {
-        return TT_OK; /* built-in roles are created without a subject */
+    return listed > 0 ? listed : 1;
+}
+
+static int count_item(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct census *census = ctx;
+    struct usage usage = {.bytes = item->value.bytes.len};
+    yyjson_doc *doc = NULL;
+    (void)err; /* an unreadable Role has no rules */
+    tt_arena_reset(census->scratch);
+    if (census->has_rules &&
+        tt_json_read(census->scratch, item->value.bytes, &doc, NULL) == TT_OK) {
+        usage.rules = rule_count(count_of(yyjson_doc_get_root(doc), "rules"));
     }
+    census->all.bytes += usage.bytes;
+    census->all.rules += usage.rules;
+    if (tt_str_eq(item->key, census->key)) {
+        census->own = usage;
+    }
+    return TT_OK;
+}
+
+static struct usage usage_of(const struct tt_object *object)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_json_mut_write(&text, object->root);
+    size_t listed = yyjson_mut_arr_size(yyjson_mut_obj_get(object->root, "rules"));
+    return (struct usage){tt_buf_ok(&text) ? text.len : TT_OBJECT_SIZE_MAX,
+                          tt_str_eq_c(object->kind->plural, "roles") ? rule_count(listed) : 0};
+}
+
+static bool grows_beyond(size_t all, size_t before, size_t after, size_t limit)
+{
+    return after > before && all + (after - before) > limit;
+}
+
+/* Rejects growth beyond the namespace's limits, and derives check_work from its rules. Stacks and
+ * plans also pass no `old` for an object that exists. */
+static int check_limits(struct checker *checker, const struct tt_object *old)
+{
+    struct tt_admission *admission = checker->admission;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    const struct tt_object_ref own = admission_ref(checker->object);
+    struct census census = {
+        .scratch = scratch, .key = admission_key(admission, &own), .has_rules = true};
+    struct tt_object_ref all = {own.group, TT_STR("roles"), own.ns, TT_STR("")};
+    if (admission->grant_work > WORK_MAX) {
+        return forbid(checker->object, "the request has too many roles and bindings: split it",
+                      checker->err);
+    }
+    int r = admission_each(admission, &all, count_item, &census, checker->err);
+    admission->grant_work += admission->subject != NULL ? census.all.bytes / BYTES_PER_WORK : 0;
+    all.resource = TT_STR("rolebindings");
+    census.has_rules = false;
+    r = r == TT_OK ? admission_each(admission, &all, count_item, &census, checker->err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    checker->check_work = census.all.rules > CHECK_WORK_MIN ? census.all.rules : CHECK_WORK_MIN;
+    const struct usage before = old != NULL ? usage_of(old) : census.own;
+    const struct usage after = usage_of(checker->object);
+    if (grows_beyond(census.all.bytes, before.bytes, after.bytes,
+                     (size_t)NAMESPACE_MIB_MAX << 20) ||
+        grows_beyond(census.all.rules, before.rules, after.rules, NAMESPACE_RULES_MAX)) {
+        return TT_FAIL(checker->err, TT_EFORBIDDEN,
+                       "%s is forbidden: the Roles and RoleBindings of a namespace are limited to "
+                       "%d MiB and %d rules: delete unused ones, or bind groups and ClusterRoles",
+                       admission_title(checker->object, admission->arena), NAMESPACE_MIB_MAX,
+                       NAMESPACE_RULES_MAX);
+    }
+    return TT_OK;
+}
+
+/* Admits a write. The writer grants all rules, including those that `old` already has. */
+static int rbac_update(struct tt_admission *admission, struct tt_object *object,
+                       const struct tt_object *old, struct tt_err *err)
+{
     struct tt_err own;
     tt_err_init(&own);
-    struct checker checker = {.admission = admission, .object = object, .err = err ? err : &own};
+    struct checker checker = {.admission = admission,
+                              .object = object,
+                              .check_work = CHECK_WORK_MIN,
+                              .err = err ? err : &own};
+    bool is_exempt = admission->subject != NULL && !tt_auth_uses_rbac(admission->subject);
+    int r = tt_object_namespace(object).len > 0 && !is_exempt ? check_limits(&checker, old) : TT_OK;
+    if (r != TT_OK || !admission->subject) {
+        return r; /* built-in roles are created without a subject */
+    }
     bool is_role = tt_str_eq_c(object->kind->plural, "roles") ||
                    tt_str_eq_c(object->kind->plural, "clusterroles");
     return is_role ? admit_role(&checker, object) : admit_binding(&checker, object);
 }
 
-static int rbac_update(struct tt_admission *admission, struct tt_object *object,
-                       const struct tt_object *old, struct tt_err *err)
+static int rbac_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
-    (void)old; /* the writer grants all rules, including existing ones */
-    return rbac_create(admission, object, err);
+    return rbac_update(admission, object, NULL, err);
 }
 
 const struct tt_admission_plugin admission_roles_plugin = {

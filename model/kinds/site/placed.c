@@ -33,3 +33,25 @@ const struct tt_placed *tt_placed_plural(struct tt_str plural)
     }
     return NULL;
 }
+
+bool tt_placed_may_be_local(struct tt_str kind, struct tt_str field)
+{
+    static const struct {
+        const char *kind, *field;
+    } allowed[] = {
+        {"Stack", "spec.suspend"},        {"Stack", "spec.driftPolicy"},
+        {"Stack", "spec.driftLimit"},     {"Stack", "spec.progressDeadlineSeconds"},
+        {"StateMachine", "spec.logging"}, {"StateMachine", "spec.maxPayloadBytes"},
+        {"StateMachine", "spec.tags"},    {"StateMachine", "spec.ttlSecondsAfterFinished"},
+    };
+    bool is_restricted = false;
+    for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
+        if (tt_str_eq_c(kind, allowed[i].kind)) {
+            if (tt_str_eq_c(field, allowed[i].field)) {
+                return true;
+            }
+            is_restricted = true;
+        }
+    }
+    return !is_restricted && tt_str_starts(field, TT_STR("spec."));
+}

@@ -40,5 +40,9 @@ const struct tt_placed *tt_placed_kind(struct tt_str api_version, struct tt_str 
 /* Returns the tt_placed entry with this plural resource name (plurals are unique), or NULL if a hub
  * cannot place such objects at sites. */
 const struct tt_placed *tt_placed_plural(struct tt_str plural);
+/* Reports whether a site may own `field` of a placed object of this kind. The hub authorizes the
+ * spec of a Stack or StateMachine as a whole, so a site must not combine parts of two specs: only
+ * fields that affect neither the object's identity nor its actions can be site-local. */
+bool tt_placed_may_be_local(struct tt_str kind, struct tt_str field);
 
 #endif

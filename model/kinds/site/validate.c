@@ -43,6 +43,24 @@ static void check_replicas(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Reports whether `field` can be site-local in at least one of the Placement's kinds. */
+static bool may_be_local(yyjson_mut_val *spec, struct tt_str field)
+{
+    yyjson_mut_val *kinds = tt_json_mut_get(spec, "kinds"), *kind;
+    size_t index, count;
+    bool may_be = yyjson_mut_arr_size(kinds) == 0; /* the default kind is Deployment */
+    yyjson_mut_arr_foreach(kinds, index, count, kind)
+    {
+        if (tt_placed_may_be_local(tt_json_mut_str_of(kind), field)) {
+            return true;
+        }
+        if (index == TT_PLACED_COUNT) {
+            break; /* a longer list repeats kinds */
+        }
+    }
+    return may_be;
+}
+
 /* Validates spec.local. Sites that control spec.replicas themselves would not scale up for a lost
  * site, so that conflicts with failover. Placements stored before this check may have both, and
  * everything but their spec can still be updated. */
@@ -61,6 +79,11 @@ static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
         if (!tt_str_starts(name, TT_STR("spec."))) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
                        "must name fields under spec, such as spec.replicas");
+        } else if (!is_stored && !may_be_local(val, name)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
+                       "%s cannot be site-local in a Stack or StateMachine: use spec.overrides for "
+                       "site-specific values",
+                       rule_format_value(ctx, field));
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
             rule_cause(
