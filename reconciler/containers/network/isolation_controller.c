@@ -20,7 +20,8 @@ enum {
     WRITTEN_MAX = 900 << 10,  /* the object must stay below 1 MiB */
     RULES_SIZE_MAX = 2 << 20, /* what the object expands to on a node */
     INPUTS_MAX = 1 << 20,
-    POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
+    COST_MAX = 1 << 27, /* comparisons per pass for its own pods, and for all others */
+    POD_SIZE = 80       /* per listed pod, excluding name, uid and policies */
 };
 #define POLICY_GROUP    "networking.k8s.io"
 #define ISOLATION_GROUP "network.tutti.dev"
@@ -44,10 +45,25 @@ struct isolation_pass {
     struct tt_str last_ns;    /* namespace of the previous pod */
     struct address_pool pool; /* shared by all address sets */
     struct policy_writer writer;
-    yyjson_mut_val *pods; /* the object's pod list */
+    yyjson_mut_val *pods;        /* the object's pod list */
+    struct network_policy total; /* only the sums for network_policy_cost */
+    uint64_t cost_left;          /* for the pods of last_ns */
+    uint64_t others_cost_left;   /* for the pods of all other namespaces than `ns` */
 };
 
 /* ---- pods ---- */
+
+/* Deducts `cost` from the current namespace's budget, or returns false if too little is left. */
+static bool spend(struct isolation_pass *rec, uint64_t cost)
+{
+    if (cost > rec->cost_left) {
+        rec->pool.is_truncated = true;
+        return false;
+    }
+    rec->cost_left -= cost;
+    rec->others_cost_left -= tt_str_eq(rec->last_ns, rec->ns) ? 0 : cost;
+    return true;
+}
 
 static int set_namespace(struct isolation_pass *rec, struct tt_str ns, struct tt_err *err)
 {
@@ -59,10 +75,17 @@ static int set_namespace(struct isolation_pass *rec, struct tt_str ns, struct tt
     int r = tt_pass_get(rec->pass, &ref, &view, err);
     yyjson_val *labels =
         r == TT_OK && view.item != NULL ? tt_json_get(view.root, "metadata.labels") : NULL;
-    for (struct entry *entry = rec->first; entry != NULL; entry = entry->next) {
-        network_policy_set_namespace(&entry->policy, labels, tt_str_eq(ns, rec->ns));
-    }
+    bool is_own = tt_str_eq(ns, rec->ns);
     rec->last_ns = ns;
+    rec->cost_left = is_own ? COST_MAX : rec->others_cost_left / 2; /* leaves some for the next */
+    if (!spend(rec, rec->total.size +
+                        (uint64_t)rec->total.requirement_count * (1 + yyjson_obj_size(labels)))) {
+        rec->cost_left = 0; /* omits its pods, because the peers describe the previous namespace */
+        return r;
+    }
+    for (struct entry *entry = rec->first; entry != NULL; entry = entry->next) {
+        network_policy_set_namespace(&entry->policy, labels, is_own);
+    }
     return r;
 }
 
@@ -118,8 +141,8 @@ static int visit_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
     int r = set_namespace(rec, view->ref.ns, err);
     yyjson_mut_val *sides[POLICY_SIDES] = {yyjson_mut_arr(rec->writer.doc),
                                            yyjson_mut_arr(rec->writer.doc)};
-    if (r != TT_OK) {
-        return r;
+    if (r != TT_OK || !spend(rec, network_policy_cost(&rec->total, &pod))) {
+        return r; /* an omitted pod is neither listed nor a peer, so its traffic is denied */
     }
     bool ok = sides[0] != NULL && sides[1] != NULL && match_policies(rec, &pod, sides) &&
               (!pod.is_own || list_pod(rec, view, sides));
@@ -152,6 +175,9 @@ static int read_policies(struct isolation_pass *rec, bool *ret_is_cross_ns, stru
         r = tt_pass_view(rec->pass, entry->item, &view, err);
         r = r != TT_OK ? r : network_policy_read(&entry->policy, &view, &rec->pool, err);
         is_cross_ns |= r == TT_OK && entry->policy.is_cross_ns;
+        rec->total.size += entry->policy.size;
+        rec->total.requirement_count += entry->policy.requirement_count;
+        rec->total.named_port_count += entry->policy.named_port_count;
     }
     *ret_is_cross_ns = is_cross_ns;
     return r;
@@ -222,8 +248,10 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
 static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
-    struct isolation_pass rec = {
-        .pass = pass, .ns = key, .pool = {.arena = pass->arena, .left = RANGES_MAX}};
+    struct isolation_pass rec = {.pass = pass,
+                                 .ns = key,
+                                 .others_cost_left = COST_MAX,
+                                 .pool = {.arena = pass->arena, .left = RANGES_MAX}};
     const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), key,
                                            TT_STR("")};
     const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), key,

@@ -106,6 +106,34 @@ static bool is_rule_cross_ns(const struct policy_rule *rule, enum policy_side si
     return found;
 }
 
+static void measure_selector(struct network_policy *policy, yyjson_val *selector)
+{
+    size_t i, n;
+    yyjson_val *item, *expressions = yyjson_obj_get(selector, "matchExpressions");
+    policy->requirement_count +=
+        yyjson_obj_size(yyjson_obj_get(selector, "matchLabels")) + yyjson_arr_size(expressions);
+    yyjson_arr_foreach(expressions, i, n, item)
+    {
+        policy->size += yyjson_arr_size(yyjson_obj_get(item, "values"));
+    }
+}
+
+static void measure_rule(struct network_policy *policy, const struct policy_rule *rule,
+                         yyjson_val *peers)
+{
+    size_t i, n;
+    yyjson_val *item;
+    policy->size += 1 + rule->peer_count + rule->port_count;
+    yyjson_arr_foreach(peers, i, n, item)
+    {
+        measure_selector(policy, yyjson_obj_get(item, "podSelector"));
+        measure_selector(policy, yyjson_obj_get(item, "namespaceSelector"));
+    }
+    for (i = 0; i < rule->port_count; i++) {
+        policy->named_port_count += rule->ports[i].name.len > 0;
+    }
+}
+
 static int read_side(struct network_policy *policy, enum policy_side side, yyjson_val *list,
                      struct address_pool *pool, struct tt_err *err)
 {
@@ -125,6 +153,7 @@ static int read_side(struct network_policy *policy, enum policy_side side, yyjso
         r = r != TT_OK ? r : read_peers(&rules[i], peers, pool, err);
         r = r != TT_OK ? r : read_ports(&rules[i], yyjson_obj_get(item, "ports"), pool, err);
         policy->is_cross_ns |= r == TT_OK && is_rule_cross_ns(&rules[i], side);
+        measure_rule(policy, &rules[i], peers);
     }
     policy->rule_count[side] = n;
     return r;
@@ -136,7 +165,8 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
     size_t i, n;
     yyjson_val *item;
     yyjson_val *spec = tt_json_get(view->root, "spec");
-    *policy = (struct network_policy){.name = view->ref.name};
+    *policy = (struct network_policy){.name = view->ref.name, .size = 1};
+    measure_selector(policy, yyjson_obj_get(spec, "podSelector"));
     yyjson_arr_foreach(yyjson_obj_get(spec, "policyTypes"), i, n, item)
     {
         policy->isolates[POLICY_INGRESS] |= tt_str_eq_c(tt_json_str_of(item), "Ingress");
@@ -205,6 +235,20 @@ static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod
             resolve_named_port(&rule->ports[i], pod, pool);
         }
     }
+}
+
+uint64_t network_policy_cost(const struct network_policy *policy, const struct policy_pod *pod)
+{
+    enum { PORT_COST = 4 }; /* a port's fields are found by name */
+    uint64_t ports = 0;
+    size_t i, n;
+    yyjson_val *container;
+    yyjson_arr_foreach(tt_json_get(pod->view->root, "spec.containers"), i, n, container)
+    {
+        ports += 1 + yyjson_arr_size(yyjson_obj_get(container, "ports"));
+    }
+    return policy->size + (uint64_t)policy->requirement_count * (1 + yyjson_obj_size(pod->labels)) +
+           PORT_COST * ports * policy->named_port_count;
 }
 
 bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,

@@ -22,7 +22,10 @@ struct network_policy {
     bool isolates[POLICY_SIDES];             /* the direction is in policyTypes */
     struct policy_rule *rules[POLICY_SIDES]; /* allowed traffic */
     size_t rule_count[POLICY_SIDES];
-    bool is_cross_ns; /* depends on pods of other namespaces */
+    bool is_cross_ns;         /* depends on pods of other namespaces */
+    size_t size;              /* its rules, peers, ports and selector values */
+    size_t requirement_count; /* of its selectors; each searches a pod's labels */
+    size_t named_port_count;  /* each searches a pod's ports */
 };
 struct policy_pod {
     const struct tt_view *view; /* borrowed */
@@ -37,6 +40,9 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 /* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
  * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace. */
 void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
+/* Returns an upper bound for the comparisons that network_policy_add_pod makes for the pod.
+ * `policy` may hold the sums of several policies. */
+uint64_t network_policy_cost(const struct network_policy *policy, const struct policy_pod *pod);
 /* Adds the pod's address to the policy's rules whose selectors match it as a peer, and resolves
  * named ports against the pod in the rules for which it is a destination. Call
  * network_policy_set_namespace for the pod's namespace first. Returns whether the pod is in the

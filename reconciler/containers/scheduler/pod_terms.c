@@ -6,7 +6,7 @@
 #define PREFERRED "preferredDuringSchedulingIgnoredDuringExecution"
 
 enum {
-    TEXT_SIZE_MAX = 8 << 20,
+    TEXT_SIZE_MAX = 16 << 10,
     TEXTS_SIZE_MAX = 64 << 20,
     REQUIRED_RESERVE = 1024 /* selector counts reserved for required terms */
 };
@@ -26,6 +26,9 @@ static void write_own_labels(struct tt_buf *text, const struct tt_view *pod, yyj
         size_t i, n;
         yyjson_arr_foreach(yyjson_obj_get(term, own[k].list), i, n, name)
         {
+            if (!tt_buf_ok(text)) {
+                return;
+            }
             yyjson_val *value = yyjson_obj_getn(labels, yyjson_get_str(name), yyjson_get_len(name));
             if (value != NULL) {
                 tt_buf_printf(text, "%s{\"operator\":\"%s\",\"key\":", comma, own[k].relation);
@@ -201,7 +204,7 @@ void pod_terms_fini(struct pod_terms *terms)
     *terms = (struct pod_terms){.count = 0};
 }
 
-/* Returns how many new selector counts the required terms need, or SIZE_MAX if one has no text.
+/* Returns how much quota the required terms need, or SIZE_MAX if one has no text.
  * Preferred terms beyond POD_TERMS_MAX are included, because each term costs a scan of all
  * nodes. */
 static size_t count_missing(const struct selector_counts *counts, const struct pod_terms *terms)
@@ -218,7 +221,8 @@ static size_t count_missing(const struct selector_counts *counts, const struct p
             if (texts[k].len == 0) {
                 return SIZE_MAX;
             }
-            count += selector_counts_find(counts, texts[k]) == NULL;
+            count +=
+                selector_counts_find(counts, texts[k]) == NULL ? selector_count_cost(texts[k]) : 0;
         }
     }
     return count;
@@ -234,7 +238,8 @@ static void hold(struct counted_pod *counted, const struct selector_counts *coun
         const struct tt_str texts[] = {term->text, term->anti_text};
         for (size_t k = 0; k < sizeof texts / sizeof texts[0]; k++) {
             bool has_capacity = !is_preferred ||
-                                counted_pod_quota_left(counted) > REQUIRED_RESERVE ||
+                                counted_pod_quota_left(counted) >=
+                                    REQUIRED_RESERVE + selector_count_cost(texts[k]) ||
                                 selector_counts_find(counts, texts[k]) != NULL;
             if ((term->weight != 0) == is_preferred && texts[k].len > 0 && has_capacity) {
                 bool is_held = counted_pod_hold(counted, texts[k]);

@@ -11,6 +11,7 @@ enum {
     COHORTS_MAX = 1 << 22, /* at most one per pod */
     COUNTERS_MAX = 1 << 15,
     COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
+    TEXT_SIZE_PER_COST = 512,
     SCRATCH_SIZE_MAX = 16 << 20,
 };
 
@@ -26,13 +27,14 @@ struct ns_counts {
     yyjson_val *labels;             /* NULL: none */
     struct tt_list cohorts;         /* struct cohort by link */
     struct counter_list counters;   /* those whose only_ns it is */
-    size_t quota_used;              /* selector counts charged to it */
+    size_t quota_used;              /* cost of the selector counts charged to it */
 };
 struct selector_counts {
     struct tt_map *spaces;    /* owned; name to struct ns_counts */
     struct tt_map *cohorts;   /* owned; namespace, '\n', labels to struct cohort */
     struct tt_map *counters;  /* owned; text to struct selector_count */
     struct counter_list wide; /* those without only_ns */
+    size_t quota_used;        /* cost of all selector counts */
     struct tt_buf key;        /* scratch */
     struct tt_arena *scratch; /* owned; reset after each use */
 };
@@ -361,13 +363,15 @@ static void release_counter(struct selector_counts *counts, struct selector_coun
     if (--counter->uses > 0) {
         return;
     }
+    size_t cost = selector_count_cost(counter->text);
     each_cohort(counts, counter, unlink);
     (void)drop(only_ns != NULL ? &only_ns->counters : &counts->wide, counter); /* always present */
     (void)tt_map_remove(counts->counters, counter->text);                      /* always present */
     if (only_ns != NULL && only_ns != quota_ns) {
         drop_unused(only_ns);
     }
-    quota_ns->quota_used--;
+    quota_ns->quota_used -= cost;
+    counts->quota_used -= cost;
     drop_unused(quota_ns);
 }
 
@@ -433,10 +437,15 @@ static void read_scopes(struct selector_count *counter, struct selector_counts *
     }
 }
 
+size_t selector_count_cost(struct tt_str text)
+{
+    return 1 + text.len / TEXT_SIZE_PER_COST;
+}
+
 size_t counted_pod_quota_left(const struct counted_pod *counted)
 {
     const struct ns_counts *quota_ns = counted->cohort->space;
-    size_t all = COUNTERS_MAX - tt_map_count(quota_ns->counts->counters);
+    size_t all = COUNTERS_MAX - quota_ns->counts->quota_used;
     size_t share = COUNTERS_PER_NS - quota_ns->quota_used;
     return all < share ? all : share;
 }
@@ -447,14 +456,16 @@ static struct selector_count *counter_of(const struct counted_pod *counted, stru
     struct ns_counts *quota_ns = counted->cohort->space;
     struct selector_counts *counts = quota_ns->counts;
     struct selector_count *counter = tt_map_get(counts->counters, text);
-    if (counter != NULL || counted_pod_quota_left(counted) == 0) {
+    size_t cost = selector_count_cost(text);
+    if (counter != NULL || counted_pod_quota_left(counted) < cost) {
         return counter;
     }
     counter = TT_NEW(struct selector_count);
     int r = tt_map_set(counts->counters, text, counter, NULL);
     TT_ASSERT(r == TT_OK); /* the quota was checked above */
     counter->quota_ns = quota_ns;
-    quota_ns->quota_used++;
+    quota_ns->quota_used += cost;
+    counts->quota_used += cost;
     counter->text = tt_map_key(counts->counters, text);
     counter->arena = tt_arena_new(1 << 10, SCRATCH_SIZE_MAX);
     read_scopes(counter, counts);

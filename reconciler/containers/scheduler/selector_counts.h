@@ -95,8 +95,11 @@ void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
  * one count. Returns false if the limit is reached. The pod must have been added
  * (counted_pod_add) and must not be on a node yet. */
 bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
-/* Returns how many more selector counts (per-node counters of matching pods) the pod may create
- * within the global limit and its namespace's limit. */
+/* Returns the quota that the selector count for `text` uses: 1, and more for a long text, because
+ * matching a pod takes time in proportion to it. */
+size_t selector_count_cost(struct tt_str text);
+/* Returns the quota that is left for the pod's new selector counts (per-node counters of matching
+ * pods) within the global limit and its namespace's limit. */
 size_t counted_pod_quota_left(const struct counted_pod *counted);
 
 /* Returns the per-node counts of the pods that match the selector described by `text` (see

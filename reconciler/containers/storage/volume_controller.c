@@ -72,6 +72,8 @@ struct volume_pass {
     struct volume **last_volume;    /* tail of `volumes` */
     struct tt_map *claims_by_key;   /* owned */
     struct tt_map *volumes_by_name; /* owned */
+    struct tt_map *users;           /* owned; claim key to the create_revision of its oldest pod */
+    struct tt_map *searched;        /* owned; the namespaces whose pods are in `users` */
     bool is_full;                   /* the arena is full, so the lists are incomplete */
 };
 
@@ -120,6 +122,20 @@ static struct storage read_storage(const struct tt_view *view, const char *size)
                             .is_block = tt_str_eq_c(tt_json_get_str(spec, "volumeMode"), "Block")};
 }
 
+/* Adds an entry to `users` for a claim that is being deleted or is gone. */
+static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err *err)
+{
+    if (tt_map_get(rec->users, key) != NULL) {
+        return TT_OK;
+    }
+    uint64_t *oldest = tt_arena_alloc(rec->pass->arena, sizeof *oldest);
+    if (oldest == NULL) {
+        return TT_TOO_LARGE(err, "the volume list");
+    }
+    *oldest = UINT64_MAX;
+    return tt_map_set(rec->users, key, oldest, err);
+}
+
 static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct volume_pass *rec = ctx;
@@ -147,7 +163,8 @@ static int collect_claim(void *ctx, const struct tt_view *view, struct tt_err *e
                                            TT_STR("annotations"), TT_STR(TT_VOLUME_SELECTED_NODE));
     *rec->last_claim = claim;
     rec->last_claim = &claim->next;
-    return tt_map_set(rec->claims_by_key, claim->key, claim, err);
+    int r = claim->is_deleting ? track_users(rec, claim->key, err) : TT_OK;
+    return r != TT_OK ? r : tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
 static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *err)
@@ -184,8 +201,12 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     }
     *rec->last_volume = volume;
     rec->last_volume = &volume->next;
-    return rec->is_full ? TT_TOO_LARGE(err, "the volume list")
-                        : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
+    int r = rec->is_full ? TT_TOO_LARGE(err, "the volume list") : TT_OK;
+    if (r == TT_OK && volume->claim_uid.len > 0 &&
+        (named == NULL || !tt_str_eq(named->uid, volume->claim_uid))) {
+        r = track_users(rec, volume->claim, err);
+    }
+    return r != TT_OK ? r : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
 }
 
 /* ---- binding ---- */
@@ -407,41 +428,57 @@ struct user_query {         /* a search for pods that use a claim */
     uint64_t before;        /* pods created at or after this revision use a newer claim */
 };
 
-static int check_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
+/* Writes the key of a claim in `users`. Returns an empty string if no claim can have the name. */
+static struct tt_str user_key(struct tt_str ns, struct tt_str name,
+                              char out[TT_OBJECT_KEY_SIZE_MAX])
+{
+    int size = snprintf(out, TT_OBJECT_KEY_SIZE_MAX, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
+    return tt_str(out, size > 0 && size < TT_OBJECT_KEY_SIZE_MAX ? (size_t)size : 0);
+}
+
+/* Records the pod as a user of those of its claims that have an entry in `users`. */
+static int collect_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
-    const struct user_query *query = ctx;
+    const struct volume_pass *rec = ctx;
+    char key[TT_OBJECT_KEY_SIZE_MAX];
     yyjson_val *volume;
     size_t i, n;
-    (void)err; /* the return code ends the search */
-    if (pod->item->create_revision >= query->before || tt_view_str(pod, "spec.nodeName").len == 0 ||
-        tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
+    (void)err; /* cannot fail */
+    if (tt_view_str(pod, "spec.nodeName").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
+        tt_str_eq_c(phase, "Failed")) {
         return TT_OK; /* no pod is scheduled with a claim that is being deleted */
     }
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
     {
-        if (tt_str_eq(tt_json_get_str(volume, "persistentVolumeClaim.claimName"), query->name)) {
-            return TT_EBUSY;
+        struct tt_str name = tt_json_get_str(volume, "persistentVolumeClaim.claimName");
+        uint64_t *oldest =
+            name.len > 0 ? tt_map_get(rec->users, user_key(pod->ref.ns, name, key)) : NULL;
+        if (oldest != NULL && pod->item->create_revision < *oldest) {
+            *oldest = pod->item->create_revision;
         }
     }
     return TT_OK;
 }
 
-/* Sets *ret_used if a scheduled, unfinished pod uses the claim. */
+/* Sets *ret_used if a scheduled, unfinished pod uses the claim. Reads the pods of a namespace at
+ * most once per pass, however many of its claims are being deleted. */
 static int find_user(struct volume_pass *rec, struct user_query query, bool *ret_used,
                      struct tt_err *err)
 {
     const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = query.ns};
-    const struct tt_pass_search search = {
-        .prefix = &pods, .needle = query.name, .each = check_user, .ctx = &query};
-    struct tt_err cause;
-    tt_err_init(&cause);
-    int r = tt_pass_search(rec->pass, &search, &cause);
-    *ret_used = r == TT_EBUSY;
-    if (r == TT_OK || r == TT_EBUSY) {
-        return TT_OK;
+    const struct tt_pass_search search = {.prefix = &pods,
+                                          .needle = TT_STR("persistentVolumeClaim"),
+                                          .each = collect_user,
+                                          .ctx = rec};
+    char key[TT_OBJECT_KEY_SIZE_MAX];
+    int r = TT_OK;
+    if (tt_map_get(rec->searched, query.ns) == NULL) {
+        r = tt_pass_search(rec->pass, &search, err);
+        r = r == TT_OK ? tt_map_set(rec->searched, query.ns, rec, err) : r;
     }
-    *err = cause;
+    const uint64_t *oldest = tt_map_get(rec->users, user_key(query.ns, query.name, key));
+    *ret_used = oldest != NULL && *oldest < query.before;
     return r;
 }
 
@@ -683,7 +720,9 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
 {
     struct volume_pass rec = {.pass = pass,
                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
-                              .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL)};
+                              .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
+                              .users = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL),
+                              .searched = tt_map_new(2 * (size_t)OBJECTS_MAX, NULL)};
     (void)self; /* the controller has no state */
     (void)key;  /* there is only one key */
     rec.last_claim = &rec.claims;
@@ -692,6 +731,8 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     int r = reconcile_all(&rec, err);
     tt_map_free(rec.claims_by_key);
     tt_map_free(rec.volumes_by_name);
+    tt_map_free(rec.users);
+    tt_map_free(rec.searched);
     return r;
 }
 

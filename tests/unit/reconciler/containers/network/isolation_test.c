@@ -315,10 +315,43 @@ static void rule_that_expands_too_much_fails_closed(void **state)
     assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
 }
 
+static void add_many_ports(struct tt_object *pod)
+{
+    yyjson_mut_val *container =
+        yyjson_mut_arr_get_first(tt_json_mut_get(pod->root, "spec.containers"));
+    for (int64_t i = 1000; i < 5000; i++) {
+        assert_true(yyjson_mut_arr_append(
+            yyjson_mut_obj_get(container, "ports"),
+            TT_JSON_BUILD(pod->doc, "{containerPort: %, protocol: %}", TT_IN(i), TT_IN("TCP"))));
+    }
+}
+
+static void pod_that_costs_too_much_fails_closed(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    add(world, "{\"name\":\"big\",\"ip\":\"10.244.0.3\",\"labels\":{\"app\":\"db\"}}");
+    world_edit(world, world_ref("", "pods", "default", "big"), add_many_ports);
+    tt_buf_c(
+        &json,
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"podSelector\":{},\"ingress\":[{\"ports\":[");
+    for (int i = 0; i < 10000; i++) {
+        tt_buf_printf(&json, "%s{\"port\":\"x\"}", i > 0 ? "," : "");
+    }
+    tt_buf_c(&json, "]}]}}");
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", json.ptr);
+    world_settle(world);
+    assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n");
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rule_that_expands_too_much_fails_closed, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_that_costs_too_much_fails_closed, setup, teardown),
         cmocka_unit_test(policies_resolve_to_addresses),
         cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),

@@ -228,9 +228,68 @@ static void preferred_nodes_are_chosen_until_full(void **state)
     assert_true(node_of(world, "p2")[0] != '\0' && strcmp(node_of(world, "p2"), "b1") != 0);
 }
 
+static void allow_cross_namespace(struct world *world, const char *ns)
+{
+    world_create(world, "v1", "ResourceQuota", ns,
+                 "{\"metadata\":{\"name\":\"affinity\"},\"spec\":{\"scopes\":["
+                 "\"CrossNamespacePodAffinity\"]}}");
+}
+
+/* Returns the result of creating a pod in "default", without storing it. */
+static int try_pod(struct world *world, int label_count, const char *spec)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    yyjson_mut_doc *doc;
+    struct tt_pass *pass = world_pass(world);
+    tt_buf_init(&json, 1 << 20);
+    tt_buf_c(&json, "{\"metadata\":{\"name\":\"try\",\"labels\":{");
+    for (int i = 0; i < label_count; i++) {
+        tt_buf_printf(&json, "%s\"k%d\":\"\"", i > 0 ? "," : "", i);
+    }
+    tt_buf_printf(&json, "}},\"spec\":{%s\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                  spec);
+    assert_int_equal(
+        tt_json_parse(pass->arena, tt_buf_view(&json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
+        0);
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = tt_pass_create(pass, tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Pod")),
+                           TT_STR("default"), doc, &err);
+    tt_pass_free(pass);
+    return r;
+}
+
+static void terms_for_other_namespaces_require_a_quota(void **state)
+{
+    static const char *const specs[] = {
+        REQUIRED("podAntiAffinity", TERM("zone", "\"namespaceSelector\":{}," APP("db"))),
+        REQUIRED("podAntiAffinity", TERM("zone", "\"namespaces\":[\"shop\"]," APP("db"))),
+        PREFERRED("podAffinity", TERM("zone", "\"namespaces\":[\"default\",\"shop\"]," APP("db")))};
+    struct world *world = *state;
+    world_create(world, "v1", "ResourceQuota", "default", "{\"metadata\":{\"name\":\"all\"}}");
+    assert_int_equal(try_pod(world, 1,
+                             REQUIRED("podAntiAffinity",
+                                      TERM("zone", "\"namespaces\":[\"default\"]," APP("db")))),
+                     0);
+    for (size_t i = 0; i < sizeof specs / sizeof specs[0]; i++) {
+        assert_int_equal(try_pod(world, 1, specs[i]), TT_EFORBIDDEN);
+    }
+    allow_cross_namespace(world, "default");
+    assert_int_equal(try_pod(world, 1, specs[0]), 0);
+}
+
+static void the_labels_of_a_pod_are_limited(void **state)
+{
+    struct world *world = *state;
+    add(world, "first", "web", "");
+    assert_int_equal(try_pod(world, 256, ""), 0);
+    assert_int_equal(try_pod(world, 257, ""), TT_EINVALID);
+}
+
 static void terms_reach_the_namespaces_that_they_name(void **state)
 {
     struct world *world = *state;
+    allow_cross_namespace(world, "default");
     add_nodes(world);
     add_in(world, "shop", "db", "db", "\"nodeName\":\"a1\",");
     add(world, "own", "web", REQUIRED("podAffinity", TERM("host", APP("db"))));
@@ -271,6 +330,7 @@ static void deselected_namespace_unblocks_its_pods(void **state)
     add_labelled_node(world, "a0", "\"zone\":\"a\"", "");
     world_create(world, "v1", "Namespace", "",
                  "{\"metadata\":{\"name\":\"default\",\"labels\":{\"team\":\"x\"}}}");
+    allow_cross_namespace(world, "shop");
     add_in(world, "shop", "lonely", "db",
            REQUIRED("podAntiAffinity",
                     TERM("zone",
@@ -364,6 +424,28 @@ static void a_pod_whose_terms_cannot_be_counted_waits(void **state)
     assert_string_equal(node_of(world, "late"), "a0");
 }
 
+static void a_pod_with_oversized_terms_waits(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 1 << 20);
+    add_nodes(world);
+    tt_buf_c(
+        &json,
+        "{\"metadata\":{\"name\":\"big\",\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\"}],"
+        "\"topologySpreadConstraints\":[{\"maxSkew\":1,\"topologyKey\":\"zone\","
+        "\"whenUnsatisfiable\":\"DoNotSchedule\",\"labelSelector\":{},\"matchLabelKeys\":[\"a\"");
+    for (int i = 0; i < 1000; i++) {
+        tt_buf_c(&json, ",\"a\"");
+    }
+    tt_buf_c(&json, "]}]}}");
+    world_create(world, "v1", "Pod", "default", json.ptr);
+    world_settle(world);
+    assert_string_equal(node_of(world, "big"), "");
+    assert_true(world_has_event(world, "too many different pod affinity"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -371,6 +453,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(anti_affinity_of_existing_pods_is_honored, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_waits_for_its_affinity_target, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_with_self_affinity_share_a_zone, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_with_oversized_terms_waits, setup, teardown),
+        cmocka_unit_test_setup_teardown(terms_for_other_namespaces_require_a_quota, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_labels_of_a_pod_are_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_are_spread_over_zones, setup, teardown),
         cmocka_unit_test_setup_teardown(skewed_pod_follows_when_unsatisfiable, setup, teardown),
         cmocka_unit_test_setup_teardown(missing_min_domains_count_as_empty, setup, teardown),

@@ -451,9 +451,40 @@ static void no_volume_is_provisioned_on_an_unknown_node(void **state)
         world, "PersistentVolumeClaim/c Warning ProvisioningFailed node \"nowhere\""));
 }
 
+static void deleted_claims_are_held_only_by_their_own_pods(void **state)
+{
+    static const char *const spaces[] = {NS, "other", "third"};
+    struct world *world = *state;
+    struct tt_view view;
+    for (size_t i = 0; i < 3; i++) {
+        world_create(world, "v1", "PersistentVolumeClaim", spaces[i], CLAIM(""));
+        if (i != 1) {
+            world_create(
+                world, "v1", "Pod", spaces[i],
+                "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"nodeName\":\"n1\",\"containers\":[{"
+                "\"name\":\"c\","
+                "\"image\":\"i\"}],\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{"
+                "\"claimName\":\"c\"}}]}}");
+        }
+        const struct tt_object_ref ref = world_ref("", "persistentvolumeclaims", spaces[i], "c");
+        struct tt_pass *pass = world_pass(world);
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+        assert_int_equal(tt_pass_delete(pass, &view, -1, NULL), 0);
+        world_commit(world, pass);
+    }
+    world_settle(world);
+    for (size_t i = 0; i < 3; i++) {
+        assert_string_equal(
+            text(world, world_ref("", "persistentvolumeclaims", spaces[i], "c"), "metadata.name"),
+            i != 1 ? "c" : "-");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(deleted_claims_are_held_only_by_their_own_pods, setup,
+                                        teardown),
         cmocka_unit_test(many_claims_do_not_block_other_namespaces),
         cmocka_unit_test_setup_teardown(no_volume_is_provisioned_on_an_unknown_node, setup,
                                         teardown),
