@@ -138,6 +138,14 @@ static bool has_reason(yyjson_val *stack, const char *reason)
     return tt_str_eq_c(tt_json_get_str(ready_condition(stack), "reason"), reason);
 }
 
+/* Reports whether an output of the Stack's current spec, or of a nested Stack, has failed. */
+static bool has_failed_output(yyjson_val *stack)
+{
+    return has_reason(stack, "OutputFailed") &&
+           tt_json_get_i64(stack, "status.observedGeneration", 0) ==
+               tt_json_get_i64(stack, "metadata.generation", -1);
+}
+
 /* Announces a rollback when it begins. Until then, accepts the pending sample. */
 static void track_failure(struct tracker *tracker, yyjson_val *object)
 {
@@ -168,6 +176,7 @@ static bool check(void *ctx, yyjson_val *object)
     tt_buf_reset(&tracker->missing);
     ctl_cause_readiness(object, &tracker->missing);
     return tt_object_is_ready(resource->group, resource->kind, object, missing) ||
+           has_failed_output(object) ||
            (tracker->has_failed &&
             (has_reason(object, "RolledBack") || has_reason(object, "RollbackFailed")));
 }
@@ -238,10 +247,14 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
     ctl_resource_label(target->resource, target->name, &label);
     tracker.label = tt_buf_view(&label);
     int r = follow_and_sample(&tracker, ns, err);
+    yyjson_val *last = yyjson_doc_get_root(tracker.printed);
     if (r == TT_OK && tracker.is_deleted) {
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
     } else if (r == TT_OK && tracker.has_failed) {
         r = report_rollback(&tracker, err);
+    } else if (r == TT_OK && has_failed_output(last)) {
+        r = TT_FAIL(err, TT_EINVALID, "%s failed: %.*s", label.ptr,
+                    TT_STR_ARG(tt_json_get_str(ready_condition(last), "message")));
     } else if (r == TT_OK) {
         print_line(&tracker, 0, tracker.label, TT_STR("ready"), TT_STR(""));
     } else if (r == TT_ETIMEOUT) {

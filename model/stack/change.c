@@ -302,10 +302,70 @@ static int restore_ignored(const struct tt_stack_world *world, struct tt_stack_c
     return tt_ignore_restore(change->resource, fresh.desired.root, &change->desired, err);
 }
 
+/* Reports whether a rollback keeps the immutable fields of a protected object. The values that they
+ * were computed from, such as the UID of a replaced object, may be gone for good. */
+static bool keeps_immutable(const struct tt_stack_world *world,
+                            const struct tt_stack_change *change)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    return world->is_rollback && resource->is_protected && !change->is_adoption &&
+           (resource->need_count > 0 || resource->has_external_refs || resource->has_parameters ||
+            resource->is_computed);
+}
+
+/* Gives `field` of the desired object its stored value. A list is restored as a whole. Returns
+ * false if the document is full. */
+static bool restore_field(struct tt_stack_change *change, struct tt_str field)
+{
+    yyjson_mut_doc *doc = change->desired.doc;
+    yyjson_mut_val *parent = change->desired.root, *was = change->old.root;
+    struct tt_str member;
+    while (tt_path_next(&field, &member)) {
+        yyjson_mut_val *val = tt_json_member(parent, member);
+        was = tt_json_member(was, member);
+        if (was == NULL) {
+            (void)tt_json_remove(parent, member); /* may be absent */
+            return true;
+        }
+        if (field.len == 0 || !yyjson_mut_is_obj(val) || !yyjson_mut_is_obj(was)) {
+            return tt_json_put(doc, parent, member, tt_json_copy_values(doc, was));
+        }
+        parent = val;
+    }
+    return true;
+}
+
+/* Turns the change into an update of the fields that are not in `causes`, if any of them differ. */
+static int update_mutable(const struct tt_stack_world *world, struct tt_stack_change *change,
+                          const struct tt_issues *causes, struct tt_err *err)
+{
+    struct tt_issues issues;
+    struct tt_err cause;
+    tt_issues_init(&issues, world->arena);
+    tt_err_init(&cause);
+    for (size_t i = 0; i < causes->count; i++) {
+        if (!restore_field(change, causes->items[i].field)) {
+            return TT_TOO_LARGE(err, "the stack");
+        }
+    }
+    if (tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause) == TT_OK &&
+        !tt_object_equal(&change->desired, &change->old) &&
+        tt_object_validate_update(&change->desired, &change->old, TT_PART_MAIN, &issues, &cause) ==
+            TT_OK) {
+        change->kind = TT_STACK_UPDATE;
+    }
+    return TT_OK;
+}
+
 int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_str fields, struct tt_err *err)
 {
     change->why = copy_message(world, fields);
+    if (keeps_immutable(world, change)) {
+        change->kind = TT_STACK_UNCHANGED;
+        change->is_kept = true;
+        return TT_OK;
+    }
     change->kind = TT_STACK_REPLACE;
     const char *rejection = why_not_replace(world, change, change->why);
     if (rejection != NULL) {
@@ -338,7 +398,8 @@ static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack
     for (size_t i = 0; i < causes->count; i++) {
         tt_buf_printf(&text, "%s%.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field));
     }
-    return tt_stack_change_replace(world, change, tt_buf_view(&text), err);
+    int r = tt_stack_change_replace(world, change, tt_buf_view(&text), err);
+    return r == TT_OK && change->is_kept ? update_mutable(world, change, causes, err) : r;
 }
 
 static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change,
@@ -716,7 +777,7 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
         if (r != TT_OK) {
             return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
         }
-        if (interp.unknown_count == before &&
+        if ((interp.unknown_count == before || world->shows_unknown_outputs) &&
             !tt_json_put(doc, *ret_outputs, tt_json_str_of(key), value)) {
             return TT_TOO_LARGE(err, "the stack");
         }

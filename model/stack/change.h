@@ -29,6 +29,7 @@ struct tt_stack_change {
     enum tt_stack_change_kind kind;
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
+    bool is_kept;               /* a rollback keeps the protected immutable fields in `why` */
     bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */
     struct tt_str kept;         /* if trimmed: the one unchanged resource kept, or "" */
     size_t unknown_count;       /* values known after apply; the change must wait */
@@ -47,6 +48,7 @@ struct tt_stack_world {
     struct tt_arena *stored_arena; /* optional longer-lived arena for `stored` */
     const struct tt_graph *graph;  /* borrowed */
     struct tt_stack_id stack;      /* borrowed; empty name: objects outside any Stack */
+    bool shows_unknown_outputs;    /* tt_stack_outputs includes them, as TT_UNKNOWN */
     bool is_rollback;              /* this Stack or a parent Stack is rolling back */
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption
      * fails. */
@@ -113,8 +115,9 @@ int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref 
                  const struct tt_item **ret_item, yyjson_val **ret_root,
                  struct tt_err *err) TT_MUST_USE;
 /* Resolves the references in `outputs`, a Stack's spec.outputs, into the object *ret_outputs in
- * `doc`, which is NULL if `outputs` is NULL. Omits outputs that are invalid or not known yet;
- * neither is an error. *ret_why, in world->arena, describes the last invalid one, or is NULL. */
+ * `doc`, which is NULL if `outputs` is NULL. Omits invalid outputs and, without
+ * world->shows_unknown_outputs, unknown ones; neither is an error. *ret_why, in world->arena,
+ * describes the last invalid one, or is NULL. */
 int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yyjson_mut_doc *doc,
                      yyjson_mut_val **ret_outputs, const char **ret_why,
                      struct tt_err *err) TT_MUST_USE;

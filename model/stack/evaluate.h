@@ -48,8 +48,6 @@ int tt_source_read(const struct tt_interpolate *interp, const struct tt_source *
  * unknown value that the path leads into. Adds the cost of the search to *work, which may be NULL;
  * the caller checks the limit. */
 yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path, size_t *work);
-/* Reports whether `val`, which may be NULL, is or contains an unknown value. */
-bool tt_value_has_unknown(yyjson_val *val);
 /* Returns the bytes of a parsed value, including its strings. */
 size_t tt_value_size(yyjson_val *val);
 /* Adds `size` to *work, which may be NULL. Returns TT_EINVALID above TT_STACK_READ_SIZE_MAX. */

@@ -3,7 +3,10 @@
  * allowed. */
 #include "model/stack/interpolate.h"
 
+#include <ctype.h>
+
 #include "base/elided.h"
+#include "model/schema/format.h"
 #include "model/stack/evaluate.h"
 #include "model/stack/parameters.h"
 
@@ -320,6 +323,66 @@ static bool adapt(yyjson_mut_doc *doc, yyjson_mut_val *value, const struct tt_ty
     return item != NULL && yyjson_mut_set_strn(value, yyjson_mut_get_str(item), buf.len);
 }
 
+/* Reports whether `text` is padded base64, which may be wrapped. */
+static bool is_base64(struct tt_str text)
+{
+    bool is_wrapped = tt_str_find_str(text, TT_STR("\n")) >= 0;
+    size_t count = 0, padding = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.ptr[i];
+        if (is_wrapped && (c == '\n' || c == '\r')) {
+            continue;
+        }
+        if (c != '=' && (padding > 0 || !(isalnum((unsigned char)c) || c == '+' || c == '/'))) {
+            return false;
+        }
+        padding += c == '=';
+        count++;
+    }
+    return count % 4 == 0 && padding <= 2;
+}
+
+/* Returns why a computed map is not valid as a Secret's data or stringData, or NULL. */
+static const char *why_not_secret_data(yyjson_mut_val *map, const struct tt_type *item_type)
+{
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    yyjson_mut_obj_foreach(map, i, n, key, item)
+    {
+        struct tt_str text = tt_json_mut_str_of(item);
+        if (format_config_key(tt_json_mut_str_of(key)) != NULL) {
+            return "a key is not a valid Secret key (at most 253 letters, digits, '-', '_' or '.')";
+        }
+        if (!yyjson_mut_is_str(item)) {
+            return "a value is not a string";
+        }
+        if (item_type->kind == TT_TYPE_BYTES && !tt_str_starts(text, TT_STR(TT_UNKNOWN)) &&
+            !is_base64(text)) {
+            return "a value is not valid base64";
+        }
+    }
+    return NULL;
+}
+
+/* Validates a map that one expression computes for a Secret. Its keys may be sensitive, and the
+ * validation of the object would quote them. */
+static int check_secret_data(struct tt_interpolate *interp, yyjson_mut_val *value,
+                             const struct target *target, struct tt_err *err)
+{
+    static const char hidden[] = "; the key is hidden because it may be a secret value";
+    bool is_data = target->is_secret && target->type != NULL && target->type->kind == TT_TYPE_MAP;
+    const char *why = is_data ? why_not_secret_data(value, target->type->item) : NULL;
+    if (why == NULL) {
+        return TT_OK;
+    }
+    if (interp->issues != NULL) {
+        issue(interp, target, TT_STR("..."), why, hidden);
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EINVALID, "%.*s: ${...}: %s%s", TT_STR_ARG(target->path->name), why,
+                   hidden);
+}
+
 static int interpolate_whole(struct tt_interpolate *interp, struct tt_str reference,
                              const struct target *target, yyjson_mut_val **ret_val,
                              struct tt_err *err)
@@ -335,7 +398,7 @@ static int interpolate_whole(struct tt_interpolate *interp, struct tt_str refere
         bool ok = target->kind == NULL || adapt(interp->doc, result.value, target->type);
         *ret_val = ok ? result.value : NULL;
     }
-    return TT_OK;
+    return check_secret_data(interp, *ret_val, target, err);
 }
 
 static int interpolate_segments(struct tt_interpolate *interp, struct tt_str text,

@@ -13,7 +13,9 @@
 
 #include "model/stack/graph.h"
 
-#define TT_UNKNOWN "\x01" /* prefix of an unknown value; invalid in names */
+/* The prefix of an unknown value. It is a sequence, so that data can contain any single character.
+ * Admission rejects a Stack that contains it. */
+#define TT_UNKNOWN "\x01tutti:unknown\x01"
 
 /* Bounds one plan, one validation or one pass over a Stack: the bytes of parsed objects that
  * references read, plus the cost of expressions converted to bytes. */
@@ -54,5 +56,7 @@ int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yy
 int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource,
                             const struct tt_field_path *path, yyjson_mut_val **ret_object,
                             struct tt_err *err) TT_MUST_USE;
+/* Reports whether `val`, which may be NULL, is or contains an unknown value. */
+bool tt_value_has_unknown(yyjson_val *val);
 
 #endif

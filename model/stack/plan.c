@@ -8,6 +8,7 @@
 #include "model/stack/plan.h"
 
 #include "base/elide.h"
+#include "model/object/ready.h"
 #include "model/stack/dependency_cache.h"
 #include "model/stack/plan_output.h"
 #include "model/stack/provider/plan.h"
@@ -427,7 +428,7 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
     return r;
 }
 
-/* Computes the Stack's planned outputs, omitting unknown ones. Only a Stack's metadata and status
+/* Computes the Stack's planned outputs. Only a Stack's metadata and status
  * can be referenced, so only those are recorded. */
 static int plan_outputs(struct planner *planner, const struct tt_stack_world *world,
                         yyjson_val *root, yyjson_val **ret_seen, struct tt_err *err)
@@ -441,7 +442,13 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
     if (doc == NULL) {
         return TT_TOO_LARGE(err, "the plan");
     }
-    int r = tt_stack_outputs(world, tt_json_get(root, "spec.outputs"), doc, &outputs, &why, err);
+    /* If the Stack is ready and the plan changes nothing, an output without a value gets none. */
+    char missing[TT_MISSING_SIZE];
+    struct tt_stack_world planning = *world;
+    planning.shows_unknown_outputs = planner->planned_state.texts != NULL ||
+                                     !tt_object_is_ready(ref.group, TT_STR("Stack"), root, missing);
+    int r =
+        tt_stack_outputs(&planning, tt_json_get(root, "spec.outputs"), doc, &outputs, &why, err);
     yyjson_mut_val *before = yyjson_val_mut_copy(doc, yyjson_obj_get(status, "outputs"));
     if (r != TT_OK || outputs == before ||
         (outputs != NULL && before != NULL && tt_json_equal(outputs, before))) {

@@ -227,6 +227,120 @@ subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
         self.assertIn("shown2", plans)
         self.assertNotIn("hidden", plans)
 
+    def test_control_characters_are_data(self):
+        manifest = HEAD + r"""  parameters: {text: "\x01a"}
+  resources:
+  - name: first
+    object: {apiVersion: v1, kind: ConfigMap, data: {x: "${parameters.text}"}}
+  - name: second
+    object: {apiVersion: v1, kind: ConfigMap, data: {x: "${upper(first.data.x)}"}}
+"""
+        self.assertNotIn("known after apply", self.ctl("plan", manifest, ok=None))
+        self.ctl("apply --wait", manifest)
+        self.assertEqual(self.maps()["second"]["data"], {"x": "\x01A"})
+        marker = manifest.replace("x01a", r"x01tutti:unknown\x01")
+        self.assertIn("is reserved", self.ctl("apply", marker, ok=False))
+
+    def test_errors_hide_computed_secret_keys(self):
+        manifest = HEAD + """\
+  parameterDefinitions: {token: {type: string, sensitive: true}}
+  parameters: {token: hunter2}
+  resources:
+  - name: source
+    object: {apiVersion: v1, kind: ConfigMap}
+  - name: login
+    object: {apiVersion: v1, kind: Secret, %s: "${{parameters.token + %s}}"}
+"""
+        for field, rest, text in [
+            ("stringData", "'!': 'x'", "not a valid Secret key"),
+            ("stringData", "'': ['x']", "not a string"),
+            ("data", "'': '?'", "not valid base64"),
+        ]:
+            for verb in "plan", "apply":
+                output = self.ctl(verb, manifest % (field, rest), ok=False)
+                self.assertIn(text, output)
+                self.assertNotIn("hunter2", output)
+        self.ctl("apply", manifest % ("stringData", "'!': source.metadata.uid"))
+        wait_for("the failure", lambda: "valid Secret key" in self.ctl("get stack net -o json"))
+        self.assertNotIn("hunter2", json.dumps(self.status()))
+        self.ctl("apply --wait", manifest % ("data", "'': 'eA=='"))
+
+    def test_wait_ends_when_an_output_fails(self):
+        manifest = HEAD + """\
+  resources:
+  - name: source
+    object: {apiVersion: v1, kind: ConfigMap, data: {count: many}}
+  outputs: {count: "${int(source.data.count)}"}
+"""
+        self.assertIn("failed: spec.outputs.count", self.ctl("apply --wait", manifest, ok=False))
+        self.ctl("apply --wait", manifest.replace("many", '"2"'))
+        nested = HEAD.replace("net", "outer") + """\
+  resources:
+  - name: inner
+    object:
+      apiVersion: infra.tutti.dev/v1
+      kind: Stack
+      spec:
+        resources:
+        - name: item
+          object: {apiVersion: v1, kind: ConfigMap, data: {count: many}}
+        outputs: {count: "${int(item.data.count)}"}
+"""
+        self.assertRegex(self.ctl("apply --wait", nested, ok=False),
+                         "outer failed: inner: .*spec.outputs.count")  # fmt: skip
+        self.ctl("apply --wait", nested.replace("many", '"2"'))
+
+    def test_lookup_of_an_unknown_output(self):
+        manifest = HEAD + """\
+  resources:
+  - name: inner
+    object:
+      apiVersion: infra.tutti.dev/v1
+      kind: Stack
+      spec:
+        resources:
+        - name: old
+          object: {apiVersion: v1, kind: ConfigMap}
+        outputs: {name: "${old.metadata.name}", id: "${old.data.absent}"}
+  - name: user
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      data: {id: "${lookup(inner.status.outputs, 'id', 'none')}"}
+"""
+        self.ctl("apply --wait", manifest)
+        self.assertEqual(self.actions(manifest), {})
+        edited = manifest.replace("old.data.absent", "old.metadata.uid").replace("old", "new")
+        self.assertEqual(self.actions(edited).get("user"), "update")
+        self.assertRegex(self.ctl("plan", edited, ok=None), r"data\[id\]: .*known after apply")
+        self.ctl("apply --wait", edited)
+        self.assertEqual(self.maps()["user"]["data"]["id"], self.maps()["new"]["metadata"]["uid"])
+
+    def test_protected_object_does_not_block_the_rollback(self):
+        manifest = HEAD + """\
+  resources:
+  - name: source
+    object: {apiVersion: v1, kind: ConfigMap, immutable: true, data: {v: one}}
+  - name: vault
+    protect: true
+    object:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {labels: {source: "${source.metadata.uid}"}}
+      immutable: true
+      data: {source: "${source.metadata.uid}"}
+"""
+        self.ctl("apply --wait", manifest)
+        before = self.maps()["vault"]
+        output = self.ctl("apply --wait", manifest.replace("v: one", "v: two"), ok=False)
+        self.assertIn("failed and was rolled back", output)
+        source, vault = self.maps()["source"], self.maps()["vault"]
+        self.assertEqual(source["data"], {"v": "one"})
+        self.assertEqual((vault["metadata"]["uid"], vault["data"]),
+                         (before["metadata"]["uid"], before["data"]))  # fmt: skip
+        self.assertEqual(vault["metadata"]["labels"], {"source": source["metadata"]["uid"]})
+        self.assertIn("the rollback kept data", self.status()["resources"][1]["message"])
+
     def test_ignored_fields_and_drift(self):
         manifest = HEAD + """\
   driftPolicy: Report

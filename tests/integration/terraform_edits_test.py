@@ -43,6 +43,38 @@ class Replacements(EditsTest):
             self.assertEqual({uid: item["spec"] for uid, item in self.objects().items()},
                              {uid: item["spec"] for uid, item in before.items()})  # fmt: skip
 
+    def test_a_protected_resource_does_not_block_the_rollback(self):
+        seed = {"name": "seed", "object": {"apiVersion": "v1", "kind": "ConfigMap",
+                                           "immutable": True, "data": {"v": "one"}}}  # fmt: skip
+        arguments = {"keepers": {"seed": "${seed.metadata.uid}"}}
+        resources = [seed, stack_resource("pinned", "random_pet", arguments, protect=True)]
+        self.apply("pinned", resources)
+        self.wait_stack("pinned")
+        before = self.cluster.call("GET", f"{GROUP}/randompets/pinned")
+        seed["object"]["data"]["v"] = "two"
+        self.cluster.call("PATCH", f"{STACKS}/pinned", {"spec": {"resources": resources}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        wait_for("the rollback", lambda: '"RolledBack"' in json.dumps(
+            self.cluster.call("GET", f"{STACKS}/pinned")["status"]))  # fmt: skip
+        after = self.cluster.call("GET", f"{GROUP}/randompets/pinned")
+        self.assertEqual(after["status"]["attributes"], before["status"]["attributes"])
+        self.assertEqual(after["spec"], before["spec"])
+
+    def test_a_protected_resource_is_updated_once_its_values_are_known(self):
+        seed = {"name": "hours", "object": {"apiVersion": "v1", "kind": "ConfigMap",
+                                            "immutable": True, "data": {"v": "1"}}}  # fmt: skip
+        resources = [seed, stack_resource("late", "tls_self_signed_cert", {
+            "private_key_pem": self.key, "allowed_uses": ["server_auth"],
+            "validity_period_hours": 1000,
+            "early_renewal_hours": "${size(hours.metadata.uid) + int(hours.data.v)}",
+        }, protect=True)]  # fmt: skip
+        for value in 1, 2:
+            seed["object"]["data"]["v"] = str(value)
+            self.apply("late", resources)
+            self.wait_stack("late")
+            cert = self.cluster.call("GET", f"{GROUP}/tlsselfsignedcerts/late")
+            self.assertEqual(cert["status"]["attributes"]["early_renewal_hours"], 36 + value)
+
     def test_a_saved_plan_holds_every_value_type(self):
         for values in ([1, 0.1, -1e-7, 2**70, True, "\u00e9\n\"", [], {}, {"a": [1.5]}],
                        [1e22, 2, False, [[0]]]):  # fmt: skip

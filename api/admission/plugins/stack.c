@@ -19,6 +19,7 @@
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
 #include "model/stack/expand.h"
+#include "model/stack/interpolate.h"
 #include "model/stack/retention.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
@@ -553,12 +554,17 @@ static int reject_reference(void *ctx, struct tt_str text, const struct tt_field
 }
 
 /* Only an outer stack interpolates parameters. In a top-level stack, a reference would be passed on
- * as literal text. */
+ * as literal text, and nothing would resolve an unknown value. */
 static int check_parameters(const struct checker *checker)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path path = {.parent = &spec, .name = TT_STR("parameters")};
     const struct tt_reference_visit visit = {reject_reference, (void *)(uintptr_t)checker};
+    if (tt_value_has_unknown(checker->graph.spec)) {
+        return TT_FAIL(checker->err, TT_EINVALID,
+                       "spec: a string contains \"\\x01tutti:unknown\\x01\", which is reserved for "
+                       "values that are known after apply: remove or encode it");
+    }
     return tt_references_each(NULL, checker->graph.parameters, &path, &visit);
 }
 

@@ -12,6 +12,8 @@
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/drift.h"
 
+#define STACK_OUTPUT_FAILED "OutputFailed" /* a reason of the Ready condition */
+
 /* A resource's step, as reported in status.resources. */
 enum stack_step {
     STACK_WAITING,  /* for a dependency or a value */
@@ -37,6 +39,7 @@ struct stack_state {
     bool is_drifted;         /* drifted, and waiting for a repair slot */
     bool is_repairing;       /* repaired but not ready again yet */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
+    bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
 };
 struct stack_pass {
     struct tt_pass *pass; /* borrowed */

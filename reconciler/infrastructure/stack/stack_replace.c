@@ -440,6 +440,26 @@ void stack_inherit_teardown(const struct stack_pass *stack,
     }
 }
 
+int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
+                         bool *ret_pending, struct tt_err *err)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    yyjson_val *response = NULL;
+    *ret_pending = false;
+    if (!resource->is_protected || stack->replacements == NULL ||
+        stack->replacements->is_planning || change->kind != TT_STACK_UPDATE || change->is_drift ||
+        change->unknown_count > 0 || !is_plannable(change) ||
+        stack->states[resource - stack->graph.resources].blocker.len > 0) {
+        return TT_OK;
+    }
+    int r = query_provider(stack, change, false, &response, err);
+    *ret_pending = response == NULL;
+    return r == TT_OK && tt_str_eq_c(tt_json_get_str(response, "plan.action"), "replace")
+               ? tt_stack_change_refine(&stack->world, change, yyjson_obj_get(response, "plan"),
+                                        err)
+               : r;
+}
+
 int stack_follow_decision(const struct stack_pass *stack, struct tt_stack_change *change,
                           struct tt_err *err)
 {

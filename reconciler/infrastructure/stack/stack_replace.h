@@ -46,5 +46,10 @@ bool stack_may_reuse(const struct stack_pass *stack, const struct tt_stack_resou
 /* Deletes the objects that are no longer in the spec and depend on a resource that is
  * being torn down, in reverse dependency order. Defined in stack_down.c. */
 int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
+/* Plans the update of a protected managed resource with its final values, which the first plan may
+ * not have known. Arguments that require a replacement are never written, because a rollback may be
+ * unable to restore the earlier ones. Sets *ret_pending until the provider has responded. */
+int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
+                         bool *ret_pending, struct tt_err *err) TT_MUST_USE;
 
 #endif

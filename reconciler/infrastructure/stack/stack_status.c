@@ -162,7 +162,8 @@ static struct tt_condition summary(const struct stack_pass *stack)
                                      TT_STR("all resources are ready and up to date")};
     }
     return (struct tt_condition){
-        "Ready", "False", stack_step_names[first->step],
+        "Ready", "False",
+        first->has_failed_output ? STACK_OUTPUT_FAILED : stack_step_names[first->step],
         first->message.len > 0 ? stack_printf(stack, "%.*s: %s%.*s", TT_STR_ARG(first->name),
                                               first->step == STACK_WAITING &&
                                                       tt_str_starts(first->message, TT_STR("for "))
@@ -181,7 +182,7 @@ static int put_outputs(const struct stack_pass *stack, struct tt_object *object,
     yyjson_val *desired = yyjson_obj_get(stack->spec, "outputs");
     int r = tt_stack_outputs(&stack->world, desired, object->doc, &outputs, &why, err);
     if (why != NULL && strcmp(ready->status, "True") == 0) {
-        *ready = (struct tt_condition){"Ready", "False", stack_step_names[STACK_FAILED],
+        *ready = (struct tt_condition){"Ready", "False", STACK_OUTPUT_FAILED,
                                        stack_printf(stack, "%s", why)};
     }
     if (r == TT_OK && outputs == NULL) {

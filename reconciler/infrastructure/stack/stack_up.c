@@ -478,6 +478,31 @@ static void mark_contested(const struct stack_pass *stack, struct stack_state *s
              stack_printf(stack, "repairs are backing off: %.*s", TT_STR_ARG(conflict)));
 }
 
+/* Reports whether the object is a Stack with an output that fails for its current spec. */
+static bool has_failed_output(const struct tt_stack_change *change)
+{
+    yyjson_val *root = change->stored;
+    return tt_kind_is_stack(change->resource->kind) &&
+           tt_json_get_i64(root, "status.observedGeneration", 0) ==
+               tt_json_get_i64(root, "metadata.generation", -1) &&
+           tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(tt_json_get(root, "status.conditions")),
+                                       "reason"),
+                       STACK_OUTPUT_FAILED);
+}
+
+/* Adds to the resource's state what its readiness does not show. */
+static void refine_state(const struct stack_pass *stack, const struct tt_stack_change *change,
+                         struct stack_state *state)
+{
+    state->has_failed_output = has_failed_output(change);
+    if (state->has_failed_output) {
+        state->step = STACK_FAILED;
+    } else if (change->is_kept && state->step == STACK_READY) {
+        state->message = stack_printf(
+            stack, "the rollback kept %s, because the resource is protected", change->why);
+    }
+}
+
 static int settle(struct stack_pass *stack, const struct tt_stack_change *change,
                   struct stack_state *state, struct tt_err *err)
 {
@@ -500,6 +525,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
             stack_printf(stack, "%.*s; it has expired: edit its object to run it again",
                          TT_STR_ARG(state->message));
     }
+    refine_state(stack, change, state);
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
     if (is_ready && conflict.len > 0) { /* the other writer may be backing off too */
         mark_contested(stack, state, conflict);
@@ -507,8 +533,9 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     }
     int r = write_row(stack, resource, 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
-        stack->is_cached[resource - stack->graph.resources] =
-            is_ready && !resource->has_external_refs && has_stored_needs(stack, resource);
+        stack->is_cached[resource - stack->graph.resources] = is_ready && !change->is_kept &&
+                                                              !resource->has_external_refs &&
+                                                              has_stored_needs(stack, resource);
     }
     return r;
 }
@@ -586,6 +613,42 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
     return TT_OK;
 }
 
+/* Acts on a resource's change according to its kind. */
+static int apply_change(struct stack_pass *stack, struct tt_stack_change *change, bool may_repair,
+                        struct tt_err *err)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    struct stack_state *state = state_of(stack, resource);
+    int r = TT_OK;
+    switch (change->kind) {
+    case TT_STACK_UNCHANGED:
+        return settle(stack, change, state, err);
+    case TT_STACK_DELETING:
+        set_step(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
+        return sync_row(stack, change, err);
+    case TT_STACK_REJECTED:
+        if (!has_stale_needs(stack, resource, state)) { /* their new values may be acceptable */
+            set_step(state, STACK_FAILED, stack_printf(stack, "%s", change->why));
+        }
+        return sync_row(stack, change, err);
+    case TT_STACK_CREATE:
+        r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation,
+                                          change, err);
+        break;
+    case TT_STACK_UPDATE:
+    case TT_STACK_REPLACE:
+        break;
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    state->is_stale = !change->is_drift;
+    if (change->is_drift && !may_repair) {
+        return handle_drift(stack, change, state, err);
+    }
+    return act_in_order(stack, change, state, err);
+}
+
 /* Applies one resource. Drift is repaired only if `may_repair` is set. */
 static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource,
                           bool may_repair, struct tt_err *err)
@@ -598,38 +661,18 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
         set_step(state, STACK_READY, TT_STR(""));
         return TT_OK;
     }
+    bool is_pending = false;
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
-    if (r != TT_OK || (r = stack_follow_decision(stack, &change, err)) != TT_OK) {
+    if (r != TT_OK || (r = stack_follow_decision(stack, &change, err)) != TT_OK ||
+        (r = stack_plan_protected(stack, &change, &is_pending, err)) != TT_OK) {
         return r;
     }
     state->is_stale = change.kind != TT_STACK_UNCHANGED;
-    switch (change.kind) {
-    case TT_STACK_UNCHANGED:
-        return settle(stack, &change, state, err);
-    case TT_STACK_DELETING:
-        set_step(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
+    if (is_pending) {
+        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
         return sync_row(stack, &change, err);
-    case TT_STACK_REJECTED:
-        if (!has_stale_needs(stack, resource, state)) { /* their new values may be acceptable */
-            set_step(state, STACK_FAILED, stack_printf(stack, "%s", change.why));
-        }
-        return sync_row(stack, &change, err);
-    case TT_STACK_CREATE:
-        r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation,
-                                          &change, err);
-        break;
-    case TT_STACK_UPDATE:
-    case TT_STACK_REPLACE:
-        break;
     }
-    if (r != TT_OK) {
-        return r;
-    }
-    state->is_stale = !change.is_drift;
-    if (change.is_drift && !may_repair) {
-        return handle_drift(stack, &change, state, err);
-    }
-    return act_in_order(stack, &change, state, err);
+    return apply_change(stack, &change, may_repair, err);
 }
 
 /* ---- all resources ---- */

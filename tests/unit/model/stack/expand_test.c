@@ -33,12 +33,12 @@ static int find(void *ctx, const struct tt_object_ref *ref, yyjson_val **ret_roo
     struct tt_arena *arena = ctx;
     bool is_new = tt_str_starts(ref->name, TT_STR("new"));
     (void)err;
-    *ret_root =
-        parse(arena, tt_arena_printf(arena,
-                                     "{`metadata`:{`name`:`%.*s`,`annotations`:{`a.b/c`:`d`}%s},"
-                                     "`status`:{`outputs`:{}},`data`:{`id`:`%s%.*s`}}",
-                                     TT_STR_ARG(ref->name), is_new ? "" : ",`uid`:`u`",
-                                     is_new ? "\\u0001" : "", TT_STR_ARG(ref->name)));
+    *ret_root = parse(
+        arena, tt_arena_printf(arena,
+                               "{`metadata`:{`name`:`%.*s`,`annotations`:{`a.b/c`:`d`}%s},"
+                               "`status`:{`outputs`:{}},`data`:{`id`:`%s%.*s`}}",
+                               TT_STR_ARG(ref->name), is_new ? "" : ",`uid`:`u`",
+                               is_new ? "\\u0001tutti:unknown\\u0001" : "", TT_STR_ARG(ref->name)));
     return TT_OK;
 }
 
@@ -272,7 +272,7 @@ static size_t work_of(const char *text, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         tt_buf_c(&json, "0,");
     }
-    tt_buf_c(&json, "`\\u0001`]}");
+    tt_buf_c(&json, "`\\u0001tutti:unknown\\u0001`]}");
     const struct tt_graph graph = {.parameters = parse(arena, json.ptr)};
     struct tt_interpolate interp = {.graph = &graph, .doc = tt_json_new(arena), .work = &work};
     assert_int_equal(tt_interpolate(&interp, NULL, parse(arena, text), NULL, &value, NULL), 0);

@@ -202,8 +202,11 @@ static void unresolved_references_are_unknown(void **state)
 #define UNKNOWN "\"(known after apply)\""
     struct fixture *f = *state;
     yyjson_mut_val *given =
-        json(f, "{\"name\":\"to \\u0001a.status.id\",\"on\":\"\\u0001b\",\"extra\":[\"\\u0001c\"],"
-                "\"disk\":[{\"size\":\"\\u0001d\"}],\"port\":\"\\u0001e\"}");
+        json(f, "{\"name\":\"to "
+                "\\u0001tutti:unknown\\u0001a.status.id\",\"on\":\"\\u0001tutti:unknown\\u0001b\","
+                "\"extra\":[\"\\u0001tutti:unknown\\u0001c\"],"
+                "\"disk\":[{\"size\":\"\\u0001tutti:unknown\\u0001d\"}],\"port\":\"\\u0001tutti:"
+                "unknown\\u0001e\"}");
     yyjson_mut_val *value = NULL;
     tf_mark_unknown(given);
     assert_int_equal(tf_settings(f->doc, &server, given, &value, NULL), TT_OK);
