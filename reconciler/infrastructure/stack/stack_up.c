@@ -619,6 +619,7 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
 {
     const struct tt_stack_resource *resource = change->resource;
     struct stack_state *state = state_of(stack, resource);
+    const struct stack_replacement *own = stack_replacement_of(stack, resource);
     int r = TT_OK;
     switch (change->kind) {
     case TT_STACK_UNCHANGED:
@@ -627,7 +628,8 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
         set_step(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
         return sync_row(stack, change, err);
     case TT_STACK_REJECTED:
-        if (!has_stale_needs(stack, resource, state)) { /* their new values may be acceptable */
+        /* A dependency's new values may be acceptable, unless a provider has planned them. */
+        if ((own != NULL && own->problem.len > 0) || !has_stale_needs(stack, resource, state)) {
             set_step(state, STACK_FAILED, stack_printf(stack, "%s", change->why));
         }
         return sync_row(stack, change, err);
