@@ -19,6 +19,7 @@ enum {
     CLIENTS_MAX = 1 << 20,
     WATCHES_PER_CLIENT = 1000,
     STEP_CHANGES = 4096, /* changes or objects per step of one watch */
+    STEP_SIZE = 1 << 20, /* bytes of objects per step, which a selector may parse */
     STEPS_PER_WORK = 16,
     STALL_MS = 4500, /* plus one tick: closed within 5 s */
     BOOKMARK_MS = 1000,
@@ -440,7 +441,7 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         return;
     }
     struct tt_change change;
-    for (unsigned i = 0; i < STEP_CHANGES; i++) {
+    for (size_t i = 0, size = 0; i < STEP_CHANGES && size < STEP_SIZE; i++) {
         if (!tt_history_next(version, &cursor, &change)) {
             /* The store is empty while a snapshot is being installed, so never move backwards. */
             watch->sent = tt_u64_max(watch->sent, tt_version_revision(version));
@@ -453,6 +454,8 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         if (!tt_str_starts(key, scope) || (exact && key.len != scope.len)) {
             continue;
         }
+        size += change.item ? change.item->value.bytes.len : 0;
+        size += change.prev ? change.prev->value.bytes.len : 0;
         watch_context_set(&broadcaster->private, &change);
         if (send_change(watch, &broadcaster->private)) {
             watch->sent = change.revision - 1;
@@ -485,13 +488,14 @@ static void finish_listing(struct tt_watch *watch)
 static void step_listing(struct tt_watch *watch)
 {
     struct tt_broadcaster *broadcaster = watch->broadcaster;
-    for (unsigned i = 0; i < STEP_CHANGES / 16; i++) {
+    for (size_t i = 0, size = 0; i < STEP_CHANGES / 16 && size < STEP_SIZE; i++) {
         const struct tt_item *item = watch->pending ? watch->pending : tt_scan_next(watch->scan);
         watch->pending = NULL;
         if (!item) {
             finish_listing(watch);
             return;
         }
+        size += item->value.bytes.len;
         struct tt_change change = {.revision = item->mod_revision, .item = item};
         watch_context_set(&broadcaster->private, &change);
         if (send_change(watch, &broadcaster->private)) {

@@ -50,7 +50,7 @@ static void members_init(struct members *members, yyjson_mut_val *object, size_t
     size_t i, n = yyjson_mut_obj_size(object);
     yyjson_mut_val *key, *val;
     *members = (struct members){.object = object};
-    if (n * more <= INDEX_PAIRS_MIN) {
+    if ((n + more) * more <= INDEX_PAIRS_MIN) {
         return;
     }
     members->keys = tt_map_new(n + more, NULL);

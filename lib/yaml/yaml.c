@@ -9,7 +9,7 @@
 #include "base/map.h"
 #include "lib/yaml/scalar.h"
 
-enum { MARKS_INITIAL = 64, KEY_SIZE_MAX = 4096 };
+enum { MARKS_INITIAL = 64, KEY_SIZE_MAX = 4096, ANCHORS_MAX = 1000, DIRECTIVES_MAX = 16 };
 
 struct tt_yaml {
     struct tt_arena *arena;     /* borrowed; holds the documents and their marks */
@@ -22,18 +22,70 @@ struct tt_yaml {
     size_t value_count;  /* in the current document */
     size_t anchor_count; /* in the current document */
     unsigned line;       /* line of the node being copied */
+    bool is_too_complex; /* see has_too_many_definitions */
 };
+
+/* Creates a sink that collects errors instead of printing them. */
+static struct fy_diag *new_diag(void)
+{
+    struct fy_diag_cfg config;
+    fy_diag_cfg_default(&config);
+    config.fp = NULL;
+    struct fy_diag *diag = fy_diag_create(&config);
+    TT_ASSERT(diag != NULL);
+    fy_diag_set_collect_errors(diag, true);
+    return diag;
+}
+
+static size_t count_of(struct tt_str text, struct tt_str needle)
+{
+    size_t count = 0;
+    for (ptrdiff_t at; (at = tt_str_find_str(text, needle)) >= 0; count++) {
+        text = tt_str_skip(text, (size_t)at + needle.len);
+    }
+    return count;
+}
+
+/* Reports whether a document has too many anchors or %TAG directives. libfyaml loads both in
+ * quadratic time, so they are counted first, with its scanner. */
+static bool has_too_many_definitions(struct tt_str text)
+{
+    if (count_of(text, TT_STR("&")) <= ANCHORS_MAX &&
+        count_of(text, TT_STR("%TAG")) <= DIRECTIVES_MAX) {
+        return false;
+    }
+    struct fy_diag *diag = new_diag(); /* syntax errors are reported when the text is loaded */
+    const struct fy_parse_cfg config = {.flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG, .diag = diag};
+    struct fy_parser *scanner = fy_parser_create(&config);
+    TT_ASSERT(scanner != NULL);
+    int r = fy_parser_set_string(scanner, text.ptr, text.len);
+    TT_ASSERT(r == 0);
+    size_t anchors = 0, directives = 0;
+    int depth = 0; /* loading fails at a smaller depth, so the rest does not matter */
+    struct fy_token *token;
+    while (anchors <= ANCHORS_MAX && directives <= DIRECTIVES_MAX &&
+           depth <= 2 * TT_JSON_DEPTH_MAX && (token = fy_scan(scanner)) != NULL) {
+        enum fy_token_type type = fy_token_get_type(token);
+        fy_scan_token_free(scanner, token);
+        if (type == FYTT_STREAM_END) {
+            break;
+        }
+        anchors = type == FYTT_DOCUMENT_START ? 0 : anchors + (type == FYTT_ANCHOR);
+        directives = type == FYTT_DOCUMENT_START ? 0 : directives + (type == FYTT_TAG_DIRECTIVE);
+        depth += type == FYTT_FLOW_SEQUENCE_START || type == FYTT_FLOW_MAPPING_START;
+        depth -= type == FYTT_FLOW_SEQUENCE_END || type == FYTT_FLOW_MAPPING_END;
+    }
+    fy_parser_destroy(scanner);
+    fy_diag_destroy(diag);
+    return anchors > ANCHORS_MAX || directives > DIRECTIVES_MAX;
+}
 
 struct tt_yaml *tt_yaml_new(struct tt_arena *arena, struct tt_str text)
 {
     struct tt_yaml *yaml = TT_NEW(struct tt_yaml);
-    struct fy_diag_cfg diag_config;
-    fy_diag_cfg_default(&diag_config);
-    diag_config.fp = NULL;
     yaml->arena = arena;
-    yaml->diag = fy_diag_create(&diag_config);
-    TT_ASSERT(yaml->diag != NULL);
-    fy_diag_set_collect_errors(yaml->diag, true);
+    yaml->is_too_complex = has_too_many_definitions(text);
+    yaml->diag = new_diag();
     /* copy_member reports duplicates. */
     const struct fy_parse_cfg config = {
         .flags = FYPCF_QUIET | FYPCF_COLLECT_DIAG | FYPCF_ALLOW_DUPLICATE_KEYS, .diag = yaml->diag};
@@ -356,6 +408,9 @@ int tt_yaml_next(struct tt_yaml *yaml, struct tt_yaml_document *ret, struct tt_e
     yaml->mark_capacity = 0;
     yaml->value_count = 0;
     yaml->line = yaml->line > 0 ? yaml->line : 1;
+    if (yaml->is_too_complex) {
+        return reject(yaml, err, "a document has more than 1,000 anchors or 16 %TAG directives");
+    }
     struct fy_document *document = fy_parse_load_document(yaml->parser);
     if (document == NULL) {
         *ret = (struct tt_yaml_document){.line = yaml->line};

@@ -10,7 +10,7 @@
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
-enum { MESSAGE_SIZE_MAX = 4 << 20, IMMUTABLE_VALUE_MAX = 128 };
+enum { MESSAGE_SIZE_MAX = 4 << 20, IMMUTABLE_VALUE_MAX = 128, METADATA_ITEMS_MAX = 256 };
 
 static const char *name_error(const struct tt_kind *kind, struct tt_str name)
 {
@@ -58,7 +58,10 @@ static bool is_in(yyjson_mut_val *list, yyjson_mut_val *item)
     size_t k, m;
     yyjson_mut_arr_foreach(list, k, m, other)
     {
-        if (k < TT_ISSUES_MAX && tt_json_equal(item, other)) {
+        if (k == METADATA_ITEMS_MAX) {
+            break;
+        }
+        if (tt_json_equal(item, other)) {
             return true;
         }
     }
@@ -119,6 +122,23 @@ static int finish_validation(const struct tt_object *object, struct tt_issues *c
     return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(causes->rejection));
 }
 
+/* Limits the metadata that selectors and the garbage collector process for every change. An object
+ * that already exceeds a limit can be updated if the field does not grow. */
+static void check_metadata_sizes(const struct tt_object *object, yyjson_mut_val *old,
+                                 struct tt_issues *causes)
+{
+    static const char *const fields[] = {"metadata.labels", "metadata.finalizers",
+                                         "metadata.ownerReferences"};
+    for (size_t i = 0; object->kind->namespaced && i < sizeof fields / sizeof fields[0]; i++) {
+        size_t count = yyjson_mut_get_len(tt_json_mut_get(object->root, fields[i]));
+        if (count > METADATA_ITEMS_MAX &&
+            count > yyjson_mut_get_len(tt_json_mut_get(old, fields[i]))) {
+            tt_issues_add(causes, TT_ISSUE_TOO_LONG, tt_str_c(fields[i]),
+                          "Too many: %zu: must have at most %d items", count, METADATA_ITEMS_MAX);
+        }
+    }
+}
+
 /* Runs the schema validation that applies to every write. old is the stored object or NULL;
  * is_status is set for a status-only write. */
 static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bool is_status,
@@ -126,6 +146,7 @@ static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bo
 {
     const struct tt_kind *kind = object->kind;
     uint64_t work = SCHEMA_WORK_MAX;
+    check_metadata_sizes(object, old, causes);
     kinds_validate(causes, kind->type, object->root, old, is_status);
     if (kind->schema != NULL &&
         schema_value_check(causes, kind->schema, object->root, NULL, &work)) {

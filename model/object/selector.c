@@ -6,6 +6,7 @@
 #include "base/intmath.h"
 #include "model/schema/format.h"
 
+enum { LINEAR_TERMS_MAX = 16 };
 enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_NOT_EXISTS };
 
 struct requirement {
@@ -15,7 +16,7 @@ struct requirement {
     size_t value_count;          /* 0 for OP_EXISTS and OP_NOT_EXISTS */
 };
 struct tt_label_selector {
-    struct requirement *items; /* in the arena; all must match */
+    struct requirement *items; /* in the arena, sorted by key; all must match */
     size_t count;              /* 0: matches everything, unless `nothing` */
     bool nothing;              /* from a null selector; matches no object */
 };
@@ -97,7 +98,11 @@ static int add_requirement(struct parser *p, struct tt_str key, enum op op, size
         }
         memcpy(values, p->values, value_count * sizeof *values);
     }
-    p->out->items[p->out->count++] = (struct requirement){key, op, values, value_count};
+    size_t at = p->out->count++;
+    for (; at > 0 && tt_str_cmp(p->out->items[at - 1].key, key) > 0; at--) {
+        p->out->items[at] = p->out->items[at - 1];
+    }
+    p->out->items[at] = (struct requirement){key, op, values, value_count};
     return TT_OK;
 }
 
@@ -327,8 +332,46 @@ bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mu
     return match;
 }
 
+/* Returns the index of the first requirement whose key is not less than `key`. */
+static size_t lower_bound(const struct tt_label_selector *selector, struct tt_str key)
+{
+    size_t low = 0, high = selector->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (tt_str_cmp(selector->items[middle].key, key) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Matches a long selector with one pass over the labels, because every watch repeats the work. */
+static bool match_long(const struct tt_label_selector *selector, yyjson_val *labels)
+{
+    yyjson_val *found[TT_SELECTOR_TERMS_MAX] = {NULL}, *key, *value;
+    size_t i, n;
+    yyjson_obj_foreach(labels, i, n, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key);
+        for (size_t at = lower_bound(selector, name);
+             at < selector->count && tt_str_eq(selector->items[at].key, name); at++) {
+            found[at] = value;
+        }
+    }
+    bool match = true;
+    for (i = 0; match && i < selector->count; i++) {
+        match = is_satisfied(&selector->items[i], tt_json_str_of(found[i]));
+    }
+    return match;
+}
+
 bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_val *labels)
 {
+    if (selector->count > LINEAR_TERMS_MAX) {
+        return match_long(selector, labels);
+    }
     bool match = !selector->nothing;
     for (size_t i = 0; match && i < selector->count; i++) {
         const struct requirement *item = &selector->items[i];

@@ -3,6 +3,7 @@
 #include "model/patch/field_set.h"
 
 #include "base/elided.h"
+#include "lib/json/members.h"
 
 enum { STEPS_MAX = 64 << 20, KEY_SIZE_MAX = 64 << 10, SHOWN_SIZE_MAX = 200 };
 
@@ -199,16 +200,15 @@ static bool includes_itself(yyjson_mut_val *set)
 
 void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more)
 {
-    yyjson_mut_obj_iter mine = yyjson_mut_obj_iter_with(set);
+    struct tt_json_members mine = tt_json_members_of(yyjson_mut_obj_size(more) > 0 ? set : NULL);
     size_t i, n;
     yyjson_mut_val *key, *theirs;
     yyjson_mut_obj_foreach(more, i, n, key, theirs)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *same = yyjson_mut_obj_iter_getn(&mine, name.ptr, name.len);
+        yyjson_mut_val *same = tt_json_members_get(&mine, name);
         if (same == NULL) {
             add(ctx, set, name, tt_json_copy(ctx->doc, theirs));
-            mine = yyjson_mut_obj_iter_with(set);
             continue;
         }
         bool both = includes_itself(same) || includes_itself(theirs);
@@ -217,29 +217,28 @@ void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mu
             include(ctx, same);
         }
     }
+    tt_json_members_fini(&mine);
 }
 
 void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less)
 {
-    size_t i, n;
-    yyjson_mut_val *key, *theirs;
     if (less == NULL) {
         return;
     }
-    yyjson_mut_obj_foreach(less, i, n, key, theirs)
-    {
-        struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *mine = tt_json_member(set, name);
-        if (yyjson_mut_obj_size(mine) > 0 && yyjson_mut_obj_size(theirs) > 0) {
+    struct tt_json_members removed = tt_json_members_of(less);
+    yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(set);
+    for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
+        yyjson_mut_val *mine = yyjson_mut_obj_iter_get_val(key);
+        yyjson_mut_val *theirs = tt_json_members_get(&removed, tt_json_mut_str_of(key));
+        bool has_children = yyjson_mut_obj_size(mine) > 0 && yyjson_mut_obj_size(theirs) > 0;
+        if (has_children) {
             kinds_fields_subtract(mine, theirs);
-            mine = yyjson_mut_obj_size(mine) > 0 ? NULL : mine;
-        } else if (!includes_itself(theirs)) {
-            mine = NULL; /* only its children are removed */
         }
-        if (mine != NULL) {
-            (void)tt_json_remove(set, name); /* known to exist */
+        if (has_children ? yyjson_mut_obj_size(mine) == 0 : includes_itself(theirs)) {
+            (void)yyjson_mut_obj_iter_remove(&it); /* the removed value is not needed */
         }
     }
+    tt_json_members_fini(&removed);
 }
 
 /* ---- values to sets ---- */
@@ -328,18 +327,19 @@ static void differ_members(struct kinds_fields *ctx, struct kinds_place at,
                            yyjson_mut_val *const was_now[2], unsigned differences,
                            yyjson_mut_val *set)
 {
-    yyjson_mut_obj_iter was = yyjson_mut_obj_iter_with(was_now[0]);
+    struct tt_json_members was = tt_json_members_of(was_now[0]);
     size_t i, n;
     yyjson_mut_val *key, *now;
     yyjson_mut_obj_foreach(was_now[1], i, n, key, now)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *const both[2] = {yyjson_mut_obj_iter_getn(&was, name.ptr, name.len), now};
+        yyjson_mut_val *const both[2] = {tt_json_members_get(&was, name), now};
         yyjson_mut_val *children = differ_child(ctx, member_of(at, name), both, differences);
         if (children != NULL) {
             add_member(ctx, set, name, children);
         }
     }
+    tt_json_members_fini(&was);
 }
 
 yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place at,
@@ -422,6 +422,9 @@ void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_
 {
     size_t i, n;
     yyjson_mut_val *key, *val;
+    if (ctx->is_full) {
+        return; /* the objects may be too large for the lookups below */
+    }
     yyjson_mut_obj_foreach(desired, i, n, key, val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
@@ -440,17 +443,19 @@ static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_m
                        yyjson_mut_val *const dropped_kept[2])
 {
     struct items items = items_of(ctx, at, live);
+    struct tt_json_members kept = tt_json_members_of(dropped_kept[1]);
     yyjson_mut_arr_clear(live);
     for (size_t i = 0; i < items.count; i++) {
         struct tt_str key = items.at[i].key;
         yyjson_mut_val *const both[2] = {tt_json_member(dropped_kept[0], key),
-                                         tt_json_member(dropped_kept[1], key)};
+                                         tt_json_members_get(&kept, key)};
         /* An item is kept while any manager owns it, because a partial item would be invalid. */
         if (both[0] == NULL || !includes_itself(both[0]) || includes_itself(both[1])) {
             kinds_fields_prune(ctx, item_of(at), items.at[i].val, both);
             append(ctx, live, items.at[i].val);
         }
     }
+    tt_json_members_fini(&kept);
 }
 
 /* Reports whether an unowned value is removed whole, including its defaulted fields. Maps and
@@ -468,11 +473,12 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
 {
     size_t i, n;
     yyjson_mut_val *key, *dropped;
+    struct tt_json_members kept = tt_json_members_of(dropped_kept[1]);
     yyjson_mut_obj_foreach(dropped_kept[0], i, n, key, dropped)
     {
         struct tt_str name = tt_str_skip(tt_json_mut_str_of(key), 2);
         yyjson_mut_val *const both[2] = {dropped,
-                                         tt_json_member(dropped_kept[1], tt_json_mut_str_of(key))};
+                                         tt_json_members_get(&kept, tt_json_mut_str_of(key))};
         if (!tt_str_starts(tt_json_mut_str_of(key), TT_STR("f:"))) {
             continue; /* "." */
         }
@@ -485,6 +491,7 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
             (void)tt_json_remove(live, name); /* may already be removed */
         }
     }
+    tt_json_members_fini(&kept);
 }
 
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,

@@ -7,9 +7,11 @@
 #include "model/patch/server_side_apply.h"
 
 #include "base/clock.h"
+#include "lib/json/members.h"
 #include "model/patch/field_set.h"
 
 enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 64 };
+enum { SET_MEMBERS_MAX = 8200 }; /* more than a computed set can have */
 _Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX,
                "all entries must fit");
 
@@ -232,10 +234,11 @@ static void add_conflicts(struct tt_issues *conflicts, yyjson_mut_val *entry,
 {
     size_t i, n;
     yyjson_mut_val *key, *changed;
+    struct tt_json_members owned = tt_json_members_of(changed_owned[1]);
     yyjson_mut_obj_foreach(changed_owned[0], i, n, key, changed)
     {
         yyjson_mut_val *const both[2] = {changed,
-                                         tt_json_member(changed_owned[1], tt_json_mut_str_of(key))};
+                                         tt_json_members_get(&owned, tt_json_mut_str_of(key))};
         if (both[1] == NULL) {
             continue;
         }
@@ -250,6 +253,7 @@ static void add_conflicts(struct tt_issues *conflicts, yyjson_mut_val *entry,
                       TT_STR_ARG(tt_json_mut_get_str(entry, "manager")), applies ? "" : " using ",
                       TT_STR_ARG(version));
     }
+    tt_json_members_fini(&owned);
 }
 
 /* Formats conflicts as kubectl shows them, grouped by manager. */
@@ -410,7 +414,7 @@ static bool is_set(yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *key, *below;
-    if (!yyjson_mut_is_obj(val)) {
+    if (!yyjson_mut_is_obj(val) || yyjson_mut_obj_size(val) > SET_MEMBERS_MAX) {
         return false;
     }
     yyjson_mut_obj_foreach(val, i, n, key, below)

@@ -45,6 +45,13 @@ static struct tt_str directive(yyjson_mut_val *val)
     return tt_json_mut_str_of(yyjson_mut_obj_get(val, "$patch"));
 }
 
+/* Compares two merge keys. Objects and lists are not valid keys and never match, because the budget
+ * assumes that a comparison is cheap. */
+static bool is_same_key(yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    return a != NULL && !yyjson_mut_is_ctn(a) && tt_json_equal(a, b);
+}
+
 /* Returns the element of list with the same merge key as like, or with the same value if key is
  * empty. */
 static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like)
@@ -54,7 +61,7 @@ static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyj
     yyjson_mut_arr_foreach(list, i, n, item)
     {
         yyjson_mut_val *actual = key.len > 0 ? tt_json_member(item, key) : item;
-        if (actual != NULL && tt_json_equal(actual, expected)) {
+        if (is_same_key(actual, expected)) {
             return item;
         }
     }
@@ -173,7 +180,7 @@ static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_va
     {
         yyjson_mut_val *actual =
             key.len > 0 && yyjson_mut_is_obj(item) ? tt_json_member(item, key) : item;
-        if (actual != NULL && expected != NULL && tt_json_equal(actual, expected)) {
+        if (is_same_key(actual, expected)) {
             return (ptrdiff_t)i;
         }
     }
@@ -228,13 +235,17 @@ static int set_order(struct merge *m, struct tt_str key, yyjson_mut_val *list, s
     if (count == 0) {
         return TT_OK;
     }
-    int r = spend(m, count, 2 * size);
+    size_t i, cost = 2 * size;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(order, i, n, item)
+    {
+        cost += yyjson_mut_obj_size(item) / 16; /* the search for its merge key */
+    }
+    int r = spend(m, count, cost);
     if (r < 0) {
         return r;
     }
     TT_AUTO_FREE struct placed *items = tt_xcalloc(count, sizeof *items);
-    size_t i;
-    yyjson_mut_val *item;
     yyjson_mut_arr_foreach(list, i, n, item)
     {
         items[i] = (struct placed){.val = item,

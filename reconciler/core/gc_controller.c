@@ -27,7 +27,7 @@
 #include "reconciler/engine/observer.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
-enum { BLOCKED_RETRY_MS = 10000 };
+enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000 };
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -227,6 +227,9 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
             continue;
         }
         bool blocks = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
+        struct tt_str ns = rec->object.ref.ns;
+        /* An object outside the owner's namespace is never collected, so it must not block. */
+        blocks = blocks && (ns.len == 0 || tt_str_eq(ns, dependent->ref.ns));
         rec->left += rec->orphan || blocks ? 1 : 0;
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
@@ -328,6 +331,11 @@ static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct
             return reconcile_owner(&rec, TT_FINALIZER_FOREGROUND, err);
         }
         return TT_OK;
+    }
+    if (!tt_index_is_complete(rec.self->owners) &&
+        tt_json_get(rec.object.root, "metadata.ownerReferences") != NULL) {
+        /* The deletion of an owner may not enqueue this object. */
+        tt_pass_requeue_after(pass, UNINDEXED_RESYNC_MS);
     }
     return reconcile_dependent(&rec, &rec.object, err);
 }

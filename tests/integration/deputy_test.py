@@ -537,6 +537,61 @@ class Deputies(unittest.TestCase):
         self.assertIn("cannot be site-local", response.text)
         self.call("DELETE", f"{placements}/a")
 
+    def test_metadata_is_limited(self):
+        owner = MISSING_OWNER["metadata"]["ownerReferences"][0]
+        labels = {f"k{i}": "v" for i in range(257)}
+        for field in ({"labels": labels}, {"finalizers": ["a/b"] * 257},
+                      {"ownerReferences": [owner] * 257}):  # fmt: skip
+            self.assertIn("at most 256", self.send("POST", self.maps, a_map("a", **field)).text)
+        del labels["k256"]
+        self.call("POST", self.maps, a_map("a", labels=labels))
+        long = ",".join(f"k{i}=v,!x{i}" for i in range(20))
+        for more, count in (("k3", 1), ("k3!=v", 0), ("absent", 0), ("!k99", 0)):
+            found = self.call("GET", f"{self.maps}?labelSelector={long},{more}")
+            self.assertEqual(len(found["items"]), count, more)
+
+    def test_large_bodies_are_cheap(self):
+        """Each of these requests would take far longer with pairwise comparisons."""
+
+        def keys(count, prefix):
+            return {f"{prefix}{i:x}": "" for i in range(count)}
+
+        def check(code, method, path, body, content_type="application/json"):
+            with self.cluster.client() as client:
+                response = client.call(method, path, body, {"Content-Type": content_type})
+            self.assertEqual(response.code, code, response.text[:300])
+            return response.text
+
+        for text in ("- &a a\n" * 1001, "".join(f"%TAG !a{i}! a\n" for i in range(17)) + "---\na"):
+            self.assertIn("1,000 anchors", check(400, "POST", self.maps, text, "application/yaml"))
+        check(201, "POST", self.maps, "metadata: {name: text}\ndata: {a: '" + "& " * 2000 + "'}",
+              "application/yaml")  # fmt: skip
+        both = named("a", data=keys(70000, "a"), binaryData=keys(70000, "b"))
+        both["binaryData"]["a0"] = ""
+        check(422, "POST", self.maps, both)
+        services = f"/api/v1/namespaces/{self.ns}/services"
+        ports = [{"name": f"p{i}", "port": i} for i in range(1, 10000)]
+        check(201, "POST", services, named("a", spec={"ports": ports}))
+        check(422, "PUT", f"{services}/a", named("a", spec={"ports": [{"port": 1}] * 50000}))
+        node_port = named("b", spec={"type": "NodePort", "ports": ports[:2]})
+        created = self.call("POST", services, node_port)["spec"]["ports"]
+        node_port["spec"]["ports"].reverse()
+        updated = self.call("PUT", f"{services}/b", node_port)["spec"]["ports"]
+        self.assertEqual(updated, created[::-1])
+        check(201, "POST", self.maps, named("a"))
+        check(200, "PATCH", f"{self.maps}/a", {"data": keys(80000, "a")}, MERGE["Content-Type"])
+        check(413, "PATCH", f"{self.maps}/a?fieldManager=a", a_map("a") | {"data": keys(8000, "b")},
+              "application/apply-patch+yaml")  # fmt: skip
+
+    def test_foreign_dependent_cannot_block(self):
+        uid = self.call("POST", self.maps, named("a"))["metadata"]["uid"]
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "uid": uid,
+                 "blockOwnerDeletion": True}  # fmt: skip
+        foreign = a_map("foreign", ownerReferences=[owner])
+        self.call("POST", "/api/v1/namespaces/default/configmaps", foreign)
+        self.call("DELETE", f"{self.maps}/a", {"propagationPolicy": "Foreground"})
+        wait_for("the owner is removed", lambda: not self.exists(f"{self.maps}/a"))
+
     def test_rbac_size_is_limited(self):
         roles = f"{RBAC}/namespaces/{self.ns}/roles"
         self.grant_admin()

@@ -10,6 +10,7 @@
  * be admitted again. Nothing needs to be released, and a restored cluster loses no allocation.
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include "api/admission/plugin.h"
+#include "base/map.h"
 #include "base/share.h"
 #include "lib/json/find.h"
 #include "model/kinds/core/service_range.h"
@@ -250,45 +251,52 @@ static int allocate_ports(const struct allocated *allocated, struct tt_object *o
 
 /* ---- fields omitted from an update ---- */
 
-static bool keep_port(struct tt_object *object, yyjson_mut_val *port, yyjson_mut_val *old_ports)
+/* Returns the identity of a port, such as "80/TCP", or NULL if the arena is full. */
+static const char *port_key(const struct tt_object *object, yyjson_mut_val *port)
 {
-    size_t index;
-    size_t count;
-    yyjson_mut_val *old;
-    yyjson_mut_arr_foreach(old_ports, index, count, old)
+    return tt_arena_printf(object->arena, "%lld/%.*s",
+                           (long long)tt_json_mut_get_i64(port, "port", 0),
+                           TT_STR_ARG(tt_json_mut_get_text(port, "protocol")));
+}
+
+static bool keep_ports(struct tt_object *object, yyjson_mut_val *old_ports)
+{
+    struct tt_map *allocated = tt_map_new(yyjson_mut_arr_size(old_ports) + 1, NULL);
+    size_t index, count;
+    yyjson_mut_val *port;
+    bool ok = true;
+    yyjson_mut_arr_foreach(old_ports, index, count, port)
     {
-        int64_t number = tt_json_mut_get_i64(old, "nodePort", 0);
-        if (number != 0 &&
-            tt_json_mut_get_i64(old, "port", 0) == tt_json_mut_get_i64(port, "port", 0) &&
-            tt_str_eq(tt_json_mut_get_str(old, "protocol"),
-                      tt_json_mut_get_str(port, "protocol"))) {
-            return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), number);
+        if (ok && tt_json_mut_get_i64(port, "nodePort", 0) != 0) {
+            const char *key = port_key(object, port);
+            ok = key != NULL && tt_map_set(allocated, tt_str_c(key), port, NULL) == TT_OK;
         }
     }
-    return true;
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
+    {
+        if (ok && tt_json_mut_get_i64(port, "nodePort", 0) == 0) {
+            const char *key = port_key(object, port);
+            yyjson_mut_val *old = key != NULL ? tt_map_get(allocated, tt_str_c(key)) : NULL;
+            ok = key != NULL &&
+                 (old == NULL || tt_json_put_i64(object->doc, port, TT_STR("nodePort"),
+                                                 tt_json_mut_get_i64(old, "nodePort", 0)));
+        }
+    }
+    tt_map_free(allocated);
+    return ok;
 }
 
 static bool keep_allocations(struct tt_object *object, const struct tt_object *old)
 {
     struct tt_str address = tt_json_mut_get_str(old->root, "spec.clusterIP");
     bool is_external = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "ExternalName");
-    size_t index;
-    size_t count;
-    yyjson_mut_val *port;
     if (is_external) {
         (void)tt_json_remove_path(object->root, "spec.clusterIP"); /* may be absent */
     } else if (address.len > 0 && tt_json_mut_get_str(object->root, "spec.clusterIP").len == 0 &&
                !tt_json_set_str(object->doc, object->root, "spec.clusterIP", address)) {
         return false;
     }
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
-    {
-        if (tt_json_mut_get_i64(port, "nodePort", 0) == 0 &&
-            !keep_port(object, port, tt_json_mut_get(old->root, "spec.ports"))) {
-            return false;
-        }
-    }
-    return true;
+    return keep_ports(object, tt_json_mut_get(old->root, "spec.ports"));
 }
 
 /* ---- the namespace's share ---- */

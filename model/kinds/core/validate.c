@@ -3,8 +3,10 @@
 
 #include "base/cidr.h"
 #include "base/intmath.h"
+#include "lib/json/members.h"
 #include "model/kinds/core/hooks.h"
 #include "model/kinds/core/normalize.h"
+#include "model/schema/name_set.h"
 #include "model/schema/validation.h"
 
 enum { CONFIG_SIZE_MAX = 1 << 20, CLIENT_IP_TIMEOUT_S = 10800 };
@@ -38,14 +40,16 @@ static void validate_config_map(struct rule_check *ctx, yyjson_mut_val *val,
     yyjson_mut_val *binary = yyjson_mut_obj_get(val, "binaryData");
     size_t i, n;
     yyjson_mut_val *key, *item;
+    struct tt_json_members keys = tt_json_members_of(binary != NULL ? data : NULL);
     yyjson_mut_obj_foreach(binary, i, n, key, item)
     {
-        if (tt_json_member(data, tt_json_mut_str_of(key)) != NULL) {
+        if (tt_json_members_get(&keys, tt_json_mut_str_of(key)) != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "data",
                        "Invalid value: %s: duplicate of key present in binaryData",
                        rule_format_value(ctx, key));
         }
     }
+    tt_json_members_fini(&keys);
     if (data_size(data) + data_size(binary) > CONFIG_SIZE_MAX) {
         rule_cause(ctx, TT_ISSUE_TOO_LONG, path, "data", "Too long: may not be more than %d bytes",
                    (int)CONFIG_SIZE_MAX);
@@ -169,31 +173,25 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
     }
     struct tt_field_path list = {.parent = path, .name = TT_STR("ports")};
     struct tt_field_path here = {.parent = &list};
+    struct name_set names, numbers;
     size_t n;
+    name_set_init(&names, ctx->arena, yyjson_mut_arr_size(ports));
+    name_set_init(&numbers, ctx->arena, yyjson_mut_arr_size(ports));
     yyjson_mut_arr_foreach(ports, here.index, n, port)
     {
         struct tt_str name = tt_json_mut_str_of(yyjson_mut_obj_get(port, "name"));
         if (n > 1 && name.len == 0) {
             rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "name", "Required value");
         }
-        size_t k, m;
-        yyjson_mut_val *other;
-        yyjson_mut_arr_foreach(ports, k, m, other)
-        {
-            if (k >= here.index || k > 200) {
-                break;
-            }
-            if (name.len > 0 &&
-                tt_str_eq(name, tt_json_mut_str_of(yyjson_mut_obj_get(other, "name")))) {
-                rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
-                           TT_STR_ARG(name));
-            }
-            if (tt_json_mut_get_i64(port, "port", 0) == tt_json_mut_get_i64(other, "port", 0) &&
-                tt_str_eq(tt_json_mut_get_str(port, "protocol"),
-                          tt_json_mut_get_str(other, "protocol"))) {
-                rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "port", "Duplicate value: %s",
-                           rule_format_value(ctx, yyjson_mut_obj_get(port, "port")));
-            }
+        if (name.len > 0 && !name_set_add(&names, name)) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: \"%.*s\"",
+                       TT_STR_ARG(name));
+        }
+        long long number = tt_json_mut_get_i64(port, "port", 0);
+        const char *text = tt_arena_printf(ctx->arena, "%lld/%.*s", number,
+                                           TT_STR_ARG(tt_json_mut_get_text(port, "protocol")));
+        if (text == NULL || !name_set_add(&numbers, tt_str_c(text))) {
+            rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "port", "Duplicate value: %lld", number);
         }
     }
 }

@@ -57,8 +57,9 @@ static void check_new(struct rule_check *ctx, yyjson_mut_val *container,
     check_fields(ctx, container, path);
 }
 
-/* Enforces CONTAINERS_MAX, because the agent would silently ignore further containers. */
-static void check_count(struct rule_check *ctx, yyjson_mut_val *old,
+/* Enforces CONTAINERS_MAX, because the agent would silently ignore further containers. Returns
+ * false if it is exceeded. */
+static bool check_count(struct rule_check *ctx, yyjson_mut_val *old,
                         const struct tt_field_path *spec)
 {
     size_t now = yyjson_mut_arr_size(tt_json_mut_get(ctx->root, "spec.ephemeralContainers"));
@@ -68,7 +69,9 @@ static void check_count(struct rule_check *ctx, yyjson_mut_val *old,
         now > yyjson_mut_arr_size(tt_json_mut_get(old, "spec.ephemeralContainers"))) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, spec, "ephemeralContainers",
                    "Forbidden: a pod may have at most %d containers in total", CONTAINERS_MAX);
+        return false;
     }
+    return true;
 }
 
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old)
@@ -79,7 +82,9 @@ void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyj
     struct tt_field_path here = {.parent = &list};
     size_t n, i;
     yyjson_mut_val *container;
-    check_count(&ctx, old, &spec);
+    if (!check_count(&ctx, old, &spec)) {
+        return; /* the checks below compare containers pairwise */
+    }
     yyjson_mut_arr_foreach(tt_json_mut_get(pod, "spec.ephemeralContainers"), here.index, n,
                            container)
     {

@@ -2,6 +2,7 @@
  * strategy must be consistent. */
 #include <stdio.h>
 
+#include "lib/json/members.h"
 #include "model/kinds/workloads/hooks.h"
 #include "model/object/selector.h"
 #include "model/schema/validation.h"
@@ -86,15 +87,17 @@ static void validate_replication(struct rule_check *ctx, yyjson_mut_val *val,
     if (yyjson_mut_obj_size(selector) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &at, "selector", "Required value");
     }
+    struct tt_json_members members = tt_json_members_of(labels);
     yyjson_mut_obj_foreach(selector, i, n, key, item)
     {
-        if (!tt_json_equal(item, tt_json_member(labels, tt_json_mut_str_of(key)))) {
+        if (!tt_json_equal(item, tt_json_members_get(&members, tt_json_mut_str_of(key)))) {
             rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
                        "Invalid value: %s: `selector` does not match template `labels`",
                        labels != NULL ? rule_format_value(ctx, labels) : "null");
             break;
         }
     }
+    tt_json_members_fini(&members);
     check_restart(ctx, spec, &at);
 }
 

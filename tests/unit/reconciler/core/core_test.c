@@ -388,6 +388,30 @@ static void untracked_dependents_are_orphaned_too(void **state)
     world_free(world);
 }
 
+static void untracked_dependents_are_collected(void **state)
+{
+    struct world *world = world_new();
+    char uid[64];
+    (void)state; /* the fixture's collector has a higher limit */
+    world_add(world, tt_gc_controller_new(1));
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
+    uid_of(world, config_map("owner"), uid);
+    create_owned(world, "a", uid);
+    create_owned(world, "b", uid);
+    world_settle(world);
+    struct tt_pass *pass = world_pass(world);
+    struct tt_object_ref ref = config_map("owner");
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
+    world_commit(world, pass);
+    world->now_ms += 61000;
+    world_settle(world);
+    assert_false(exists(world, config_map("a")));
+    assert_false(exists(world, config_map("b")));
+    world_free(world);
+}
+
 /* ---- encrypted objects ---- */
 
 enum { MASK = 0x55 };
@@ -742,6 +766,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(foreground_deletion_keeps_shared_dependents, setup,
                                         teardown),
         cmocka_unit_test(untracked_dependents_are_orphaned_too),
+        cmocka_unit_test(untracked_dependents_are_collected),
         cmocka_unit_test_setup_teardown(secrets_are_deleted_after_their_owner, setup_encrypted,
                                         teardown),
         cmocka_unit_test_setup_teardown(secret_can_be_an_owner, setup_encrypted, teardown),
