@@ -1,13 +1,14 @@
 #include "reconciler/infrastructure/firewall.h"
 
 #include "lib/json/build.h"
+#include "lib/json/members.h"
 #include "model/object/repair.h"
 
 struct search {
-    struct tt_pass *pass;         /* borrowed */
-    const struct tt_view *server; /* borrowed */
-    yyjson_mut_doc *doc;          /* owns list */
-    yyjson_mut_val *list;         /* NULL until a rule matches */
+    struct tt_pass *pass;          /* borrowed */
+    struct tt_json_members labels; /* of the Server */
+    yyjson_mut_doc *doc;           /* owns list */
+    yyjson_mut_val *list;          /* NULL until a rule matches */
 };
 
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule)
@@ -29,14 +30,45 @@ bool firewall_selects(const struct tt_label_selector *selector, const struct tt_
     return tt_label_selector_imatch(selector, tt_json_get(server->root, "metadata.labels"));
 }
 
+/* Copies the Server's label `key` to `labels`, if it exists. Returns false if memory runs out. */
+static bool copy_label(const struct search *search, yyjson_mut_val *labels, yyjson_val *key)
+{
+    struct tt_str name = tt_json_str_of(key);
+    yyjson_mut_val *value = tt_json_members_get(&search->labels, name);
+    return value == NULL || tt_json_put_str(search->doc, labels, name, tt_json_mut_str_of(value));
+}
+
+/* Returns the Server's labels that the selector names, or NULL if memory runs out. Matching against
+ * all labels would scan them once for each term of each rule. */
+static yyjson_mut_val *named_labels(const struct search *search, yyjson_val *selector)
+{
+    size_t i, count;
+    yyjson_val *key, *item;
+    yyjson_mut_val *labels = yyjson_mut_obj(search->doc);
+    bool ok = true;
+    yyjson_obj_foreach(yyjson_obj_get(selector, "matchLabels"), i, count, key, item)
+    {
+        ok = ok && copy_label(search, labels, key);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(selector, "matchExpressions"), i, count, item)
+    {
+        ok = ok && copy_label(search, labels, yyjson_obj_get(item, "key"));
+    }
+    return ok ? labels : NULL;
+}
+
 static int collect_rule(void *ctx, const struct tt_view *rule, struct tt_err *err)
 {
     struct search *search = ctx;
     yyjson_val *spec = yyjson_obj_get(rule->root, "spec");
     const struct tt_label_selector *selector = NULL;
     int r = firewall_selector(search->pass, rule, &selector, err);
-    if (r != TT_OK || tt_view_is_deleting(rule) || !firewall_selects(selector, search->server)) {
+    if (r != TT_OK || tt_view_is_deleting(rule)) {
         return r;
+    }
+    yyjson_mut_val *labels = named_labels(search, yyjson_obj_get(spec, "servers"));
+    if (labels == NULL || !tt_label_selector_match(selector, labels)) {
+        return labels != NULL ? TT_OK : TT_TOO_LARGE(err, "the firewall rule set");
     }
     search->list = search->list != NULL ? search->list : yyjson_mut_arr(search->doc);
     yyjson_mut_val *one = TT_JSON_BUILD(
@@ -52,11 +84,17 @@ static int collect_rule(void *ctx, const struct tt_view *rule, struct tt_err *er
 int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                            yyjson_mut_val **ret_list, struct tt_err *err)
 {
-    struct search search = {.pass = pass, .server = server, .doc = doc};
+    yyjson_val *labels = tt_json_get(server->root, "metadata.labels");
+    yyjson_mut_val *copy = yyjson_val_mut_copy(doc, labels);
+    if (labels != NULL && copy == NULL) {
+        return TT_TOO_LARGE(err, "the server's label set");
+    }
+    struct search search = {.pass = pass, .labels = tt_json_members_of(copy), .doc = doc};
     const struct tt_object_ref rules = {.group = TT_STR("infra.tutti.dev"),
                                         .resource = TT_STR("firewallrules"),
                                         .ns = server->ref.ns};
     int r = tt_pass_each(pass, &rules, collect_rule, &search, err);
+    tt_json_members_fini(&search.labels);
     *ret_list = search.list;
     return r;
 }

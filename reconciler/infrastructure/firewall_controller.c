@@ -1,7 +1,7 @@
 /* The FirewallRule controller reports whether each rule is enforced. Providers do the enforcing:
  * every run receives the Server's rules (server_controller.c) and confirms them.
  *
- * The key is a namespace, because it has few rules and Servers, and any Server may affect any rule.
+ * Each rule has its own pass, so that the work of a pass is linear in the namespace's Servers.
  */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/firewall.h"
@@ -97,16 +97,14 @@ static int update_status(struct rule *rule, struct tt_err *err)
               : TT_TOO_LARGE(err, "the firewall rule status");
 }
 
-static int reconcile_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int reconcile_rule(struct tt_controller *self, struct tt_pass *pass,
+                          const struct tt_view *view, struct tt_err *err)
 {
-    struct tt_pass *pass = ctx;
-    struct rule rule = {.pass = pass};
+    struct rule rule = {.pass = pass, .view = *view};
     const struct tt_object_ref servers = {
         .group = TT_STR(GROUP), .resource = TT_STR("servers"), .ns = view->ref.ns};
-    int r = tt_pass_view(pass, view->item, &rule.view, err);
-    if (r == TT_OK) {
-        r = firewall_selector(pass, &rule.view, &rule.selector, err);
-    }
+    (void)self;
+    int r = firewall_selector(pass, &rule.view, &rule.selector, err);
     if (r == TT_OK) {
         r = tt_pass_edit(pass, &rule.view, &rule.object, err);
     }
@@ -118,21 +116,13 @@ static int reconcile_rule(void *ctx, const struct tt_view *view, struct tt_err *
     return r == TT_OK ? update_status(&rule, err) : r;
 }
 
-static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
-                              struct tt_err *err)
-{
-    const struct tt_object_ref rules = {
-        .group = TT_STR(GROUP), .resource = TT_STR("firewallrules"), .ns = key};
-    (void)self;
-    return tt_pass_each(pass, &rules, reconcile_rule, pass, err);
-}
-
 static const struct tt_controller declaration = {
     .name = "firewallrule",
     .component = "firewallrule-controller",
-    .watches = {{.group = GROUP, .plural = "firewallrules", .enqueue = TT_ENQUEUE_NAMESPACE},
-                {.group = GROUP, .plural = "servers", .enqueue = TT_ENQUEUE_NAMESPACE}},
-    .reconcile = reconcile_firewall,
+    .resource = {.group = GROUP, .plural = "firewallrules"},
+    .watches = {{.group = GROUP, .plural = "servers", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE}},
+    .reconcile_object = reconcile_rule,
+    .reconciles_deleting = true,
 };
 
 struct tt_controller *tt_firewall_controller_new(void)
