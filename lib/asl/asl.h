@@ -151,6 +151,7 @@ struct tt_asl_outcome {
     size_t task_count;
     uint64_t *cancelled; /* numbers of tasks whose results are no longer needed */
     size_t cancelled_count;
+    size_t spent; /* evaluation budget that the step used */
 };
 
 /* The arguments common to every step of an execution. */

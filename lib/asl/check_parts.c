@@ -2,6 +2,7 @@
 #include "lib/asl/check.h"
 #include "lib/asl/choice.h"
 #include "lib/asl/expression.h"
+#include "lib/json/members.h"
 
 enum { SECONDS_MAX = 99999999, DELAY_MAX = 31622399 };
 
@@ -86,7 +87,7 @@ bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yy
 /* ---- templates ---- */
 
 static void check_member(struct asl_check *c, const struct asl_location *loc,
-                         yyjson_mut_val *object, yyjson_mut_val *val)
+                         const struct tt_json_members *members, yyjson_mut_val *val)
 {
     struct tt_str name;
     if (!asl_is_dynamic(loc->name, &name)) {
@@ -94,7 +95,7 @@ static void check_member(struct asl_check *c, const struct asl_location *loc,
         return;
     }
     (void)check_expression(c, loc, val);
-    if (tt_json_member(object, name) != NULL) {
+    if (tt_json_members_key(members, name) != NULL) {
         asl_report(c, loc, "the member is defined both as a constant and as an expression");
     }
 }
@@ -109,11 +110,13 @@ void asl_check_template(struct asl_check *c, const struct asl_location *loc,
         struct asl_location here = {.parent = loc, .index = i};
         asl_check_template(c, &here, item);
     }
+    struct tt_json_members members = tt_json_members_of(template);
     yyjson_mut_obj_foreach(template, i, count, key, item)
     {
         struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
-        check_member(c, &here, template, item);
+        check_member(c, &here, &members, item);
     }
+    tt_json_members_fini(&members);
 }
 
 void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *assign)

@@ -130,6 +130,12 @@ static bool compares(struct asl_eval *e, const struct asl_operator *op, yyjson_m
                      yyjson_mut_val *other)
 {
     int order;
+    bool is_scalar = !yyjson_mut_is_ctn(val) && !yyjson_mut_is_ctn(other);
+    if (is_scalar &&
+        !asl_spend(e, tt_json_compare_cost(other, e->budget) +
+                          (op->type == ASL_TIMESTAMP ? tt_json_compare_cost(val, e->budget) : 0))) {
+        return false;
+    }
     if (op->relation == ASL_MATCHES) {
         return yyjson_mut_is_str(val) &&
                matches(e, tt_json_mut_str_of(val), tt_json_mut_str_of(other));
@@ -181,6 +187,9 @@ static bool comparison_holds(struct asl_eval *e, yyjson_mut_val *rule)
         yyjson_mut_val *val =
             op.type == ASL_PRESENT ? asl_lookup(e, variable) : resolve_required(e, variable);
         if (op.relation == ASL_IS) {
+            if (op.type == ASL_TIMESTAMP && yyjson_mut_is_str(val)) {
+                (void)asl_spend(e, tt_json_compare_cost(val, e->budget));
+            }
             return !asl_has_failed(e) && has_type(val, op.type) == yyjson_mut_is_true(operand);
         }
         yyjson_mut_val *other =

@@ -4,12 +4,18 @@
 
 #include "base/elide.h"
 
-enum { VALUE_SIZE_MAX = 1 << 20 };
+enum {
+    VALUE_SIZE_MAX = 1 << 20,
+    FAILURE_COST = 16384, /* charged to the step, because a message can render a large value */
+};
 
 yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt, ...)
 {
     if (asl_has_failed(e)) {
         return NULL;
+    }
+    if (e->spent != NULL) {
+        *e->spent += FAILURE_COST;
     }
     va_list args;
     va_start(args, fmt);
@@ -42,28 +48,6 @@ yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val)
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text)
 {
     return asl_checked(e, yyjson_mut_strncpy(e->doc, text.ptr != NULL ? text.ptr : "", text.len));
-}
-
-size_t asl_count(yyjson_mut_val *val, size_t count_max)
-{
-    size_t total = 1;
-    size_t i, count;
-    yyjson_mut_val *key, *item;
-    yyjson_mut_arr_foreach(val, i, count, item)
-    {
-        if (total >= count_max) {
-            return total;
-        }
-        total += asl_count(item, count_max - total);
-    }
-    yyjson_mut_obj_foreach(val, i, count, key, item)
-    {
-        if (total >= count_max) {
-            return total;
-        }
-        total += asl_count(item, count_max - total);
-    }
-    return total;
 }
 
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth)

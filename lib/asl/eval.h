@@ -18,6 +18,7 @@
 #define ASL_INTRINSIC "States.IntrinsicFailure"
 
 enum {
+    ASL_SCANNED_PER_UNIT = 16, /* bytes, members or elements scanned per unit of the budget */
     ASL_DEPTH_MAX = 56, /* payload nesting; its envelope needs the rest of TT_JSON_DEPTH_MAX */
 };
 
@@ -59,8 +60,6 @@ yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
 /* Creates a JSON string from a copy of `text`. Records an error and returns NULL if the arena is
  * exhausted. */
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);
-/* Returns the number of values in `val`, including itself. Stops counting at `count_max`. */
-size_t asl_count(yyjson_mut_val *val, size_t count_max);
 /* Estimates the size of `val` as JSON in bytes, ignoring escapes. Returns more than `size_max` if
  * the value is too large or if its nesting, counted from `depth`, exceeds ASL_DEPTH_MAX. */
 size_t asl_size(yyjson_mut_val *val, size_t size_max, unsigned depth);

@@ -4,7 +4,8 @@
 
 enum {
     LIST_FIRST = 8,
-    EVENT_SIZE = 64, /* bytes per event, excluding its details */
+    STEP_BUDGETS_MAX = 8, /* evaluation budgets that one step may use */
+    EVENT_SIZE = 64,      /* bytes per event, excluding its details */
 };
 
 void *asl_alloc(struct asl_execution *x, size_t size)
@@ -240,6 +241,12 @@ static yyjson_mut_val *build_context(struct asl_execution *x, const struct asl_t
     return context;
 }
 
+size_t asl_budget(const struct asl_execution *x)
+{
+    size_t budget = x->run->limits->budget;
+    return x->spent / STEP_BUDGETS_MAX < budget ? budget : 0;
+}
+
 void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e)
 {
     *e = (struct asl_eval){
@@ -249,7 +256,7 @@ void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eva
         .context = x->run->machine->uses_context ? build_context(x, t) : NULL,
         .scope = &t->scope,
         .rng = &x->rng,
-        .budget = x->run->limits->budget,
+        .budget = asl_budget(x),
         .spent = &x->spent,
     };
 }

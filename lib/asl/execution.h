@@ -159,6 +159,9 @@ void asl_event(struct asl_execution *x, struct asl_thread *t, const char *type,
 void asl_state_event(struct asl_execution *x, struct asl_thread *t, const char *suffix,
                      const char *details_key, yyjson_mut_val *details);
 
+/* Returns the budget for the next evaluation. It is 0 once work that cannot be deferred has taken
+ * the step far beyond its own budget. */
+size_t asl_budget(const struct asl_execution *x);
 /* Initializes `e` to evaluate the fields of the thread's state, with the thread's input as "$". */
 void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e);
 /* Sets $$.Map.Item.Index and $$.Map.Item.Value in a copy of the context object of `e`, for

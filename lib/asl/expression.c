@@ -272,17 +272,20 @@ const struct tt_json_path *asl_expression_path(const struct asl_expression *expr
 
 /* ---- evaluation ---- */
 
-static yyjson_mut_val *variable(const struct asl_eval *e, struct tt_str name)
+static yyjson_mut_val *variable(struct asl_eval *e, struct tt_str name)
 {
     yyjson_mut_val *val = NULL;
     for (const struct asl_scope *scope = e->scope; scope != NULL && val == NULL;
          scope = scope->outer) {
+        if (!asl_spend(e, yyjson_mut_obj_size(scope->variables) / ASL_SCANNED_PER_UNIT)) {
+            return NULL;
+        }
         val = tt_json_member(scope->variables, name);
     }
     return val;
 }
 
-static yyjson_mut_val *root_of(const struct asl_eval *e, const struct asl_expression *x)
+static yyjson_mut_val *root_of(struct asl_eval *e, const struct asl_expression *x)
 {
     switch (x->origin) {
     case ASL_FROM_INPUT:
@@ -297,9 +300,13 @@ static yyjson_mut_val *root_of(const struct asl_eval *e, const struct asl_expres
     return NULL;
 }
 
-static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *x,
-                               yyjson_mut_val *root)
+/* Evaluates a path. Returns NULL without an error if a definite path matches nothing. */
+static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expression *x)
 {
+    yyjson_mut_val *root = root_of(e, x);
+    if (root == NULL && x->origin == ASL_FROM_VARIABLE) {
+        return asl_fail(e, ASL_RUNTIME, "The variable '$%.*s' is not defined", TT_STR_ARG(x->name));
+    }
     struct tt_json_found found = {.count = 0};
     struct tt_err err;
     tt_err_init(&err);
@@ -309,6 +316,9 @@ static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *
     if (r != TT_OK) {
         return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&err));
     }
+    if (tt_json_path_is_definite(x->path)) {
+        return found.count > 0 ? asl_checked(e, tt_json_share(e->doc, found.items[0])) : NULL;
+    }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     for (size_t i = 0; i < found.count && out != NULL; i++) {
         bool is_added = yyjson_mut_arr_append(out, tt_json_share(e->doc, found.items[i]));
@@ -317,22 +327,11 @@ static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *
     return out;
 }
 
-/* Evaluates a path. Returns NULL without an error if a definite path matches nothing. */
-static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expression *x)
-{
-    yyjson_mut_val *root = root_of(e, x);
-    if (root == NULL && x->origin == ASL_FROM_VARIABLE) {
-        return asl_fail(e, ASL_RUNTIME, "The variable '$%.*s' is not defined", TT_STR_ARG(x->name));
-    }
-    if (!tt_json_path_is_definite(x->path)) {
-        return list_of(e, x, root);
-    }
-    yyjson_mut_val *val = tt_json_path_get(x->path, root);
-    return val != NULL ? asl_checked(e, tt_json_share(e->doc, val)) : NULL;
-}
-
 static yyjson_mut_val *not_found(struct asl_eval *e, struct tt_str text)
 {
+    if (asl_has_failed(e)) {
+        return NULL;
+    }
     struct tt_str input = asl_text_of(e->arena, e->input, SHOWN_MAX);
     return asl_fail(e, ASL_RUNTIME,
                     "The JSONPath '%.*s' specified for the field '%.*s' could not be found in the "
@@ -368,7 +367,7 @@ static const struct asl_expression *parse_for(struct asl_eval *e, struct tt_str 
     const struct asl_expression *x = NULL;
     struct tt_err err;
     tt_err_init(&err);
-    if (!asl_spend(e, 1)) {
+    if (!asl_spend(e, 1 + text.len / ASL_SCANNED_PER_UNIT)) {
         return NULL;
     }
     if (asl_expression_parse(e->arena, text, &x, &err) != TT_OK) {

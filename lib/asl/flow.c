@@ -3,8 +3,9 @@
 #include <math.h>
 
 #include "lib/asl/expression.h"
+#include "lib/json/members.h"
 
-enum { RETRIERS_MAX = 4096 };
+enum { RETRIERS_MAX = 4096, MEASURED_PER_UNIT = 64 /* bytes per unit of the step's budget */ };
 
 #define DATA_LIMIT "States.DataLimitExceeded"
 
@@ -57,7 +58,9 @@ bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *fiel
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val)
 {
     size_t max = x->run->limits->payload_size_max;
-    if (val != NULL && asl_size(val, max, 1) > max) {
+    size_t size = val != NULL ? asl_size(val, max, 1) : 0;
+    x->spent += (size < max ? size : max) / MEASURED_PER_UNIT;
+    if (size > max) {
         (void)asl_fail(e, DATA_LIMIT,
                        "The state/task '%.*s' returned a result with a size exceeding the maximum "
                        "number of bytes service limit.",
@@ -83,12 +86,18 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
     if (all == NULL) {
         return false;
     }
+    struct tt_json_members assigned = tt_json_members_of(fresh);
+    bool ok = true;
     yyjson_mut_obj_foreach(t->scope.variables, i, count, key, val)
     {
-        if (tt_json_member(fresh, tt_json_mut_str_of(key)) == NULL &&
-            !yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val))) {
-            return asl_checked(e, NULL) != NULL;
-        }
+        ok =
+            ok && (tt_json_members_key(&assigned, tt_json_mut_str_of(key)) != NULL ||
+                   yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val)));
+    }
+    tt_json_members_fini(&assigned);
+    x->spent += yyjson_mut_obj_size(t->scope.variables) + yyjson_mut_obj_size(fresh);
+    if (!ok) {
+        return asl_checked(e, NULL) != NULL;
     }
     yyjson_mut_obj_foreach(fresh, i, count, key, val)
     {

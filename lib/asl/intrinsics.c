@@ -9,7 +9,7 @@ enum {
     ENCODED_MAX = 10000,     /* input characters for base64 and hashes */
     FORMATTED_MAX = 1 << 20, /* bytes of output per States.Format */
     LIST_DEPTH_MAX = 64,
-    SCANNED_PER_UNIT = 16, /* bytes or member names scanned per unit of the evaluation budget */
+    NAME_BYTES_PER_UNIT = 256, /* bytes of member names compared per unit of the budget */
 };
 
 struct arguments {
@@ -90,11 +90,12 @@ static bool contains(struct asl_eval *e, yyjson_mut_val *list, yyjson_mut_val *v
 {
     size_t i, count;
     yyjson_mut_val *item;
-    size_t cost = asl_count(val, e->budget);
+    size_t cost = tt_json_compare_cost(val, e->budget);
     yyjson_mut_arr_foreach(list, i, count, item)
     {
         int order;
-        if (!asl_spend(e, cost)) {
+        size_t parsing = yyjson_mut_is_raw(item) ? tt_json_compare_cost(item, e->budget) - 1 : 0;
+        if (!asl_spend(e, cost + parsing)) {
             return false;
         }
         if (tt_json_equal(item, val) || (tt_json_compare(item, val, &order) && order == 0)) {
@@ -149,6 +150,10 @@ static yyjson_mut_val *array_get_item(struct asl_eval *e, const struct arguments
     int64_t index;
     if (!to_integer(args->items[1], &index) || index < 0) {
         return fail_argument(e, args, "the index must be a non-negative integer");
+    }
+    bool is_present = (size_t)index < yyjson_mut_arr_size(args->items[0]);
+    if (is_present && !asl_spend(e, (size_t)index / ASL_SCANNED_PER_UNIT)) {
+        return NULL;
     }
     yyjson_mut_val *item = yyjson_mut_arr_get(args->items[0], (size_t)index);
     return asl_checked(e, item != NULL ? tt_json_share(e->doc, item) : yyjson_mut_null(e->doc));
@@ -207,7 +212,7 @@ static yyjson_mut_val *hash(struct asl_eval *e, const struct arguments *args)
     unsigned char digest[EVP_MAX_MD_SIZE];
     char out[2 * EVP_MAX_MD_SIZE + 1];
     unsigned size = 0;
-    if (!asl_spend(e, text.len / SCANNED_PER_UNIT)) {
+    if (!asl_spend(e, text.len / ASL_SCANNED_PER_UNIT)) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof algorithms / sizeof algorithms[0]; i++) {
@@ -228,7 +233,8 @@ static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *
     struct tt_str separators = tt_json_mut_str_of(args->items[1]);
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     size_t begin = 0;
-    if (separators.len > 0 && !asl_spend(e, text.len * (1 + separators.len / SCANNED_PER_UNIT))) {
+    if (separators.len > 0 &&
+        !asl_spend(e, text.len * (1 + separators.len / ASL_SCANNED_PER_UNIT))) {
         return NULL;
     }
     for (size_t i = 0, size; i <= text.len && out != NULL; i += size) {
@@ -256,6 +262,9 @@ static void print_value(struct tt_buf *buf, yyjson_mut_val *val, unsigned depth)
         tt_buf_char(buf, '[');
         yyjson_mut_arr_foreach(val, i, count, item)
         {
+            if (!tt_buf_ok(buf)) {
+                return;
+            }
             tt_buf_c(buf, i > 0 ? ", " : "");
             print_value(buf, item, depth + 1);
         }
@@ -264,6 +273,9 @@ static void print_value(struct tt_buf *buf, yyjson_mut_val *val, unsigned depth)
         tt_buf_char(buf, '{');
         yyjson_mut_obj_foreach(val, i, count, key, item)
         {
+            if (!tt_buf_ok(buf)) {
+                return;
+            }
             tt_buf_c(buf, i > 0 ? ", " : "");
             tt_buf_str(buf, tt_json_mut_str_of(key));
             tt_buf_char(buf, '=');
@@ -317,7 +329,7 @@ static yyjson_mut_val *string_to_json(struct asl_eval *e, const struct arguments
     struct tt_err err;
     tt_err_init(&err);
     tt_issues_init(&duplicates, e->arena);
-    if (!asl_spend(e, yyjson_mut_get_len(args->items[0]) / SCANNED_PER_UNIT)) {
+    if (!asl_spend(e, yyjson_mut_get_len(args->items[0]) / ASL_SCANNED_PER_UNIT)) {
         return NULL;
     }
     if (text.len == 0) {
@@ -348,7 +360,7 @@ static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *ar
                         "States.JsonMerge: only shallow merging (false) is supported");
     }
     size_t pairs = yyjson_mut_obj_size(args->items[0]) * yyjson_mut_obj_size(args->items[1]);
-    if (!asl_spend(e, pairs / SCANNED_PER_UNIT)) {
+    if (!asl_spend(e, pairs / ASL_SCANNED_PER_UNIT)) {
         return NULL;
     }
     yyjson_mut_val *out = asl_checked(e, yyjson_mut_obj(e->doc));
@@ -357,6 +369,10 @@ static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *ar
         yyjson_mut_val *key, *item;
         yyjson_mut_obj_foreach(args->items[from], i, count, key, item)
         {
+            size_t compared = from == 0 ? yyjson_mut_obj_size(args->items[1]) : 0;
+            if (!asl_spend(e, compared * (yyjson_mut_get_len(key) / NAME_BYTES_PER_UNIT))) {
+                return NULL;
+            }
             bool is_hidden =
                 from == 0 && tt_json_member(args->items[1], tt_json_mut_str_of(key)) != NULL;
             if (!is_hidden &&

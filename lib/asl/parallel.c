@@ -47,12 +47,14 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
     if (parameters != NULL && e.input != NULL) {
         e.input = asl_interpolate(&e, parameters);
     }
-    if (e.input == NULL) {
+    e.field = t->at;
+    if (e.input == NULL || !asl_fits(x, &e, e.input)) {
         asl_raise_eval(x, t, &e);
         return;
     }
     asl_event(x, t, "ParallelStateStarted", NULL, NULL);
     size_t count = yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Branches")));
+    x->spent += count * count / 2 / ASL_SCANNED_PER_UNIT; /* each thread looks up its branch */
     start_fanout(x, t, count, count);
     while (t->fanout.started < count && start_thread(x, t, e.input) != NULL) {
     }
@@ -173,6 +175,8 @@ static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl
         e->input = t->fanout.input;
         asl_eval_item(x, e, t->fanout.started, item);
         input = asl_interpolate(e, selector);
+        e->field = t->at;
+        input = asl_fits(x, e, input) ? input : NULL;
     }
     struct asl_thread *child = input != NULL ? start_thread(x, t, input) : NULL;
     if (child == NULL) {
@@ -263,7 +267,7 @@ static bool start_items(struct asl_execution *x, struct asl_thread *t)
     asl_eval_init(x, t, &e);
     bool ok = fanout->input != NULL || find_items(&e, t);
     while (ok && may_start(x, fanout)) {
-        e.budget = x->run->limits->budget;
+        e.budget = asl_budget(x);
         ok = start_item(x, t, &e);
     }
     if (!ok) {

@@ -108,7 +108,8 @@ void asl_run_choice(struct asl_execution *x, struct asl_thread *t)
                  : yyjson_mut_is_null(path) ? asl_details(x)
                                             : asl_evaluate(&e, tt_json_mut_str_of(path));
     }
-    if (output == NULL) {
+    e.field = t->at;
+    if (output == NULL || !asl_fits(x, &e, output)) {
         asl_raise_eval(x, t, &e);
         return;
     }

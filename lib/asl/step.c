@@ -55,6 +55,9 @@ static void run_ready_threads(struct asl_execution *x)
             entered++;
             asl_enter(x, t);
             run_state(x, t);
+        } else if (t->phase == ASL_RUN && x->spent >= x->run->limits->budget) {
+            t->phase = ASL_RETRY; /* the next step repeats the timer */
+            t->due_ms = x->run->env.now_ms;
         } else if (t->phase == ASL_RUN) {
             run_state(x, t);
         } else if (t->phase == ASL_FANOUT) {
@@ -79,7 +82,9 @@ static void fire_timers(struct asl_execution *x, struct asl_thread *t)
     if (t->due_ms == 0 || t->due_ms > x->run->env.now_ms) {
         return;
     }
-    if (t->phase == ASL_RETRY) {
+    if (x->spent >= x->run->limits->budget) {
+        x->is_deferred = true; /* the timer stays due */
+    } else if (t->phase == ASL_RETRY) {
         asl_ready(x, t, ASL_RUN);
     } else if (t->phase == ASL_WAIT) {
         asl_end_wait(x, t);
@@ -199,6 +204,7 @@ static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, stru
         return TT_FAIL(err, TT_ETOOLARGE, "the execution step exceeds the memory limit");
     }
     out.status = x->status;
+    out.spent = x->spent;
     out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;
     out.error = x->root->error;
     out.cause = x->root->cause;

@@ -4,7 +4,12 @@
  * for documents, and total work by the budget. */
 #include "lib/json/path.h"
 
-enum { FILTER_DEPTH_MAX = 16, FOUND_FIRST = 8 };
+enum {
+    FILTER_DEPTH_MAX = 16,
+    FOUND_FIRST = 8,
+    SKIPS_PER_UNIT = 16, /* members or elements that a lookup passes per unit of the budget */
+    BYTES_PER_UNIT = 64, /* bytes of a name that count as one more skipped member */
+};
 
 enum step_kind { STEP_NAME, STEP_INDEX, STEP_ALL, STEP_SLICE, STEP_FILTER };
 
@@ -426,6 +431,7 @@ struct search {
     struct tt_arena *arena; /* borrowed; holds the lists */
     yyjson_mut_val *root;   /* the value of "$" in filters */
     size_t *budget;         /* values that may still be visited */
+    size_t skips;           /* charged work that does not amount to a unit yet */
     bool is_full;           /* the budget or the arena is exhausted */
 };
 
@@ -437,16 +443,21 @@ struct list {
 
 static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val);
 
+/* Charges the work of passing `skips` values. Returns false if the search must stop. */
+static bool charge(struct search *s, size_t skips)
+{
+    size_t units = (s->skips + skips) / SKIPS_PER_UNIT;
+    s->skips = (s->skips + skips) % SKIPS_PER_UNIT;
+    s->is_full = s->is_full || units > *s->budget;
+    *s->budget -= units < *s->budget ? units : *s->budget;
+    return !s->is_full;
+}
+
 static void add(struct search *s, struct list *list, yyjson_mut_val *val)
 {
-    if (val == NULL || s->is_full) {
+    if (val == NULL || !charge(s, SKIPS_PER_UNIT)) {
         return;
     }
-    if (*s->budget == 0) {
-        s->is_full = true;
-        return;
-    }
-    (*s->budget)--;
     if (list->found.count == list->capacity) {
         size_t capacity = list->capacity > 0 ? 2 * list->capacity : FOUND_FIRST;
         yyjson_mut_val **items = tt_arena_alloc(s->arena, capacity * sizeof *items);
@@ -481,6 +492,9 @@ static void add_descendants(struct search *s, struct list *list, yyjson_mut_val 
                             unsigned depth)
 {
     struct list children = {.capacity = 0};
+    if (s->is_full) {
+        return;
+    }
     add(s, list, val);
     add_children(s, &children, val);
     for (size_t i = 0; i < children.found.count && depth < TT_JSON_DEPTH_MAX; i++) {
@@ -529,9 +543,23 @@ static void add_passing(struct search *s, struct list *list, yyjson_mut_val *val
     }
 }
 
+/* Returns how many members or elements of `val` the step may pass. */
+static size_t skips_of(yyjson_mut_val *val, const struct step *step)
+{
+    size_t size = yyjson_mut_arr_size(val);
+    if (step->kind == STEP_NAME) {
+        return yyjson_mut_obj_size(val) * (1 + step->name.len / BYTES_PER_UNIT);
+    }
+    bool stops_early = step->kind == STEP_INDEX && step->index >= 0 && (size_t)step->index < size;
+    return stops_early ? (size_t)step->index : size;
+}
+
 static void take_step(struct search *s, struct list *list, yyjson_mut_val *val,
                       const struct step *step)
 {
+    if (!charge(s, 1 + skips_of(val, step))) {
+        return;
+    }
     switch (step->kind) {
     case STEP_NAME:
         add(s, list, tt_json_member(val, step->name));
@@ -556,7 +584,8 @@ static struct tt_json_found search_from(struct search *s, const struct tt_json_p
 {
     struct list now = {.capacity = 0};
     add(s, &now, from);
-    for (const struct step *step = path->first; step != NULL; step = step->next) {
+    for (const struct step *step = path->first; step != NULL && now.found.count > 0;
+         step = step->next) {
         struct list origins = {.capacity = 0};
         for (size_t i = 0; step->is_deep && i < now.found.count; i++) {
             add_descendants(s, &origins, now.found.items[i], 0);
@@ -584,28 +613,17 @@ static yyjson_mut_val *operand_value(struct search *s, const struct operand *ope
     return found.count > 0 ? found.items[0] : NULL;
 }
 
-bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret)
-{
-    int64_t x, y;
-    double u, v;
-    if (yyjson_mut_is_str(a) && yyjson_mut_is_str(b)) {
-        *ret = tt_str_cmp(tt_json_mut_str_of(a), tt_json_mut_str_of(b));
-        return true;
-    }
-    if (tt_json_mut_to_i64(a, &x) && tt_json_mut_to_i64(b, &y)) {
-        *ret = (x > y) - (x < y);
-        return true;
-    }
-    if (!tt_json_to_double(a, &u) || !tt_json_to_double(b, &v)) {
-        return false;
-    }
-    *ret = (u > v) - (u < v);
-    return true;
-}
-
-static bool compares(const struct filter *filter, yyjson_mut_val *left, yyjson_mut_val *right)
+static bool compares(struct search *s, const struct filter *filter, yyjson_mut_val *left,
+                     yyjson_mut_val *right)
 {
     int order = 0;
+    size_t cost = 1;
+    if (yyjson_mut_is_ctn(left) == yyjson_mut_is_ctn(right)) {
+        cost = tt_json_compare_cost(left, *s->budget) + tt_json_compare_cost(right, *s->budget) - 1;
+    }
+    if (!charge(s, cost * SKIPS_PER_UNIT)) {
+        return false;
+    }
     bool has_order = tt_json_compare(left, right, &order);
     bool is_equal = has_order ? order == 0 : tt_json_equal(left, right);
     switch (filter->compare) {
@@ -646,7 +664,7 @@ static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val
     case FILTER_EXISTS:
         return operand_value(s, &filter->left, val) != NULL;
     case FILTER_COMPARE:
-        return compares(filter, operand_value(s, &filter->left, val),
+        return compares(s, filter, operand_value(s, &filter->left, val),
                         operand_value(s, &filter->right, val));
     }
     return false;

@@ -32,12 +32,16 @@ struct tt_json_found {
     yyjson_mut_val **items; /* borrowed; a union such as [1,1] may repeat one; NULL: none */
     size_t count;
 };
-/* Finds all values that `path` selects. Decrements *budget for each value visited, so that several
- * lookups can share one budget. No match is TT_OK with a count of 0. Returns TT_ETOOLARGE if the
- * budget or the arena runs out. */
+/* Finds all values that `path` selects. Decrements *budget for each value that it selects or
+ * compares, and by a fraction for each one that it skips, so that several lookups can share one
+ * budget. No match is TT_OK with a count of 0. Returns TT_ETOOLARGE if the budget or the arena runs
+ * out. */
 int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, yyjson_mut_val *root,
                       size_t *budget, struct tt_json_found *ret, struct tt_err *err) TT_MUST_USE;
 
+/* Returns the cost of comparing `val` with another value, in the units of a lookup's budget: one
+ * for each value in it, and more for long text and large objects. Stops counting at `cost_max`. */
+size_t tt_json_compare_cost(yyjson_mut_val *val, size_t cost_max);
 /* Compares two numbers by value or two strings bytewise, as filters do, and sets *ret to a
  * negative, zero or positive value. Returns false for other types. */
 bool tt_json_compare(yyjson_mut_val *a, yyjson_mut_val *b, int *ret);

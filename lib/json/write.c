@@ -151,6 +151,9 @@ static void write_object(struct tt_buf *buf, yyjson_mut_val *val)
     tt_buf_char(buf, '{');
     yyjson_mut_obj_foreach(val, i, count, key, item)
     {
+        if (!tt_buf_ok(buf)) {
+            return;
+        }
         if (i > 0) {
             tt_buf_char(buf, ',');
         }
@@ -168,6 +171,9 @@ static void write_array(struct tt_buf *buf, yyjson_mut_val *val)
     tt_buf_char(buf, '[');
     yyjson_mut_arr_foreach(val, i, count, item)
     {
+        if (!tt_buf_ok(buf)) {
+            return; /* shared subtrees can make the rest exponentially large */
+        }
         if (i > 0) {
             tt_buf_char(buf, ',');
         }

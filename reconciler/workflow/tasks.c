@@ -98,7 +98,7 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
     /* Tasks added by these steps have no events yet. */
     size_t count = yyjson_mut_arr_size(step->tasks);
     yyjson_mut_val *task = yyjson_mut_arr_get_first(step->tasks);
-    size_t steps = 0;
+    size_t steps = 0, spent = 0;
     for (size_t i = 0; i < count && step->now.status == TT_ASL_RUNNING; i++, task = task->next) {
         struct tt_asl_signal signal = {.task = (uint64_t)tt_json_mut_get_i64(task, "number", 0)};
         const struct tt_object_ref ref = executor_ref(step, task);
@@ -115,12 +115,13 @@ int tasks_poll(struct execution_step *step, struct tt_err *err)
         }
         do { /* a fast worker may have started and finished */
             r = step_advance(step, &signal, err);
+            spent += step->now.spent;
         } while (r == TT_OK && !is_end(&signal) && step->now.status == TT_ASL_RUNNING &&
                  next_signal(step, task, &view, &signal));
         if (r != TT_OK) {
             return r;
         }
-        if (++steps == STEPS_MAX) {
+        if (++steps == STEPS_MAX || spent >= step->limits.budget) {
             step->is_unfinished = true;
             break;
         }

@@ -522,6 +522,116 @@ static void golden_cases_match(void **state)
     assert_true(count >= 12);
 }
 
+/* Appends `count` copies of `text`. */
+static void repeat(struct tt_buf *buf, const char *text, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        tt_buf_c(buf, text);
+    }
+}
+
+/* Starts a state machine whose only state is `head`, `count` times `middle`, and `tail`. The input
+ * has a list of 20,000 numbers, a list that contains that list, and a string of 64 KiB. */
+static void begin_repeated(struct harness *harness, const char *head, const char *middle,
+                           size_t count, const char *tail)
+{
+    TT_AUTO_BUF struct tt_buf definition;
+    TT_AUTO_BUF struct tt_buf input;
+    tt_buf_init(&definition, 1 << 20);
+    tt_buf_printf(&definition, "{'StartAt':'A','States':{'A':{%s", head);
+    repeat(&definition, middle, count);
+    tt_buf_printf(&definition, "%s}}}", tail);
+    for (size_t i = 0; i < definition.len; i++) {
+        definition.ptr[i] = definition.ptr[i] == '\'' ? '"' : definition.ptr[i];
+    }
+    tt_buf_init(&input, 1 << 20);
+    tt_buf_c(&input, "{\"list\":[");
+    repeat(&input, "0,", 19999);
+    tt_buf_c(&input, "0],\"nested\":[[");
+    repeat(&input, "0,", 19999);
+    tt_buf_c(&input, "0]],\"text\":\"");
+    repeat(&input, "x", 64 << 10);
+    tt_buf_c(&input, "\"}");
+    tt_buf_char(&definition, '\0');
+    tt_buf_char(&input, '\0');
+    begin(harness, definition.ptr, input.ptr);
+    harness->run.info.input =
+        tt_str(tt_arena_strndup(harness->arena, input.ptr, input.len), input.len - 1);
+}
+
+static void skipped_and_compared_values_are_charged(void **state)
+{
+    static const char *const cases[][3] = {
+        {"'Type':'Succeed','InputPath':'$.list[", "0:0,", "0]'"},
+        {"'Type':'Succeed','InputPath':'$.list[", "-1,", "0]'"},
+        {"'Type':'Succeed','InputPath':'$.list[?(", "1==2||", "1==2)]'"},
+        {"'Type':'Succeed','InputPath':'$[?(", "$.list!=$.list||", "1==2)]'"},
+        {"'Type':'Pass','End':true,'Parameters':{'a':[", "{'b.$':'$.list[19999]'},", "0]}"},
+        {"'Type':'Pass','End':true,'Parameters':{'a':[",
+         "{'b.$':'States.ArrayGetItem($.list, 19999)'},", "0]}"},
+        {"'Type':'Pass','End':true,'Parameters':{'a':[",
+         "{'b.$':'States.ArrayContains(States.Array($.text), $.text)'},", "0]}"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct harness t;
+        begin_repeated(&t, cases[i][0], cases[i][1], 1200, cases[i][2]);
+        assert_failed(&t, "States.Runtime");
+        assert_true(tt_str_find_str(t.now.cause, TT_STR("limit")) >= 0);
+        assert_true(tt_str_find_str(t.now.cause, TT_STR("memory")) < 0);
+        end(&t);
+    }
+}
+
+/* Each value has 2 billion numbers as text. */
+static void shared_values_are_not_written_in_full(void **state)
+{
+    static const char *const cases[][3] = {
+        {"'Type':'Pass','End':true,'Parameters':{'a.$':'States.JsonToString($.nested[", "0])'}",
+         "States.IntrinsicFailure"},
+        {"'Type':'Pass','End':true,'Parameters':{'a.$':'States.Format($.text, $.nested[", "0])'}",
+         "States.IntrinsicFailure"},
+        {"'Type':'Choice','Choices':[{'Variable':'$.a','IsPresent':true,'Next':'B'}],"
+         "'Default':'B','OutputPath':'$.nested[",
+         "0]'},'B':{'Type':'Fail'", "States.DataLimitExceeded"},
+        {"'Type':'Parallel','End':true,'Branches':[{'StartAt':'B','States':{'B':{'Type':'Fail'}}}],"
+         "'InputPath':'$.nested[",
+         "0]'", "States.DataLimitExceeded"},
+        {"'Type':'Map','End':true,'ItemsPath':'$.nested','ItemProcessor':{'StartAt':'B','States':{"
+         "'B':{'Type':'Fail'}}},'ItemSelector':{'a.$':'$.nested[",
+         "0]'}", "States.DataLimitExceeded"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct harness t;
+        begin_repeated(&t, cases[i][0], "0,", 100000, cases[i][1]);
+        assert_failed(&t, cases[i][2]);
+        end(&t);
+    }
+}
+
+static void timers_share_the_budget_of_a_step(void **state)
+{
+    struct harness t;
+    size_t steps = 0;
+    (void)state;
+    begin_repeated(&t, "'Type':'Parallel','End':true,'Branches':[",
+                   "{'StartAt':'B','States':{'B':{'Type':'Wait','Seconds':1,'End':true,"
+                   "'OutputPath':'$.list[19999]'}}},",
+                   20, "{'StartAt':'B','States':{'B':{'Type':'Pass','Result':1,'End':true}}}]");
+    while (t.now.wake_ms == BEGIN_MS) {
+        wait_until_due(&t, 0);
+    }
+    t.limits.budget = 5000;
+    for (; t.now.status == TT_ASL_RUNNING; steps++) {
+        wait_until_due(&t, steps == 0 ? 1000 : 0);
+        assert_in_range(t.now.spent, 1, 2 * t.limits.budget);
+    }
+    assert_int_equal(t.now.status, TT_ASL_SUCCEEDED);
+    assert_true(steps >= 4);
+    end(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -539,6 +649,9 @@ int main(void)
         cmocka_unit_test(expressions_have_a_budget),
         cmocka_unit_test(expensive_states_yield),
         cmocka_unit_test(intrinsics_are_charged_for_their_input),
+        cmocka_unit_test(skipped_and_compared_values_are_charged),
+        cmocka_unit_test(shared_values_are_not_written_in_full),
+        cmocka_unit_test(timers_share_the_budget_of_a_step),
         cmocka_unit_test(corrupt_state_is_rejected),
         cmocka_unit_test(redrive_skips_succeeded_work),
         cmocka_unit_test(redrive_resumes_after_completed_branches),
