@@ -27,8 +27,8 @@ static void remove_cgroups(const struct dev_state *state)
     glob_t found = {0};
     int waited_ms = 0;
     bool has_own = false;
-    (void)glob("/sys/fs/cgroup/k8s.io/*", GLOB_ONLYDIR, NULL, &found); /* no match is fine */
-    (void)glob("/sys/fs/cgroup/*/k8s.io/*", GLOB_ONLYDIR | GLOB_APPEND, NULL, &found);
+    (void)glob("/sys/fs/cgroup/k8s.io/ns-*/*", GLOB_ONLYDIR, NULL, &found); /* no match is fine */
+    (void)glob("/sys/fs/cgroup/*/k8s.io/ns-*/*", GLOB_ONLYDIR | GLOB_APPEND, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         char *path = found.gl_pathv[i];
         char *slash = strrchr(path, '/');
@@ -44,10 +44,9 @@ static void remove_cgroups(const struct dev_state *state)
     }
     globfree(&found);
     if (has_own) {
-        (void)rmdir("/sys/fs/cgroup/k8s.io"); /* succeeds only if it is empty */
-        (void)glob("/sys/fs/cgroup/*/k8s.io", 0, NULL, &found);
+        (void)glob("/sys/fs/cgroup/{,*/}k8s.io{/ns-*,}", GLOB_BRACE, NULL, &found);
         for (size_t i = 0; i < found.gl_pathc; i++) {
-            (void)rmdir(found.gl_pathv[i]);
+            (void)rmdir(found.gl_pathv[i]); /* succeeds only if it is empty */
         }
         globfree(&found);
     }

@@ -38,6 +38,9 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
     if (op->has_intent) {
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
+    if (op->cgroup[0] != '\0') {
+        pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
+    }
     tt_unary_fini(&op->cri);
     tt_share_release(op->share);
     tt_free(op);
@@ -121,6 +124,29 @@ static void prepared(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, NULL);
 }
 
+/* Limits the processes of the namespace `ns`, and places the pod in that namespace's cgroup. */
+static void set_cgroup_parent(struct cri_op *op, const char *ns,
+                              Tutti__Cri__PodSandboxConfig *config)
+{
+    struct cri_driver *driver = op->driver;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    /* CRI-O uses the systemd driver by default, which rejects a path as the parent. */
+    int r = tt_str_starts(tt_str_c(driver->version), TT_STR("cri-o"))
+                ? TT_FAIL(&cause, TT_EUNAVAILABLE, "the runtime is not containerd")
+                : TT_OK;
+    if (r == TT_OK) {
+        pids_limit_cgroup(ns, op->cgroup);
+        config->linux_->cgroup_parent = op->cgroup;
+        r = pids_limit_prepare(driver->is_unified, op->cgroup, &cause);
+    }
+    if (r != TT_OK && !driver->has_cgroup_warning) {
+        driver->has_cgroup_warning = true;
+        TT_LOG(TT_LOG_WARN, "agent", "cannot limit the total number of processes of pods",
+               TT_F_ERR(&cause));
+    }
+}
+
 static int run_sandbox(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -128,6 +154,7 @@ static int run_sandbox(struct cri_op *op, struct tt_err *err)
     tutti__cri__run_pod_sandbox_request__init(&request);
     request.config = cri_sandbox_config(arena, op->call->pod, op->driver->base.name_server,
                                         op->call->attempt, op->call->log_directory);
+    set_cgroup_parent(op, op->call->pod->namespace, request.config);
     request.runtime_handler = cri_text(op->call->handler);
     op->next = prepared;
     return cri_op_first(op, CRI_RUNTIME "RunPodSandbox", &request.base,
@@ -185,7 +212,7 @@ static void started(struct cri_op *op, const struct tt_err *err)
     struct tt_err cause;
     tt_err_init(&cause);
     if (err == NULL && driver->pids_limit[0] != '\0' && !driver->is_unified &&
-        pids_limit_write_v1(op->call->new_id, driver->pids_limit, &cause) != TT_OK &&
+        pids_limit_write_v1(op->cgroup, op->call->new_id, driver->pids_limit, &cause) != TT_OK &&
         !driver->has_pids_warning) {
         driver->has_pids_warning = true;
         TT_LOG(TT_LOG_WARN, "agent",
@@ -229,6 +256,7 @@ static int start_container(struct cri_op *op, struct tt_err *err)
     }
     request.sandbox_config = cri_sandbox_config(arena, config->pod, op->driver->base.name_server, 0,
                                                 config->log_directory);
+    set_cgroup_parent(op, config->pod->namespace, request.sandbox_config);
     op->next = created;
     return cri_op_first(op, CRI_RUNTIME "CreateContainer", &request.base,
                         &tutti__cri__container_id__descriptor, STEP_MS, err);
@@ -246,6 +274,9 @@ static int start_stop(struct cri_op *op, struct tt_err *err)
     int r = take_share(op, op->driver->stops, "container stops", err);
     if (r != TT_OK) {
         return r;
+    }
+    if (op->call->namespace != NULL) {
+        pids_limit_cgroup(op->call->namespace, op->cgroup);
     }
     Tutti__Cri__StopContainerRequest request;
     tutti__cri__stop_container_request__init(&request);

@@ -9,6 +9,7 @@
 #include "agent/runtime/cri.h"
 #include "agent/runtime/cri_config.h"
 #include "agent/runtime/cri_driver.h"
+#include "agent/runtime/pids_limit.h"
 #include "agent/runtime/pull_records.h"
 #include "base/map.h"
 #include "base/share.h"
@@ -24,6 +25,7 @@ struct cri_driver {
     char pids_limit[TT_U64_DIGITS_MAX + 1];      /* decimal; "" = unlimited */
     bool is_unified;                             /* the runtime applies pids_limit */
     bool has_pids_warning;                       /* a failure to apply it was logged */
+    bool has_cgroup_warning;                     /* a failure to limit a namespace was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
     uint64_t round;                              /* recover counter, for evicting details */
     struct rt_events events;                     /* all NULL until watch is called */
@@ -54,6 +56,7 @@ struct cri_op {
     struct rt_call *call;      /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
     char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
+    char cgroup[PIDS_CGROUP_SIZE]; /* of the namespace whose containers change, or "" */
 };
 
 /* Sends the first CRI gRPC call of the runtime operation `op`; op->next handles the reply. `path`

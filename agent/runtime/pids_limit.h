@@ -1,19 +1,30 @@
-/* Limits the number of processes and threads of a container. CRI has no field for this limit, but
- * passes cgroup v2 settings through. With cgroup v1, the agent writes the limit itself.
+/* Limits the processes and threads of each container, each namespace and all pods together. The
+ * runtime creates a container's cgroup as /k8s.io/ns-NAMESPACE/ID, and the agent configures the two
+ * parents. CRI has no field for a container's limit, but passes cgroup v2 settings through. With
+ * cgroup v1, the agent writes that limit too. See ADR 0367.
  *
  * Ownership: arguments are borrowed.
- * Thread: any; only cgroup files are accessed.
+ * Thread: any; only files below /sys/fs/cgroup and /proc/sys are accessed.
  * Errors: the errno, reported with the path. */
 #ifndef AGENT_RUNTIME_PIDS_LIMIT_H
 #define AGENT_RUNTIME_PIDS_LIMIT_H
 
 #include "base/str.h"
 
+enum { PIDS_CGROUP_SIZE = 80 };
+
 /* Reports whether the node uses cgroup v2 and has the pids controller. */
 bool pids_limit_is_unified(void);
+/* Formats the parent cgroup of the containers of the namespace `ns`. */
+void pids_limit_cgroup(const char *ns, char out[PIDS_CGROUP_SIZE]);
+/* Creates the namespace's `cgroup` if necessary, and sets its limit and that of all pods. */
+int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err) TT_MUST_USE;
+/* Sets the CPU weight of the namespace's `cgroup` to the sum of its containers' weights, so that
+ * CPU requests keep their proportions across namespaces. Does nothing without a cpu controller. */
+void pids_limit_sum_weights(bool is_unified, const char *cgroup);
 /* Sets pids.max in the cgroup v1 that containerd's cgroupfs driver creates for a started container.
  * Fails if that cgroup does not exist, which is also the case once the container has exited. */
-int pids_limit_write_v1(const char *container_id, const char *limit,
+int pids_limit_write_v1(const char *cgroup, const char *container_id, const char *limit,
                         struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -54,6 +54,7 @@ struct tt_admission_plugin {
     X(admission_runtime_class_plugin)                                                              \
     X(admission_priority_plugin)                                                                   \
     X(admission_pod_affinity_plugin)                                                               \
+    X(admission_template_priority_plugin)                                                          \
     X(admission_limits_plugin)                                                                     \
     X(admission_pod_security_plugin)                                                               \
     X(admission_job_plugin)                                                                        \

@@ -298,6 +298,59 @@ class Reserved(unittest.TestCase):
         quota("own", "In", "system-node-critical")
         self.expect(self.pod("production", **critical), 201)
 
+    def test_raised_priority_needs_a_grant(self):
+        def write(path, spec, user="tess", method="POST", name=""):
+            body = {"metadata": {"name": name} if name else {"generateName": "w"}, "spec": spec}
+            more = {"Impersonate_User": user} if user else {}
+            return call(method, path.replace("NS", "namespaces/ranks"), body, "admin", **more)
+
+        def pod(name, **more):
+            return {"containers": [{"name": "c", "image": "i"}], "priorityClassName": name, **more}
+
+        def workload(name):
+            labels = {"a": "b"}
+            template = {"metadata": {"labels": labels}, "spec": pod(name)}
+            return {"selector": {"matchLabels": labels}, "template": template}
+
+        run("create", "namespace", "ranks")
+        run("create", "role", "w", "--verb=create,update", "-n", "ranks",
+            "--resource=pods,rc,deploy,rs,sts,ds,jobs,cronjobs")  # fmt: skip
+        run("create", "rolebinding", "w", "--role=w", "--user=tess", "-n", "ranks")
+        for name, value in (("high", 10), ("counted", 20), ("low", -1)):
+            run("create", "priorityclass", name, f"--value={value}")
+        pods, deployments = "/api/v1/NS/pods", "/apis/apps/v1/NS/deployments"
+        job = {"template": {"spec": pod("high", restartPolicy="Never")}}
+        writes = [
+            (pods, pod("high")),
+            ("/api/v1/NS/replicationcontrollers", {"template": workload("high")["template"]}),
+            ("/apis/batch/v1/NS/jobs", job),
+            ("/apis/batch/v1/NS/cronjobs", {"schedule": "@daily", "jobTemplate": {"spec": job}}),
+        ] + [(f"/apis/apps/v1/NS/{kind}", workload("high"))
+             for kind in ("deployments", "replicasets", "statefulsets", "daemonsets")]  # fmt: skip
+        for path, spec in writes:
+            self.expect(write(path, spec), 403, "is not granted")
+            self.expect(write(path, spec, user=None), 201)
+        self.expect(write(pods, pod("low")), 201)
+        self.expect(write(deployments, workload("future")), 403, "is not granted")
+        self.expect(write(deployments, workload("low"), name="d"), 201)
+        update = {"method": "PUT", "name": "d"}
+        self.expect(write(f"{deployments}/d", workload("high"), **update), 403, "is not granted")
+        self.expect(write(f"{deployments}/d", workload("high"), user=None, **update), 200)
+        self.expect(write(f"{deployments}/d", {**workload("high"), "replicas": 2}, **update), 200)
+
+        rule = {"apiGroups": ["scheduling.k8s.io"], "resources": ["priorityclasses"],
+                "resourceNames": ["high"], "verbs": ["use"]}  # fmt: skip
+        role = {"metadata": {"name": "high"}, "rules": [rule]}
+        self.expect(call("POST", f"{RBAC}/namespaces/ranks/roles", role, "admin"), 201)
+        run("create", "rolebinding", "high", "--role=high", "--user=tess", "-n", "ranks")
+        self.expect(write(pods, pod("high")), 201)
+        self.expect(write(deployments, workload("counted")), 403, "is not granted")
+        scope = {"scopeName": "PriorityClass", "operator": "In", "values": ["counted"]}
+        quota = {"scopeSelector": {"matchExpressions": [scope]}}
+        self.expect(self.create("ranks", "resourcequotas", "counted", quota), 201)
+        self.expect(write(deployments, workload("counted")), 201)
+        self.expect(write(pods, pod("counted")), 201)
+
     def test_reserved_cluster_ips(self):
         for address in ("10.96.0.0", "10.96.0.1", "10.96.0.10", "10.96.255.255"):
             self.expect(self.service("test", "dns", clusterIP=address), 422, "reserved")

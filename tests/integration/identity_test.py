@@ -79,6 +79,34 @@ class Names(SecurityTest):
         self.cluster.ctl("pki", "revoke", "agent/w3")
         self.assertEqual([code("w2", "shop"), code("w3", "shop")], [409, 409])
 
+    def test_a_node_with_an_owner_is_dedicated_to_it(self):
+        label = "tutti.dev/dedicated-namespace"
+
+        def register(name, owner):
+            self.cluster.ctl("pki", "token", "agent", "--name", name, "--owner", owner)
+            self.cluster.issue("agent", name)
+            node = {"metadata": {"name": name, "labels": {label: ""}}}
+            return self.must(name, "POST", NODES, node).json
+
+        node = register("d1", "shop")
+        self.assertEqual(node["metadata"]["labels"][label], "shop")
+        node["metadata"] = {"name": "d1"}
+        self.assertIn("modify labels", self.call("d1", "PUT", f"{NODES}/d1", node).text)
+        self.must("d1", "PUT", f"{NODES}/d1/status", node)
+        node = self.must("admin", "GET", f"{NODES}/d1").json
+        self.assertEqual(node["metadata"]["labels"][label], "shop")
+
+        def share():
+            plain = {**self.must("admin", "GET", f"{NODES}/d1").json, "metadata": {"name": "d1"}}
+            return self.code("admin", "PUT", f"{NODES}/d1", plain) == 200
+
+        wait_for("the label's removal", share)
+        shared = self.must("admin", "GET", f"{NODES}/d1").json
+        self.assertNotIn(label, shared["metadata"].get("labels", {}))
+        metadata = {"name": "workers", "annotations": {"tutti.dev/shared-nodes": "true"}}
+        self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
+        self.assertEqual(register("d2", "workers")["metadata"]["labels"][label], "")
+
     def test_a_token_without_a_name_can_be_revoked(self):
         token = self.token("agent")
         token_id = token.split(".")[2]

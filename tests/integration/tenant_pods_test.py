@@ -213,6 +213,22 @@ class TenantPodsTest(unittest.TestCase):
         read = f"cat {path}/pids.max {path}/pids/pids.max 2>/dev/null || true"
         wait_for("the limit is set", lambda: lan.sh(read) == "4096\n")
 
+    def test_namespaces_and_all_pods_have_a_process_limit(self):
+        def number(path):
+            return int(lan.sh(f"cat {path}"))
+
+        status = self.call("GET", "/api/v1/namespaces/tenant/pods/attacker")["status"]
+        container = status["containerStatuses"][0]["containerID"].split("//")[1]
+        is_v1 = lan.sh("ls -d /sys/fs/cgroup/pids 2>/dev/null || true") != ""
+        pods = f"/sys/fs/cgroup/{'pids/' if is_v1 else ''}k8s.io"
+        ids = min(number(f"/proc/sys/kernel/{name}") for name in ("pid_max", "threads-max"))
+        self.assertEqual(number(f"{pods}/pids.max"), ids * 4 // 5)
+        self.assertEqual(number(f"{pods}/ns-tenant/pids.max"), ids * 4 // 5 * 3 // 4)
+        self.assertGreater(number(f"{pods}/ns-tenant/{container}/pids.current"), 0)
+        # Without CPU requests, the namespace weighs less than a cgroup does by default.
+        weight = "cpu/k8s.io/ns-tenant/cpu.shares" if is_v1 else "k8s.io/ns-tenant/cpu.weight"
+        self.assertLess(number(f"/sys/fs/cgroup/{weight}"), 1024 if is_v1 else 100)
+
     def test_slow_registry_does_not_block_other_pods(self):
         registry = self.start_registry("n1", Registry)
         image = f"127.0.0.1:{registry.server_address[1]}/slow"

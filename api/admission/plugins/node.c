@@ -6,10 +6,15 @@
  *                     Kubernetes' domains; no pod CIDR
  *   afterwards        annotations only; no labels, spec, finalizers or owners
  *
+ * A Node whose name has an owner (api/serve/names.h) is created dedicated to that namespace.
+ *
  * Failure: 403, worded as in Kubernetes, naming the forbidden change. */
 #include <stdio.h>
 
 #include "api/admission/plugin.h"
+#include "model/kinds/core/dedicated_node.h"
+#include "model/kinds/core/system_namespace.h"
+#include "model/schema/format.h"
 
 enum { KEYS_SHOWN_MAX = 256 };
 
@@ -67,10 +72,52 @@ static bool may_label(struct tt_str key)
            is_in_domain(domain, "kubelet.kubernetes.io");
 }
 
+/* Sets *ret_owner to the namespace that owns the node name, or to "". */
+static int find_owner(struct tt_admission *admission, struct tt_str name, struct tt_str *ret_owner,
+                      struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    *ret_owner = TT_STR("");
+    if (tt_key_row(&key, TT_STR("name-owners"), name, NULL) != TT_OK) {
+        return TT_OK; /* no token can have such a name */
+    }
+    const struct tt_item *row = tt_version_get(admission->version, tt_buf_view(&key));
+    if (row != NULL && format_dns1123_label(row->value.bytes) == NULL) {
+        *ret_owner = row->value.bytes;
+    }
+    char *copy = tt_arena_strndup(admission->arena, key.ptr, key.len);
+    return copy != NULL ? tt_admission_compare(admission, tt_str(copy, key.len),
+                                               row != NULL ? row->mod_revision : 0, err)
+                        : TT_TOO_LARGE(err, "the request");
+}
+
+static int dedicate(struct tt_admission *admission, struct tt_object *node, struct tt_err *err)
+{
+    struct tt_object_ref owner = {.resource = TT_STR("namespaces")};
+    yyjson_val *ns = NULL;
+    int r = find_owner(admission, tt_object_name(node), &owner.name, err);
+    if (r != TT_OK || owner.name.len == 0 || tt_namespace_is_system(owner.name)) {
+        return r;
+    }
+    r = admission_find(admission, &owner, &ns, err);
+    yyjson_val *annotations = tt_json_get(ns, "metadata.annotations");
+    if (r != TT_OK ||
+        yyjson_equals_str(yyjson_obj_get(annotations, TT_SHARED_NODES_ANNOTATION), "true")) {
+        return r;
+    }
+    bool is_set =
+        (yyjson_mut_is_obj(tt_json_mut_get(node->root, "metadata.labels")) ||
+         tt_json_set(node->doc, node->root, "metadata.labels", yyjson_mut_obj(node->doc))) &&
+        tt_json_put_str(node->doc, tt_json_mut_get(node->root, "metadata.labels"),
+                        TT_STR(TT_DEDICATED_LABEL), owner.name);
+    return is_set ? TT_OK : TT_TOO_LARGE(err, "the Node");
+}
+
 static int node_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
     if (!is_by_agent(admission)) {
-        return TT_OK;
+        return dedicate(admission, object, err);
     }
     size_t index;
     size_t count;
@@ -91,7 +138,7 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
             return forbid(object, what, err);
         }
     }
-    return TT_OK;
+    return dedicate(admission, object, err);
 }
 
 static bool is_empty(yyjson_mut_val *val)

@@ -2,7 +2,12 @@
  * deleted later. A pod cannot specify a different value.
  *
  * A pod with a system priority preempts the pods of every namespace. Outside the system namespaces
- * it therefore needs a ResourceQuota for that class, as with Kubernetes' limitedResources. */
+ * it therefore needs a ResourceQuota for that class, as with Kubernetes' limitedResources.
+ *
+ * Any other class above the default priority needs such a quota, or a writer with the verb `use` on
+ * the class. Controllers create pods on their own behalf, so the pod templates of workloads are
+ * checked when they are written (ADR 0367). */
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
@@ -84,20 +89,65 @@ static int visit_quota(void *ctx, const struct tt_item *item, struct tt_err *err
     return r;
 }
 
-static int check_system_class(struct tt_admission *admission, const struct tt_object *pod,
-                              struct tt_err *err)
+/* Sets *ret_is_covered to whether a ResourceQuota in `ns` selects the class of `pod`. */
+static int find_quota(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *pod,
+                      bool *ret_is_covered, struct tt_err *err)
 {
-    struct tt_str name = tt_json_mut_get_str(pod->root, "spec.priorityClassName");
-    const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"),
-                                         .ns = tt_object_namespace(pod)};
-    if (!tt_str_starts(name, TT_STR("system-")) || tt_namespace_is_system(quotas.ns)) {
-        return TT_OK;
-    }
+    const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"), .ns = ns};
     struct quota_search search = {
         .admission = admission,
-        .pod = {.resource = TT_STR("pods"), .root = admission_freeze(admission, pod->root)}};
+        .pod = {.resource = TT_STR("pods"), .root = admission_freeze(admission, pod)}};
     int r = admission_each(admission, &quotas, visit_quota, &search, err);
-    if (r != TT_OK || search.is_covered) {
+    *ret_is_covered = search.is_covered;
+    return r;
+}
+
+/* Checks that the writer of `object` may name the class of `pod`, which is the object itself or its
+ * pod template. A class that does not exist yet could get any value, so it needs a grant. */
+static int check_use(struct tt_admission *admission, const struct tt_object *object,
+                     yyjson_mut_val *pod, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR("scheduling.k8s.io"), TT_STR("priorityclasses"),
+                                      tt_object_namespace(object),
+                                      tt_json_mut_get_str(pod, "spec.priorityClassName")};
+    if (ref.name.len == 0 || tt_namespace_is_system(ref.ns) ||
+        admission_writer_may(admission, "use", &ref)) {
+        return TT_OK;
+    }
+    yyjson_val *class = NULL, *fallback = NULL;
+    bool is_covered = false;
+    int r = find_class(admission, ref.name, &class, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = find_class(admission, TT_STR(""), &fallback, err);
+    if (r != TT_OK || (class != NULL && tt_json_get_i64(class, "value", 0) <=
+                                            tt_json_get_i64(fallback, "value", 0))) {
+        return r;
+    }
+    r = find_quota(admission, ref.ns, pod, &is_covered, err);
+    if (r != TT_OK || is_covered) {
+        return r;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: the PriorityClass \"%.*s\" is not granted in the namespace "
+                   "%.*s; ask an administrator for a ResourceQuota that selects the class, or for "
+                   "permission to use it",
+                   admission_title(object, admission->arena), TT_STR_ARG(ref.name),
+                   TT_STR_ARG(ref.ns));
+}
+
+static int check_class(struct tt_admission *admission, const struct tt_object *pod,
+                       struct tt_err *err)
+{
+    struct tt_str name = tt_json_mut_get_str(pod->root, "spec.priorityClassName");
+    struct tt_str ns = tt_object_namespace(pod);
+    if (!tt_str_starts(name, TT_STR("system-")) || tt_namespace_is_system(ns)) {
+        return check_use(admission, pod, pod->root, err);
+    }
+    bool is_covered = false;
+    int r = find_quota(admission, ns, pod->root, &is_covered, err);
+    if (r != TT_OK || is_covered) {
         return r;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
@@ -139,7 +189,7 @@ static int priority_create(struct tt_admission *admission, struct tt_object *pod
         (class == NULL || name.len > 0 ||
          tt_json_set_str(pod->doc, pod->root, "spec.priorityClassName",
                          tt_json_get_str(class, "metadata.name")));
-    return is_set ? check_system_class(admission, pod, err)
+    return is_set ? check_class(admission, pod, err)
                   : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large to set its priority");
 }
 
@@ -147,4 +197,35 @@ const struct tt_admission_plugin admission_priority_plugin = {
     .name = "Priority",
     .resources = {ADMISSION_RESOURCE("", "pods")},
     .on_create = priority_create,
+};
+
+/* Returns the pod template of a workload, or NULL. */
+static yyjson_mut_val *template_of(const struct tt_object *object)
+{
+    return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
+                                             ? "spec.jobTemplate.spec.template"
+                                             : "spec.template");
+}
+
+static int template_create(struct tt_admission *admission, struct tt_object *object,
+                           struct tt_err *err)
+{
+    return check_use(admission, object, template_of(object), err);
+}
+
+static int template_update(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    return tt_str_eq(tt_json_mut_get_str(template_of(object), "spec.priorityClassName"),
+                     tt_json_mut_get_str(template_of(old), "spec.priorityClassName"))
+               ? TT_OK
+               : template_create(admission, object, err);
+}
+
+const struct tt_admission_plugin admission_template_priority_plugin = {
+    .name = "TemplatePriority",
+    .resources = {ADMISSION_RESOURCE("", "replicationcontrollers"), ADMISSION_RESOURCE("apps", "*"),
+                  ADMISSION_RESOURCE("batch", "*")},
+    .on_create = template_create,
+    .on_update = template_update,
 };

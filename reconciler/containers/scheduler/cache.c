@@ -230,6 +230,7 @@ static bool read_node(struct node_info *node, struct tt_observer *observer,
         tt_view_condition_true(&node->view, "Ready", NULL) && !tt_view_is_deleting(&node->view);
     node->is_cordoned = yyjson_is_true(tt_json_get(node->view.root, "spec.unschedulable"));
     node->taints = tt_json_get(node->view.root, "spec.taints");
+    node->dedicated = tt_node_dedicated_to(node->view.root);
     resources_of_node(&node->view, &node->allocatable);
     return true;
 }

@@ -21,6 +21,7 @@
 #define RECONCILER_CONTAINERS_SCHEDULER_CACHE_H
 
 #include "base/queue.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "reconciler/containers/scheduler/resources.h"
 #include "reconciler/containers/scheduler/selector_counts.h"
 #include "reconciler/engine/engine.h"
@@ -29,12 +30,13 @@
 enum { SCHED_RUNS = 4 };
 
 struct node_info {
-    char *name;             /* owned */
-    struct tt_arena *arena; /* owned; holds view.root; NULL: no Node, only pods that name it */
-    struct tt_view view;    /* root only; as last observed */
-    bool is_ready;          /* Ready and not being deleted */
-    bool is_cordoned;       /* spec.unschedulable */
-    yyjson_val *taints;     /* NULL: none */
+    char *name;              /* owned */
+    struct tt_arena *arena;  /* owned; holds view.root; NULL: no Node, only pods that name it */
+    struct tt_view view;     /* root only; as last observed */
+    bool is_ready;           /* Ready and not being deleted */
+    bool is_cordoned;        /* spec.unschedulable */
+    yyjson_val *taints;      /* NULL: none */
+    struct tt_str dedicated; /* the only namespace that it accepts; "": all */
     struct resources allocatable;
     struct resources requested; /* by its unfinished bound and assumed pods */
     size_t index;               /* in `nodes`, while the Node exists */

@@ -87,6 +87,9 @@ static enum filter_result filter_node(const struct node_info *node, const struct
     if (node->is_cordoned) {
         return UNSCHEDULABLE;
     }
+    if (!tt_node_accepts(node->dedicated, pod->ref.ns)) {
+        return DEDICATED;
+    }
     if (!affinity_tolerates(pod, node->taints)) {
         return TAINTED;
     }

@@ -19,6 +19,7 @@ enum filter_result {
     FITS,
     NOT_READY,
     UNSCHEDULABLE,
+    DEDICATED,
     TAINTED,
     NOT_SELECTED,
     WITHOUT_VOLUME,

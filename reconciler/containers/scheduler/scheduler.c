@@ -35,6 +35,7 @@ static const char *const filter_messages[FILTER_RESULTS] = {
     "fit",
     "not ready",
     "unschedulable",
+    "dedicated to another namespace",
     "had taints that the pod does not tolerate",
     "did not match the pod's node selector",
     "did not have the pod's volume",

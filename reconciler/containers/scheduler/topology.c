@@ -96,7 +96,8 @@ static void assign_domains(const struct topology *topology, const struct sched_c
         const struct node_info *node = cache->nodes[i];
         struct tt_str value = label_of(node, partition->key);
         bool is_excluded =
-            value.ptr == NULL || (partition->is_strict && !has_all_labels(topology, node)) ||
+            value.ptr == NULL || !tt_node_accepts(node->dedicated, pod->ref.ns) ||
+            (partition->is_strict && !has_all_labels(topology, node)) ||
             (partition->skips_unselected && !affinity_allows(&affinity, node->view.root)) ||
             (partition->skips_tainted && !affinity_tolerates(pod, node->taints));
         const uint32_t *first = is_excluded ? NULL : tt_map_get(domains, value);

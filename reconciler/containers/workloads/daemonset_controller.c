@@ -8,6 +8,7 @@
  * With maxSurge, the new pod is created first and the old one is deleted when the new one is
  * available. Daemon pods tolerate the node condition taints. */
 #include "lib/json/build.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
@@ -148,6 +149,7 @@ static bool is_eligible(const struct daemonset_pass *rec, const struct tt_view *
     size_t i, n;
     uint64_t unused;
     if ((only.len > 0 && !tt_str_eq(only, node->ref.name)) || tt_view_is_deleting(node) ||
+        !tt_node_accepts(tt_node_dedicated_to(node->root), rec->set.ref.ns) ||
         !affinity_allows(&affinity, node->root)) {
         return false;
     }

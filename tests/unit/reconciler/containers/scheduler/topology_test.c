@@ -158,6 +158,27 @@ static void pods_are_spread_over_zones(void **state)
     assert_true(counts[0] >= 3 && counts[1] >= 3 && counts[2] >= 3);
 }
 
+/* Another namespace's node receives no pods, and its empty zone does not block the others. */
+static void dedicated_node_serves_only_its_namespace(void **state)
+{
+    struct world *world = *state;
+    int counts[3] = {0};
+    add_nodes(world);
+    add_labelled_node(world, "theirs", "\"zone\":\"x\",\"tutti.dev/dedicated-namespace\":\"shop\"",
+                      "");
+    add_ten(world, SPREAD("zone", "DoNotSchedule", ""));
+    count_zones(world, counts);
+    assert_int_equal(counts[0] + counts[1] + counts[2], 10);
+    add_pod(world, "asks", "",
+            "\"nodeSelector\":{\"zone\":\"x\"},\"tolerations\":[{\"operator\":\"Exists\"}],");
+    world_settle(world);
+    assert_string_equal(node_of(world, "asks"), "");
+    add_labelled_node(world, "ours", "\"zone\":\"x\",\"tutti.dev/dedicated-namespace\":\"default\"",
+                      "");
+    world_settle(world);
+    assert_string_equal(node_of(world, "asks"), "ours");
+}
+
 static void cordon(struct tt_object *object)
 {
     assert_true(tt_json_set(object->doc, object->root, "spec.unschedulable",
@@ -458,6 +479,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(the_labels_of_a_pod_are_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_are_spread_over_zones, setup, teardown),
+        cmocka_unit_test_setup_teardown(dedicated_node_serves_only_its_namespace, setup, teardown),
         cmocka_unit_test_setup_teardown(skewed_pod_follows_when_unsatisfiable, setup, teardown),
         cmocka_unit_test_setup_teardown(missing_min_domains_count_as_empty, setup, teardown),
         cmocka_unit_test_setup_teardown(preferences_rank_feasible_nodes, setup, teardown),

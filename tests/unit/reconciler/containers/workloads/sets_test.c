@@ -141,6 +141,9 @@ static void daemon_set_has_a_pod_on_each_eligible_node(void **state)
     add_node(world, "n1", "");
     add_node(world, "n2", "\"unschedulable\":true");
     add_node(world, "n3", "\"taints\":[{\"key\":\"own\",\"effect\":\"NoSchedule\"}]");
+    world_create(world, "v1", "Node", "",
+                 "{\"metadata\":{\"name\":\"theirs\","
+                 "\"labels\":{\"tutti.dev/dedicated-namespace\":\"shop\"}}}");
     world_create(world, "apps/v1", "DaemonSet", NS,
                  "{\"metadata\":{\"name\":\"d\"},\"spec\":{" TEMPLATE "}}");
     settle_all(world);

@@ -1,0 +1,29 @@
+/* A dedicated node runs the pods of one namespace only. See ADR 0367.
+ *
+ * Ownership: results borrow from the arguments.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_CORE_DEDICATED_NODE_H
+#define MODEL_KINDS_CORE_DEDICATED_NODE_H
+
+#include "lib/json/json.h"
+
+/* On a Node, names the namespace to which it is dedicated. */
+#define TT_DEDICATED_LABEL "tutti.dev/dedicated-namespace"
+/* On a Namespace, "true" lets the nodes that it owns register without that label. */
+#define TT_SHARED_NODES_ANNOTATION "tutti.dev/shared-nodes"
+
+/* Returns the namespace to which a Node is dedicated, or "" if it is shared. */
+static inline struct tt_str tt_node_dedicated_to(yyjson_val *node)
+{
+    yyjson_val *label = yyjson_obj_get(tt_json_get(node, "metadata.labels"), TT_DEDICATED_LABEL);
+    return yyjson_is_str(label) ? tt_str(yyjson_get_str(label), yyjson_get_len(label)) : TT_STR("");
+}
+
+/* Reports whether a node that is dedicated to `dedicated` accepts the pods of `ns`. */
+static inline bool tt_node_accepts(struct tt_str dedicated, struct tt_str ns)
+{
+    return dedicated.len == 0 || tt_str_eq(dedicated, ns);
+}
+
+#endif
