@@ -10,6 +10,7 @@
 #include "reconciler/containers/containers.h"
 
 #include "base/hash.h"
+#include "base/map.h"
 #include "lib/json/build.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
@@ -108,7 +109,7 @@ static int64_t revision_of(const struct tt_view *set)
     int64_t revision = 0;
     /* 0 if absent or invalid. */
     (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, REVISION_LABEL)), &revision);
-    return revision;
+    return revision < INT64_MAX ? revision : INT64_MAX - 1; /* callers add 1 */
 }
 
 /* Returns a mutable copy of the owner's template without the pod-template-hash label. */
@@ -162,25 +163,37 @@ static void template_hash(struct deployment_pass *rec, char out[HASH_SIZE])
     out[HASH_SIZE - 1] = 0;
 }
 
-/* Copies the Deployment's annotations to a set, from which a rollback restores them. */
+/* Copies the Deployment's annotations to a set, from which a rollback restores them. Indexes the
+ * set's keys, because a search for each of tens of thousands would take seconds. */
 static bool copy_annotations(struct deployment_pass *rec, yyjson_mut_doc *doc,
                              yyjson_mut_val *target)
 {
-    yyjson_val *key;
-    yyjson_obj_iter it =
-        yyjson_obj_iter_with(tt_json_get(rec->deployment.root, "metadata.annotations"));
-    while ((key = yyjson_obj_iter_next(&it)) != NULL) {
-        struct tt_str name = tt_json_str_of(key);
+    struct tt_map *present = tt_map_new(TT_OBJECT_GROWN_MAX, NULL); /* name to value */
+    yyjson_mut_val *old_key, *old;
+    yyjson_val *key, *value;
+    size_t i, n;
+    bool ok = true;
+    yyjson_mut_obj_foreach(target, i, n, old_key, old)
+    {
+        ok = ok && tt_map_set(present, tt_json_mut_str_of(old_key), old, NULL) == TT_OK;
+    }
+    yyjson_val *source = tt_json_get(rec->deployment.root, "metadata.annotations");
+    yyjson_obj_foreach(source, i, n, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key), text = tt_json_str_of(value);
         bool own = false;
-        for (size_t i = 0; i < sizeof own_annotations / sizeof own_annotations[0]; i++) {
-            own |= tt_str_eq_c(name, own_annotations[i]);
+        for (size_t k = 0; k < sizeof own_annotations / sizeof own_annotations[0]; k++) {
+            own |= tt_str_eq_c(name, own_annotations[k]);
         }
-        if (!own &&
-            !tt_json_put_str(doc, target, name, tt_json_str_of(yyjson_obj_iter_get_val(key)))) {
-            return false;
+        if (ok && !own) {
+            old = tt_map_get(present, name);
+            ok = old != NULL ? yyjson_mut_set_strn(old, text.ptr, text.len)
+                             : yyjson_mut_obj_add(target, yyjson_val_mut_copy(doc, key),
+                                                  yyjson_val_mut_copy(doc, value));
         }
     }
-    return true;
+    tt_map_free(present);
+    return ok;
 }
 
 static int64_t int_annotation(const struct tt_view *set, const char *name)
