@@ -30,7 +30,8 @@ struct planner {
     struct tt_planned_state planned_state; /* owned; the objects changed so far */
     size_t read_size;                      /* as in struct tt_stack_world */
     size_t compared_size;                  /* bytes of the stored objects compared so far */
-    bool is_input;                         /* planning input objects, not stored Stacks */
+    bool is_torn_down; /* the current resource or a dependency is deleted to be replaced */
+    bool is_input;     /* planning input objects, not stored Stacks */
 };
 
 /* Resets the scratch arena and keeps it marked as secret, because the next object may be a
@@ -155,7 +156,7 @@ static int review(const struct planner *planner, const struct tt_stack_world *wo
 }
 
 /* Refines the change of a provider's resource with the provider's plan. */
-static int consult_provider(const struct planner *planner, const struct tt_stack_world *world,
+static int consult_provider(struct planner *planner, const struct tt_stack_world *world,
                             struct tt_stack_change *change, struct tt_err *err)
 {
     const struct tt_plan_source *source = planner->source;
@@ -166,7 +167,12 @@ static int consult_provider(const struct planner *planner, const struct tt_stack
     if (tt_str_eq_c(tt_json_get_str(plan, "action"), "refuse")) {
         change->kind = TT_STACK_REJECTED;
     }
-    return r == TT_OK ? tt_stack_change_refine(world, change, plan, err) : r;
+    r = r == TT_OK ? tt_stack_change_refine(world, change, plan, err) : r;
+    if (planner->is_torn_down) {
+        tt_stack_change_check_order(change);
+    }
+    planner->is_torn_down |= tt_stack_change_deletes_first(change);
+    return r;
 }
 
 /* ---- pruning ---- */
@@ -469,6 +475,28 @@ static int plan_outputs(struct planner *planner, const struct tt_stack_world *wo
                : r;
 }
 
+/* Plans a Stack's resources in order. Leaves planner->is_torn_down set if it is for any of them. */
+static int plan_resources(struct planner *planner, struct tt_stack_world *world,
+                          struct stack *stack, struct tt_err *err)
+{
+    const struct tt_graph *graph = &stack->graph;
+    bool is_inherited = planner->depth > 1 && planner->is_torn_down, is_any = is_inherited;
+    bool *is_torn_down = tt_arena_alloc(planner->keep, graph->resource_count + (size_t)1);
+    int r = is_torn_down != NULL ? TT_OK : TT_TOO_LARGE(err, "the plan");
+    for (uint32_t i = 0; r == TT_OK && i < graph->resource_count; i++) {
+        const struct tt_stack_resource *resource = &graph->resources[graph->order[i]];
+        planner->is_torn_down = is_inherited;
+        for (uint32_t n = 0; is_any && n < resource->need_count; n++) {
+            planner->is_torn_down |= is_torn_down[resource->needs[n]];
+        }
+        r = plan_resource(planner, world, stack, resource, err);
+        is_any |= is_torn_down[graph->order[i]] = planner->is_torn_down;
+        clear_scratch(planner);
+    }
+    planner->is_torn_down = is_any && planner->depth > 1;
+    return r;
+}
+
 /* Plans a Stack's resources, outputs and pruning. If its outputs change, sets *ret_seen (may be
  * NULL) to the object that references resolve against. */
 static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val **ret_seen,
@@ -484,10 +512,7 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     }
     world.planned = stack->cache.planned;
     planner->depth++;
-    for (uint32_t i = 0; r == TT_OK && i < graph->resource_count; i++) {
-        r = plan_resource(planner, &world, stack, &graph->resources[graph->order[i]], err);
-        clear_scratch(planner);
-    }
+    r = r == TT_OK ? plan_resources(planner, &world, stack, err) : r;
     planner->depth--;
     r = r == TT_OK ? plan_outputs(planner, &world, stack->root, ret_seen, err) : r;
     tt_dependency_cache_fini(&stack->cache);

@@ -1,8 +1,8 @@
 """Applies random edit sequences with both tutti and terraform, using the published random, local
 and tls providers, and compares what happens to each resource.
 
-Each sequence is one Stack. All sequences share one Terraform project, so that terraform runs once
-per step.
+Each sequence is one Stack, with or without modules. All sequences share one Terraform project, so
+that terraform runs once per step.
 """
 import copy
 import json
@@ -37,11 +37,45 @@ def stack_resource(name, type_name, arguments, replace="WhenNeeded", **options):
     return {"name": name, **options, "object": manifest}
 
 
+def in_modules(resources, paths):
+    """Moves each resource into the module paths[name], a tuple of nested Stack names. A reference
+    that crosses a boundary becomes a chain of outputs and parameters."""
+    specs = {(): {"resources": []}}
+
+    def spec_of(path):
+        if path not in specs:
+            specs[path] = {"parameters": {}, "resources": [], "outputs": {}}
+            spec_of(path[:-1])["resources"].append({"name": path[-1], "object": {
+                "apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "spec": specs[path]}})
+        return specs[path]
+
+    def refer(path, name, attribute):
+        source, key = paths[name], f"{name}_{attribute}"
+        if path == source:
+            return f"${{{name}.status.attributes.{attribute}}}"
+        if path == source[:len(path)]:
+            below = source[:len(path) + 1]
+            spec_of(below)["outputs"][key] = refer(below, name, attribute)
+            return f"${{{below[-1]}.status.outputs.{key}}}"
+        spec_of(path)["parameters"][key] = refer(path[:-1], name, attribute)
+        return f"${{parameters.{key}}}"
+
+    for resource in resources:
+        path = paths[resource["name"]]
+        spec_of(path)["resources"].append(json.loads(re.sub(
+            r"\$\{(\w+)\.status\.attributes\.(\w+)\}",
+            lambda match, path=path: refer(path, *match.groups()), json.dumps(resource))))
+    return specs[()]["resources"]
+
+
 class Sequence:
     """A configuration and its random edits. Resources reference only earlier ones."""
 
-    def __init__(self, name, seed):
+    def __init__(self, name, seed, has_modules=False):
         self.name, self.random = name, random.Random(seed)
+        # CreateFirst does not extend across modules, so all their resources share one policy.
+        self.policy = self.random.random() < 0.25 if has_modules else None
+        self.paths, self.path = {}, ()
         self.resources, self.before, self.added = {}, {}, 0
         for _ in range(self.random.randint(4, 6)):
             self.add()
@@ -58,11 +92,17 @@ class Sequence:
         count = self.random.choice([0, 1, 1, 2, 2]) if names else 0
         numbers = [name for name in names if self.resources[name]["type"] == "random_integer"]
         self.added += 1
+        if self.policy is not None:  # stays, leaves or enters: modules cannot form a cycle
+            self.path = self.path[:self.random.choice([0, 0, 1, 2])]
+            if len(self.path) < 2 and self.random.random() < 0.6:
+                self.path += (f"{self.name}m{self.added}",)
+        self.paths[f"{self.name}r{self.added}"] = self.path
         self.resources[f"{self.name}r{self.added}"] = {
             "type": self.random.choice(list(ATTRIBUTES)), "revision": self.added * 100, "size": 8,
             "hours": 1, "hours_from": self.random.choice(numbers) if numbers else None,
             "references": [self.pick_reference(names) for _ in range(count)],
-            "create_first": self.random.random() < 0.15}  # fmt: skip
+            "create_first": (self.random.random() < 0.15 if self.policy is None
+                             else self.policy)}  # fmt: skip
 
     def remove(self, name):
         """Removes a resource. Each dependent is removed too or loses the reference."""
@@ -97,7 +137,7 @@ class Sequence:
             elif what == "remove":
                 self.remove(self.random.choice(names))
             elif what == "policy":
-                self.resources[names[at]]["create_first"] ^= True
+                self.resources[names[at]]["create_first"] ^= self.policy is None
             elif what == "rewire":
                 at = min(at + 1, len(names) - 1)
                 self.resources[names[at]]["references"] = [self.pick_reference(names[:at])]
@@ -216,12 +256,18 @@ class EditsTest(unittest.TestCase):
     def wait_stack(self, name):
         status = {}
 
-        def is_ready():
-            stack = self.cluster.call("GET", f"{STACKS}/{name}")
-            status.update(stack.get("status", {}))
+        def is_settled(stacks, stack):
+            status.update(stack.get("status", {}), stack=stack["metadata"]["name"])
+            resources = stack["spec"].get("resources", [])
             return (status.get("lastReadyGeneration") == stack["metadata"]["generation"]
                     and status["conditions"][0]["status"] == "True"
-                    and len(status.get("resources", [])) == len(stack["spec"].get("resources", [])))
+                    and len(status.get("resources", [])) == len(resources)
+                    and all(is_settled(stacks, stacks[r["name"]])
+                            for r in resources if r["object"]["kind"] == "Stack"))  # fmt: skip
+
+        def is_ready():
+            stacks = {s["metadata"]["name"]: s for s in self.cluster.call("GET", STACKS)["items"]}
+            return is_settled(stacks, stacks[name])
 
         try:
             wait_for(f"the stack {name} is ready", is_ready, step_s=0.1)
@@ -281,7 +327,7 @@ class EditsTest(unittest.TestCase):
                                f"{self.dir}/files", self.key),
             **({"replacementPolicy": "CreateFirst"} if resource["create_first"] else {}),
         ) for name, resource in sequence.resources.items()]  # fmt: skip
-        changes = self.plan(sequence.name, resources)
+        changes = self.plan(sequence.name, in_modules(resources, sequence.paths))
         self.cluster.ctl("apply", f"{self.dir}/{sequence.name}.plan")
         return {name: change["action"] for name, change in changes.items()}
 
@@ -314,6 +360,9 @@ class EditsTest(unittest.TestCase):
             if name in sequence.resources:
                 needs &= sequence.needs(sequence.resources[name])
             for need in needs & deleted.keys() if name in deleted else ():
+                is_pruned = need in first or need not in sequence.resources or sequence.policy
+                if is_pruned and sequence.paths[name] != sequence.paths[need]:
+                    continue  # modules prune concurrently
                 self.assertLess(deleted[name], deleting[need], f"{name} outlived {need}")
 
     def compare(self, count, steps=4):
@@ -321,7 +370,8 @@ class EditsTest(unittest.TestCase):
             self.skipTest("terraform is not installed")
         os.mkdir(f"{self.dir}/project")
         terraform_mirror(f"{self.dir}/mirror", "random", "local", "tls")
-        sequences = [Sequence(f"s{i}", f"{Settings.seed}-{i}") for i in range(count)]
+        sequences = [Sequence(f"s{i}", f"{Settings.seed}-{i}", has_modules=i % 2 == 1)
+                     for i in range(count)]  # fmt: skip
         for step in range(steps):
             for sequence in sequences if step > 0 else ():
                 sequence.edit()
@@ -339,7 +389,7 @@ class EditsTest(unittest.TestCase):
                     names = sequence.before.keys() | sequence.resources.keys()
                     results = [{name: result[name] for name in names & result.keys()}
                                for result in (theirs, planned, actions)]  # fmt: skip
-                    edit = f"\nfrom {sequence.before}\nto {sequence.resources}"
+                    edit = f"\nfrom {sequence.before}\nto {sequence.resources}\n{sequence.paths}"
                     self.assertEqual(results[0], results[1], f"terraform and the plan{edit}")
                     self.assertEqual(results[1], results[2], f"the plan and the apply{edit}")
                     self.check_order(sequence, actions, revisions)

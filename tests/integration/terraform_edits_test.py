@@ -6,12 +6,12 @@ Usage: terraform_edits_test.py [--seed N] [--long N] [unittest arguments]
 import json
 
 from cluster import Settings, run_tests, wait_for
-from terraform_edits import GROUP, STACKS, EditsTest, stack_resource
+from terraform_edits import GROUP, STACKS, EditsTest, in_modules, stack_resource
 
 
 class Edits(EditsTest):
     def test_random_edits_match_terraform(self):
-        self.compare(3 * Settings.rounds, steps=3)
+        self.compare(4 * Settings.rounds, steps=3)
 
 
 class Replacements(EditsTest):
@@ -74,6 +74,86 @@ class Replacements(EditsTest):
             self.wait_stack("late")
             cert = self.cluster.call("GET", f"{GROUP}/tlsselfsignedcerts/late")
             self.assertEqual(cert["status"]["attributes"]["early_renewal_hours"], 36 + value)
+
+    def chain(self, name, paths, length, options=({}, {}, {})):
+        """Returns a network, a subnet and a server, each in its module of `paths`."""
+        names = [f"{name}{part}" for part in ("net", "subnet", "server")]
+        arguments = [{"byte_length": length}] + [
+            {"byte_length": 4, "keepers": {"on": f"${{{need}.status.attributes.hex}}"}}
+            for need in names[:2]]  # fmt: skip
+        return names, in_modules(
+            [stack_resource(n, "random_id", a, **o) for n, a, o in zip(names, arguments, options)],
+            {n: tuple(name + m for m in path) for n, path in zip(names, paths)})  # fmt: skip
+
+    def test_replacements_cross_modules(self):
+        first = [{"replacementPolicy": "CreateFirst"}] * 3
+        cases = {"out": (["a", "", ""], [{}] * 3), "in": (["", "a", "ab"], [{}] * 3),
+                 "sibling": (["ab", "c", "d"], [{}] * 3), "first": (["a", "b", ""], first)}
+        for length in (4, 5):
+            before, since, planned = self.objects(), len(self.events), {}
+            for name, (paths, options) in cases.items():
+                planned.update(self.plan(name, self.chain(name, paths, length, options)[1]))
+                self.cluster.ctl("apply", f"{self.dir}/{name}.plan")
+            for name in cases:
+                self.wait_stack(name)
+        actions, (created, deleting, deleted) = self.observed(before, self.objects(), since)
+        for name, (paths, _) in cases.items():
+            with self.subTest(name):
+                net, subnet, server = names = self.chain(name, paths, 5)[0]
+                self.assertEqual([(planned[n]["action"], actions[n]) for n in names],
+                                 [("replace", "replace")] * 3)  # fmt: skip
+                self.assertLess(deleted[server], deleting[subnet])
+                self.assertLess(deleted[subnet], deleting[net])
+                self.assertEqual(created[net] < deleting[net], name == "first")
+
+    def test_a_dependent_in_another_module_prevents_the_replacement(self):
+        cases = [("outer", ["a", "", ""], {"protect": True}, "the resource is protected"),
+                 ("inner", ["", "a", "bc"], {"protect": True}, "the resource is protected"),
+                 ("mixed", ["a", "a", "b"], {"replacementPolicy": "CreateFirst"}, "on neither")]
+        for name, paths, options, _ in cases:
+            self.apply(name, self.chain(name, paths, 4, [{}, {}, options])[1])
+        for name, *_ in cases:
+            self.wait_stack(name)
+        before = {uid: item["spec"] for uid, item in self.objects().items()}
+        for name, paths, options, why in cases:
+            spec = {"resources": self.chain(name, paths, 5, [{}, {}, options])[1]}
+            plan = self.cluster.call("POST", "/tutti/v1/plan", {"objects": [{
+                "apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": name},
+                "spec": spec}]})  # fmt: skip
+            change = plan["changes"][-1]
+            self.assertEqual((change["resource"], change["action"]), (f"{name}server", "refuse"))
+            self.assertIn(why, change["why"])
+            self.cluster.call("PATCH", f"{STACKS}/{name}", {"spec": spec},
+                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+            wait_for("the stack fails", lambda name=name, why=why: why in json.dumps(
+                self.cluster.call("GET", f"{STACKS}/{name}")["status"]))  # fmt: skip
+        self.assertEqual({uid: item["spec"] for uid, item in self.objects().items()}, before)
+
+    def test_a_renewal_in_a_module_replaces_outer_dependents_first(self):
+        self.provide("tls", "renewer", checkSeconds=1)
+        certificate = stack_resource("expiring", "tls_self_signed_cert", {
+            "private_key_pem": self.key, "allowed_uses": ["server_auth"],
+            "validity_period_hours": 1, "early_renewal_hours": 0})  # fmt: skip
+        certificate["object"]["spec"]["provider"] = "renewer"
+        user = stack_resource("user", "random_pet",
+                              {"keepers": {"on": "${expiring.status.attributes.id}"}})  # fmt: skip
+        paths = {"expiring": ("issuer",), "user": ()}
+        self.apply("renewal", in_modules([certificate, user], paths))
+        self.wait_stack("renewal")
+        since = len(self.events)
+        certificate["object"]["spec"]["arguments"]["early_renewal_hours"] = 2
+        self.apply("renewal", in_modules([certificate, user], paths))
+
+        def deleted():
+            return [item["metadata"]["name"] for _, what, item in
+                    sorted(self.events[since:], key=lambda event: event[0])
+                    if what == "DELETED" and item["metadata"]["name"] in paths]  # fmt: skip
+
+        wait_for("both are deleted", lambda: set(deleted()) == set(paths))
+        self.assertEqual(deleted()[0], "user")
+        self.cluster.call("DELETE", f"{STACKS}/renewal", codes=(200, 202))
+        wait_for("the stack is deleted", lambda: self.cluster.call(
+            "GET", f"{STACKS}/renewal", codes=(200, 404))["kind"] == "Status")  # fmt: skip
 
     def test_a_saved_plan_holds_every_value_type(self):
         for values in ([1, 0.1, -1e-7, 2**70, True, "\u00e9\n\"", [], {}, {"a": [1.5]}],

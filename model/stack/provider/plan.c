@@ -117,6 +117,22 @@ int tt_stack_change_refine(const struct tt_stack_world *world, struct tt_stack_c
                : r;
 }
 
+bool tt_stack_change_deletes_first(const struct tt_stack_change *change)
+{
+    return change->kind == TT_STACK_REPLACE && tt_kind_is_managed(change->resource->kind) &&
+           !change->resource->creates_first;
+}
+
+void tt_stack_change_check_order(struct tt_stack_change *change)
+{
+    if (change->kind == TT_STACK_REPLACE && tt_kind_is_managed(change->resource->kind) &&
+        change->resource->creates_first && change->unknown_count > 0) {
+        change->kind = TT_STACK_REJECTED;
+        change->why = "its replacement is created first, but a dependency in another stack is "
+                      "deleted first: set replacementPolicy: CreateFirst on both or on neither";
+    }
+}
+
 bool tt_graph_propagate_create_first(struct tt_graph *graph)
 {
     bool *is_needed = NULL; /* by a managed CreateFirst resource */

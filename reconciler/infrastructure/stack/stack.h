@@ -55,16 +55,18 @@ struct stack_pass {
     struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
-    int64_t generation;     /* of the Stack */
-    int64_t last_ready;     /* last fully ready generation; 0: none */
-    struct tt_str failure;  /* why this generation was rolled back, or "" */
-    bool is_rollback;       /* this Stack or a parent Stack is rolling back */
-    struct tt_str obstacle; /* why the rollback itself has failed, or "" */
-    bool is_paused;         /* its identity lacks a permission */
-    bool has_moved;         /* a resource changed objects: prune the old one next pass */
-    bool awaits_parent;     /* deletions wait for a parent Stack */
-    size_t ready_count;     /* READY resources */
-    size_t settled_count;   /* READY or DRIFTED resources */
+    int64_t generation;      /* of the Stack */
+    int64_t last_ready;      /* last fully ready generation; 0: none */
+    struct tt_str failure;   /* why this generation was rolled back, or "" */
+    bool is_rollback;        /* this Stack or a parent Stack is rolling back */
+    struct tt_str obstacle;  /* why the rollback itself has failed, or "" */
+    bool is_paused;          /* its identity lacks a permission */
+    bool is_replacing;       /* idle during deletions across nested Stacks */
+    bool has_queried_nested; /* waits for a provider's plan in a nested Stack */
+    bool has_moved;          /* a resource changed objects: prune the old one next pass */
+    bool awaits_parent;      /* deletions wait for a parent Stack */
+    size_t ready_count;      /* READY resources */
+    size_t settled_count;    /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
     struct stack_replacements *replacements;
 };
@@ -123,7 +125,8 @@ bool stack_was_paused(const struct stack_pass *stack);
 uint64_t stack_start_time(const struct stack_pass *stack);
 /* Adds the update of the Stack's status to the pass: its Ready condition, progress, outputs and
  * resource states. A non-empty `idle` explains why nothing is reconciled (the Stack is invalid,
- * suspended or paused); Ready then becomes False with that message, and the rest is unchanged. */
+ * suspended, paused or held); Ready then becomes False with that message, and the rest is
+ * unchanged. */
 int stack_write_status(struct stack_pass *stack, struct tt_str idle,
                        struct tt_err *err) TT_MUST_USE;
 

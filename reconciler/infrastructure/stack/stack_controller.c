@@ -19,12 +19,12 @@
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
-#include "reconciler/infrastructure/stack/stack_replace.h"
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
-enum { LONG_MESSAGES_MAX = 128 };
+enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500 };
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
@@ -252,12 +252,10 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
     return stack_write_status(stack, TT_STR(""), err);
 }
 
-static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
+static int apply_and_prune(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
-    int r = alloc_states(stack, err);
-    r = r == TT_OK ? stack_plan_replacements(stack, err) : r;
-    r = r == TT_OK ? stack_apply(stack, err) : r;
+    int r = stack_apply(stack, err);
     r = r == TT_OK ? stack_prune_dependents(stack, err) : r;
     if (r == TT_OK && stack->settled_count == stack->graph.resource_count && !stack->has_moved) {
         r = stack_prune(stack, &left, err);
@@ -266,8 +264,27 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
     bool is_done = stack->ready_count == stack->graph.resource_count && left == 0 &&
                    !stack->has_moved && !stack->awaits_parent;
     stack->pass->requeue_after_ms = is_done ? RESYNC_MS : POLL_MS;
+    if (stack->has_queried_nested) { /* the responses enqueue only the nested Stack */
+        stack->pass->requeue_after_ms = TEARDOWN_POLL_MS;
+    }
     r = r == TT_OK && is_done ? record_settled(stack, err) : r;
     return r == TT_OK ? stack_write_status(stack, TT_STR(""), err) : r;
+}
+
+static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
+{
+    bool is_held = stack_is_held(stack);
+    int r = alloc_states(stack, err);
+    r = r == TT_OK && !is_held ? stack_plan_replacements(stack, err) : r;
+    struct tt_str idle = is_held ? TT_STR("waiting for the parent stack to replace resources")
+                         : stack->replacements != NULL ? stack->replacements->teardown
+                                                       : TT_STR("");
+    if (r != TT_OK || idle.len == 0) {
+        return r ? r : apply_and_prune(stack, err);
+    }
+    stack->is_replacing = true;
+    stack->pass->requeue_after_ms = is_held ? POLL_MS : TEARDOWN_POLL_MS;
+    return stack_write_status(stack, idle, err);
 }
 
 /* Checks that the identity may delete the objects that are waiting to be pruned. */
@@ -360,7 +377,9 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     }
     r = reconcile_resources(stack, err);
     pass->deputy = NULL;
-    return r == TT_OK && tt_repair_is_requested(stack->view.root) ? finish_repair(stack, err) : r;
+    return r == TT_OK && !stack->is_replacing && tt_repair_is_requested(stack->view.root)
+               ? finish_repair(stack, err)
+               : r;
 }
 
 /* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot

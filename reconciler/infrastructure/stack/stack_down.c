@@ -10,9 +10,7 @@
  * because the earlier spec may list the objects again. */
 #include <stdlib.h>
 
-#include "reconciler/infrastructure/stack/stack_replace.h"
-
-enum { NESTING_MAX = 8 };
+#include "reconciler/infrastructure/stack/stack_nested.h"
 
 /* An inventory entry to prune. */
 struct removal {
@@ -155,7 +153,7 @@ static bool has_undecided_parent(const struct stack_pass *stack)
     if (tt_view_is_deleting(&parent)) {
         return false;
     }
-    for (unsigned depth = 0; depth < NESTING_MAX; depth++) {
+    for (unsigned depth = 0; depth < STACK_NESTING_MAX; depth++) {
         struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                     .resource = TT_STR(TT_STACK_PLURAL),
                                     .name = tt_stack_mark(parent.root)};
@@ -203,7 +201,7 @@ static bool has_protected(const struct stack_pass *stack, const struct tt_object
     const struct tt_stack_id id = {ref->ns, ref->name};
     struct tt_inventory inventory;
     bool is_any =
-        depth == NESTING_MAX ||
+        depth == STACK_NESTING_MAX ||
         tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != TT_OK;
     for (size_t i = 0; !is_any && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
@@ -450,9 +448,12 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     }
     merge_duplicates(ret);
     stack->awaits_parent = ret->count > 0 && has_undecided_parent(stack);
+    bool has_managed = false;
     for (size_t i = 0; i < ret->count; i++) {
         change_dependents(ret, &ret->all[i], 1);
+        has_managed |= tt_str_eq_c(ret->all[i].entry->ref.group, TT_MANAGED_GROUP);
     }
+    stack->awaits_parent |= has_managed && stack_has_outer_dependents(stack);
     for (size_t i = 0; i < ret->count; i++) {
         if (ret->all[i].dependents == 0) {
             ret->ready[ret->ready_count++] = &ret->all[i];

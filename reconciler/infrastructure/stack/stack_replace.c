@@ -8,27 +8,44 @@
  * missing value causes is not decided here: once the value is known, the object is updated, reports
  * that it waits for its replacement, and the Stack plans again.
  *
+ * The outermost Stack also plans the Stacks that are nested in it (stack_nested.h).
+ *
  * Failure: if a replacement would affect a resource that may not be replaced or cannot be planned,
  * that resource fails and no managed resource is changed. */
 #include "reconciler/infrastructure/stack/stack_replace.h"
 
 #include "base/hash.h"
 #include "lib/json/build.h"
-#include "model/stack/settled.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
 
-enum { RETRY_MS = 10000, ROW_SIZE_MAX = 1 << 20, WHY_SIZE_MAX = 200 };
+enum { RETRY_MS = 10000, REMOVED_CHAIN_MAX = 32, WHY_SIZE_MAX = 200 };
 
 enum outlook {
     OUTLOOK_PLANNED,  /* its planned values are final */
     OUTLOOK_REPLACED, /* it is replaced, or changes because a dependency is */
     OUTLOOK_PENDING,  /* it or a dependency waits for a provider's plan */
 };
+/* What a resource passes on to its dependents. */
+struct impact {
+    enum outlook outlook;
+    bool is_torn_down; /* it or a dependency is deleted first */
+    uint32_t level;    /* greater than that of each dependency */
+};
+/* The planning of one Stack: the reconciled one or, below it, a nested one. */
 struct planning {
-    struct stack_pass *stack;    /* borrowed */
-    struct tt_stack_world world; /* with its own planned objects */
-    enum outlook *outlooks;      /* by resource index */
-    yyjson_mut_doc *doc;         /* holds decisions */
-    yyjson_mut_val *decisions;   /* by resource name */
+    struct stack_pass *stack;        /* borrowed */
+    struct tt_stack_world world;     /* with its own planned objects */
+    struct stack_replacement *items; /* by resource index */
+    struct impact *impacts;          /* by resource index */
+    struct impact inputs;            /* of the Stack's parameters */
+    struct impact total;             /* of all resources so far */
+    yyjson_val *root;                /* a nested Stack as planned, or NULL */
+    unsigned depth;                  /* 0 for the reconciled Stack */
+    bool is_unedited;                /* nested, and its stored spec is the desired one */
+    yyjson_mut_doc *doc;             /* holds the members below */
+    yyjson_mut_val *decisions;       /* by resource name */
+    yyjson_mut_val *deletions;       /* of all Stacks; see stack_tear_down */
+    yyjson_mut_val *held;            /* of all Stacks: {namespace, name, row} */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
@@ -45,7 +62,7 @@ struct stack_replacement *stack_replacement_of(const struct stack_pass *stack,
                : NULL;
 }
 
-static bool is_decided_for(yyjson_val *decision, const struct tt_item *item)
+bool stack_is_decided_for(yyjson_val *decision, const struct tt_item *item)
 {
     return item != NULL &&
            (uint64_t)tt_json_get_i64(decision, "created", 0) == item->create_revision;
@@ -124,7 +141,10 @@ static int query_provider(struct stack_pass *stack, const struct tt_stack_change
     uint64_t age_ms = stack->pass->now_ms - (uint64_t)tt_json_get_i64(response, "time", 0);
     bool is_retried =
         must_succeed && yyjson_obj_get(*ret_response, "error") != NULL && age_ms > RETRY_MS;
-    return *ret_response == NULL || is_retried
+    /* An object holds one request, and that of the root takes precedence. */
+    bool is_taken = tt_managed_annotation(change->stored, TT_PLAN_REQUEST).len > 0 &&
+                    stack_root_is_planning(stack);
+    return (*ret_response == NULL || is_retried) && !is_taken
                ? send_request(stack, change->item, tt_buf_view(&request), err)
                : TT_OK;
 }
@@ -172,31 +192,44 @@ static bool decide(struct planning *planning, const struct tt_stack_change *chan
     imported = imported.len > 0 ? imported : tt_managed_annotation(change->stored, TT_IMPORTED);
     return tt_json_put(
         planning->doc, planning->decisions, change->resource->name,
-        TT_JSON_BUILD(planning->doc, "{created: %, why: %, applies: %, imported: %?}",
+        TT_JSON_BUILD(planning->doc,
+                      "{created: %, deletesFirst: %, why: %, applies: %, imported: %?}",
                       TT_IN(yyjson_mut_uint(planning->doc, change->item->create_revision)),
+                      TT_IN(yyjson_mut_bool(planning->doc, !change->resource->creates_first)),
                       TT_IN(tt_utf8_head(tt_str_c(change->why), WHY_SIZE_MAX)),
                       TT_IN(yyjson_mut_sint(
                           planning->doc, is_edited ? 0 : tt_json_get_i64(response, "applies", 0))),
                       TT_IN(imported)));
 }
 
-/* Refines the change with its provider's plan. *outlook is that of its dependencies on entry. */
+static struct stack_replacement *item_of(const struct planning *planning,
+                                         const struct tt_stack_resource *resource)
+{
+    return &planning->items[resource - planning->world.graph->resources];
+}
+
+/* Refines the change with its provider's plan. *impact is that of its dependencies on entry. */
 static int plan_managed(struct planning *planning, struct tt_stack_change *change,
-                        enum outlook *outlook, struct tt_err *err)
+                        struct impact *impact, struct tt_err *err)
 {
     struct stack_pass *stack = planning->stack;
-    struct stack_replacement *own = stack_replacement_of(stack, change->resource);
+    struct stack_replacement *own = item_of(planning, change->resource);
+    enum outlook *outlook = &impact->outlook;
     bool is_affected = *outlook == OUTLOOK_REPLACED, is_edited = change->kind == TT_STACK_UPDATE;
     yyjson_val *response = NULL;
     int r = query_provider(stack, change, is_affected, &response, err);
     if (r != TT_OK || response == NULL) {
         *outlook = OUTLOOK_PENDING;
+        stack->has_queried_nested |= planning->depth > 0;
         return r;
     }
     struct tt_str error = tt_json_get_str(response, "error");
     r = tt_stack_change_refine(&planning->world, change, yyjson_obj_get(response, "plan"), err);
     if (r != TT_OK) {
         return r;
+    }
+    if (impact->is_torn_down) {
+        tt_stack_change_check_order(change);
     }
     if (!is_affected && change->unknown_count > 0 && change->kind != TT_STACK_UPDATE) {
         change->kind = TT_STACK_UNCHANGED; /* decided once the values are known */
@@ -210,52 +243,339 @@ static int plan_managed(struct planning *planning, struct tt_stack_change *chang
         (void)tt_json_remove_path(change->desired.root, "metadata.uid"); /* known after apply */
         r = decide(planning, change, response, is_edited) ? TT_OK : TT_TOO_LARGE(err, "the stack");
     }
-    stack->replacements->is_planning |= own->problem.len > 0;
     return r;
 }
 
 /* Keeps an earlier decision until the replacement has been created. */
 static bool carry_decision(struct planning *planning, const struct tt_stack_change *change)
 {
-    const struct stack_replacement *own = stack_replacement_of(planning->stack, change->resource);
+    const struct stack_replacement *own = item_of(planning, change->resource);
     bool is_open = own->is_due || change->item == NULL || change->kind == TT_STACK_DELETING;
     yyjson_mut_val *copy = is_open ? yyjson_val_mut_copy(planning->doc, own->decision) : NULL;
     return !is_open || own->decision == NULL ||
            tt_json_put(planning->doc, planning->decisions, change->resource->name, copy);
 }
 
-static int plan_resource(struct planning *planning, const struct tt_stack_resource *resource,
-                         struct tt_err *err)
+/* Loads the decisions of `row` into `items`. Those for another spec are not due. */
+static void load_decisions(const struct tt_stack_world *world, yyjson_val *row, bool is_current,
+                           struct stack_replacement *items)
 {
-    struct stack_pass *stack = planning->stack;
-    const struct stack_replacement *own = stack_replacement_of(stack, resource);
-    enum outlook *outlook = &planning->outlooks[resource - stack->graph.resources];
-    struct tt_stack_change change;
-    for (uint32_t n = 0; n < resource->need_count; n++) {
-        enum outlook need = planning->outlooks[resource->needs[n]];
-        *outlook = need > *outlook ? need : *outlook;
+    yyjson_val *key, *decision;
+    size_t i, n;
+    yyjson_obj_foreach(yyjson_obj_get(row, "decisions"), i, n, key, decision)
+    {
+        const struct tt_stack_resource *resource = tt_graph_find(world->graph, tt_json_str_of(key));
+        if (resource != NULL) {
+            struct stack_replacement *own = &items[resource - world->graph->resources];
+            own->decision = decision;
+            own->is_due =
+                is_current && stack_is_decided_for(decision, tt_world_item(world, &resource->ref));
+        }
     }
-    if (*outlook == OUTLOOK_PENDING || tt_kind_is_stack(resource->kind)) {
-        return TT_OK; /* a nested Stack plans its own resources */
+}
+
+static void merge(struct impact *impact, const struct impact *need)
+{
+    impact->outlook = need->outlook > impact->outlook ? need->outlook : impact->outlook;
+    impact->is_torn_down |= need->is_torn_down;
+    impact->level = need->level >= impact->level ? need->level + 1 : impact->level;
+}
+
+/* Adds the object of the resource `name` to the deletions. */
+static int add_deletion(struct planning *planning, struct tt_str name, const struct tt_item *item,
+                        uint32_t level, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = planning->doc;
+    yyjson_mut_val *deletion = TT_JSON_BUILD(
+        doc, "{namespace: %, stack: %, resource: %, created: %, level: %}",
+        TT_IN(planning->world.stack.ns), TT_IN(planning->world.stack.name), TT_IN(name),
+        TT_IN(yyjson_mut_uint(doc, item->create_revision)), TT_IN(yyjson_mut_uint(doc, level)));
+    return yyjson_mut_arr_append(planning->deletions, deletion) ? TT_OK
+                                                                : TT_TOO_LARGE(err, "the stack");
+}
+
+/* Computes the impact of removed->items[at] from those of its dependencies. */
+static struct impact impact_of_removed(const struct planning *planning,
+                                       const struct tt_inventory *removed,
+                                       const struct impact *impacts, size_t at)
+{
+    const struct tt_graph *graph = planning->world.graph;
+    struct impact impact = planning->inputs;
+    yyjson_val *need;
+    size_t i, n;
+    yyjson_arr_foreach(removed->items[at].needs, i, n, need)
+    {
+        const struct tt_stack_resource *listed = tt_graph_find(graph, tt_json_str_of(need));
+        if (listed != NULL) {
+            merge(&impact, &planning->impacts[listed - graph->resources]);
+        }
+        for (size_t k = 0; listed == NULL && k < removed->count; k++) {
+            if (tt_str_eq(removed->items[k].name, tt_json_str_of(need))) {
+                merge(&impact, &impacts[k]);
+            }
+        }
     }
-    int r = tt_stack_change_find(&planning->world, resource, &change, err);
+    return impact;
+}
+
+/* Reports whether a removed resource is a managed one or a Stack, and pruning would delete it. */
+static bool may_delete(const struct planning *planning, struct tt_inventory_entry *entry)
+{
+    tt_retention_apply(planning->stack->view.root, entry);
+    tt_retention_apply(planning->root, entry);
+    return !entry->is_retained && !entry->is_protected &&
+           !(planning->world.is_rollback && (entry->flags & TT_INVENTORY_ADOPTED)) &&
+           (tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) || stack_is_stack(&entry->ref));
+}
+
+/* Adds the managed resources and Stacks that the spec no longer lists to the deletions, if they
+ * depend on a resource that is deleted first. */
+static int plan_removed(struct planning *planning, struct tt_err *err)
+{
+    const struct tt_stack_world *world = &planning->world;
+    struct tt_arena *arena = planning->stack->pass->arena;
+    struct tt_inventory removed = {0};
+    int r = tt_inventory_unlisted(world->version, arena, &world->stack,
+                                  &(struct tt_listed){.graph = world->graph}, &removed, err);
+    struct impact *impacts = alloc_zeroed(arena, (removed.count + 1) * sizeof *impacts);
+    r = r == TT_OK && impacts == NULL ? TT_TOO_LARGE(err, "the stack") : r;
+    bool has_grown = r == TT_OK;
+    for (unsigned round = 0; has_grown && round < REMOVED_CHAIN_MAX; round++) {
+        has_grown = false;
+        for (size_t i = 0; i < removed.count; i++) {
+            struct impact next = impact_of_removed(planning, &removed, impacts, i);
+            has_grown |=
+                next.level != impacts[i].level || next.is_torn_down != impacts[i].is_torn_down;
+            impacts[i] = next;
+        }
+    }
+    for (size_t i = 0; r == TT_OK && i < removed.count; i++) {
+        struct tt_inventory_entry *entry = &removed.items[i];
+        const struct tt_item *item = NULL;
+        yyjson_val *object = NULL;
+        if (!impacts[i].is_torn_down || !may_delete(planning, entry)) {
+            continue;
+        }
+        r = tt_world_get(world, &entry->ref, &item, &object, err);
+        if (r == TT_OK && item != NULL && tt_is_marked_by(object, &world->stack)) {
+            merge(&planning->total, &impacts[i]);
+            r = add_deletion(planning, entry->name, item, impacts[i].level, err);
+        }
+        tt_arena_reset(world->arena);
+    }
+    return r;
+}
+
+static int plan_resources(struct planning *planning, struct tt_err *err);
+
+/* Publishes the nested Stack `root` with the outputs that are planned in `nested`. */
+static int publish_outputs(struct planning *planning, const struct planning *nested,
+                           const struct tt_stack_resource *resource, yyjson_val *root,
+                           struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(planning->world.arena);
+    struct tt_stack_change seen = {.resource = resource, .kind = TT_STACK_UPDATE};
+    yyjson_mut_val *outputs = NULL;
+    const char *why = NULL;
+    seen.desired.root = doc != NULL ? yyjson_val_mut_copy(doc, root) : NULL;
+    int r = seen.desired.root != NULL
+                ? tt_stack_outputs(&nested->world, tt_json_get(root, "spec.outputs"), doc, &outputs,
+                                   &why, err)
+                : TT_TOO_LARGE(err, "the stack");
+    if (r == TT_OK && outputs != NULL &&
+        !tt_json_set(doc, seen.desired.root, "status.outputs", outputs)) {
+        r = TT_TOO_LARGE(err, "the stack");
+    }
+    return r ? r : publish(planning, &seen, err);
+}
+
+/* Plans the resources of the nested Stack `root`, whose graph is in nested->world. */
+static int plan_graph(struct planning *nested, yyjson_val *root, struct stack_replacement *own,
+                      struct tt_err *err)
+{
+    struct stack_pass *stack = nested->stack;
+    const struct tt_stack_id *id = &nested->world.stack;
+    const struct tt_graph *graph = nested->world.graph;
+    size_t before = yyjson_mut_arr_size(nested->deletions);
+    yyjson_val *row = stack_replacements_row(stack, id);
+    nested->items =
+        alloc_zeroed(stack->pass->arena, (graph->resource_count + 1) * sizeof *nested->items);
+    if (nested->items == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    bool is_current =
+        tt_json_get_i64(row, "generation", 0) == tt_json_get_i64(root, "metadata.generation", -1);
+    load_decisions(&nested->world, row, nested->is_unedited && is_current, nested->items);
+    int r = plan_resources(nested, err);
+    for (uint32_t i = 0; own->problem.len == 0 && i < graph->resource_count; i++) {
+        if (nested->items[i].problem.len > 0) {
+            own->problem = stack_printf(stack, "%.*s: %.*s", TT_STR_ARG(graph->resources[i].name),
+                                        TT_STR_ARG(nested->items[i].problem));
+        }
+    }
+    if (r != TT_OK || yyjson_mut_arr_size(nested->deletions) == before) {
+        return r;
+    }
+    yyjson_mut_val *held = TT_JSON_BUILD(
+        nested->doc, "{namespace: %, name: %, row: {held: %, decisions: %}}", TT_IN(id->ns),
+        TT_IN(id->name), TT_IN(yyjson_mut_true(nested->doc)), TT_IN(nested->decisions));
+    return yyjson_mut_arr_append(nested->held, held) ? TT_OK : TT_TOO_LARGE(err, "the stack");
+}
+
+/* Plans an existing nested Stack with its planned parameters. Resets the world's arena. */
+static int plan_nested(struct planning *planning, const struct tt_stack_change *change,
+                       struct impact *impact, struct tt_err *err)
+{
+    struct tt_pass *pass = planning->stack->pass;
+    const struct tt_stack_resource *resource = change->resource;
+    struct stack_replacement *own = item_of(planning, resource);
+    struct planning nested = *planning;
+    struct tt_graph graph;
+    struct tt_issues issues;
+    struct tt_view view;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    tt_issues_init(&issues, pass->arena);
+    nested.is_unedited = change->kind == TT_STACK_UNCHANGED || change->is_drift;
+    int r = nested.is_unedited ? tt_pass_view(pass, change->item, &view, err)
+                               : publish(planning, change, err);
     if (r != TT_OK) {
         return r;
     }
-    if (!carry_decision(planning, &change)) {
+    yyjson_val *root = nested.is_unedited
+                           ? view.root
+                           : planning->world.planned[resource - planning->world.graph->resources];
+    if (yyjson_is_true(tt_json_get(root, "spec.suspend"))) {
+        return TT_OK;
+    }
+    nested.depth++;
+    nested.root = root;
+    nested.inputs = nested.is_unedited ? (struct impact){.level = impact->level} : *impact;
+    nested.world.graph = &graph;
+    nested.world.stack = (struct tt_stack_id){resource->ref.ns, resource->ref.name};
+    const struct tt_graph_source source = {.arena = pass->arena,
+                                           .kinds = pass->kinds,
+                                           .ns = resource->ref.ns,
+                                           .spec = yyjson_obj_get(root, "spec"),
+                                           .work = planning->world.read_size};
+    if (tt_graph_read(&source, &issues, &graph, &cause) != TT_OK ||
+        tt_inventory_bind(pass->version, pass->arena, &nested.world.stack, &graph, &cause) != 0) {
+        if (nested.inputs.outlook == OUTLOOK_REPLACED) {
+            own->problem =
+                stack_printf(planning->stack, "cannot plan the replacement of a dependency: %s",
+                             tt_err_cause(&cause));
+        }
+        return TT_OK;
+    }
+    r = plan_graph(&nested, root, own, err);
+    nested.total.is_torn_down |= impact->is_torn_down;
+    *impact = nested.total;
+    return r ? r : publish_outputs(planning, &nested, resource, root, err);
+}
+
+/* Refines the change with a decision that its nested Stack has recorded. */
+static int adopt_decision(const struct planning *planning, struct tt_stack_change *change,
+                          yyjson_val *decision, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = tt_json_new(planning->world.arena);
+    yyjson_mut_val *plan = TT_JSON_BUILD(doc, "{action: %, why: %}", TT_IN(TT_STR("replace")),
+                                         TT_IN(tt_json_get_str(decision, "why")));
+    yyjson_doc *copy = plan != NULL ? yyjson_mut_val_imut_copy(plan, &doc->alc) : NULL;
+    return copy != NULL
+               ? tt_stack_change_refine(&planning->world, change, yyjson_doc_get_root(copy), err)
+               : TT_TOO_LARGE(err, "the stack");
+}
+
+/* Refines the change with a recorded decision or the provider's plan, if there is one. */
+static int refine(struct planning *planning, struct tt_stack_change *change, bool is_due,
+                  struct impact *impact, struct tt_err *err)
+{
+    /* A nested Stack queries the providers about its stored spec itself. */
+    bool may_query = !planning->is_unedited || impact->outlook == OUTLOOK_REPLACED;
+    if (is_due && planning->depth > 0) {
+        impact->outlook = OUTLOOK_REPLACED;
+        return adopt_decision(planning, change, item_of(planning, change->resource)->decision, err);
+    }
+    return is_plannable(change) && !is_due && may_query
+               ? plan_managed(planning, change, impact, err)
+               : tt_stack_change_refine(&planning->world, change, NULL, err);
+}
+
+/* Plans the change of a resource that is not a Stack. */
+static int plan_change(struct planning *planning, struct tt_stack_change *change,
+                       struct impact *impact, struct tt_err *err)
+{
+    bool is_due = item_of(planning, change->resource)->is_due &&
+                  (change->kind == TT_STACK_UNCHANGED || change->kind == TT_STACK_UPDATE);
+    if (!carry_decision(planning, change)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    if (change.kind == TT_STACK_UPDATE && change.is_drift) {
+    if (change->kind == TT_STACK_UPDATE && change->is_drift && !is_due) {
         return TT_OK; /* the drift policy decides */
     }
-    r = is_plannable(&change) && !own->is_due
-            ? plan_managed(planning, &change, outlook, err)
-            : tt_stack_change_refine(&planning->world, &change, NULL, err);
-    stack->replacements->is_planning |= *outlook == OUTLOOK_PENDING;
-    if (*outlook == OUTLOOK_REPLACED && !tt_stack_change_writes(&change)) {
-        *outlook = OUTLOOK_PLANNED;
+    int r = refine(planning, change, is_due, impact, err);
+    if (impact->outlook == OUTLOOK_REPLACED && !tt_stack_change_writes(change)) {
+        impact->outlook = OUTLOOK_PLANNED;
     }
-    return r == TT_OK ? publish(planning, &change, err) : r;
+    if (r == TT_OK && change->kind != TT_STACK_REJECTED &&
+        (is_due ? !change->resource->creates_first : tt_stack_change_deletes_first(change))) {
+        impact->is_torn_down = true;
+        r = add_deletion(planning, change->resource->name, change->item, impact->level, err);
+    }
+    return r == TT_OK ? publish(planning, change, err) : r;
+}
+
+static int plan_resource(struct planning *planning, const struct tt_stack_resource *resource,
+                         struct impact *impact, struct tt_err *err)
+{
+    bool is_stack = tt_kind_is_stack(resource->kind);
+    struct tt_stack_change change;
+    *impact = planning->inputs;
+    for (uint32_t n = 0; n < resource->need_count; n++) {
+        merge(impact, &planning->impacts[resource->needs[n]]);
+    }
+    if (impact->outlook == OUTLOOK_PENDING ||
+        (is_stack && (planning->stack->replacements->defers_deletions ||
+                      planning->depth == STACK_NESTING_MAX))) {
+        return TT_OK;
+    }
+    int r = tt_stack_change_find(&planning->world, resource, &change, err);
+    if (r != TT_OK || !is_stack) {
+        return r ? r : plan_change(planning, &change, impact, err);
+    }
+    return (change.kind == TT_STACK_UNCHANGED || change.kind == TT_STACK_UPDATE) &&
+                   !change.is_adoption
+               ? plan_nested(planning, &change, impact, err)
+               : TT_OK;
+}
+
+static int plan_resources(struct planning *planning, struct tt_err *err)
+{
+    struct stack_pass *stack = planning->stack;
+    const struct tt_graph *graph = planning->world.graph;
+    size_t count = graph->resource_count + (size_t)1;
+    planning->impacts = alloc_zeroed(stack->pass->arena, count * sizeof *planning->impacts);
+    planning->world.planned = alloc_zeroed(stack->pass->arena, count * sizeof(yyjson_val *));
+    planning->decisions = yyjson_mut_obj(planning->doc);
+    planning->total = planning->inputs;
+    int r = planning->impacts && planning->world.planned && planning->decisions
+                ? TT_OK
+                : TT_TOO_LARGE(err, "the stack");
+    for (uint32_t i = 0; r == TT_OK && i < graph->resource_count; i++) {
+        uint32_t at = graph->order[i];
+        r = plan_resource(planning, &graph->resources[at], &planning->impacts[at], err);
+        tt_arena_reset(stack->world.arena);
+        merge(&planning->total, &planning->impacts[at]);
+        bool has_problem = planning->items[at].problem.len > 0;
+        stack->replacements->is_planning |=
+            has_problem || planning->impacts[at].outlook == OUTLOOK_PENDING;
+        if (has_problem && planning->depth == 0 && stack->is_cached != NULL) {
+            stack->is_cached[at] = false;
+        }
+    }
+    bool is_nested = planning->depth > 0 || yyjson_mut_arr_size(planning->held) > 0;
+    return r == TT_OK && is_nested && planning->total.is_torn_down ? plan_removed(planning, err)
+                                                                   : r;
 }
 
 /* Returns the text that identifies the active spec. */
@@ -266,68 +586,45 @@ static struct tt_str spec_id(const struct stack_pass *stack)
                         (long long)stack->generation, stack->failure.len > 0);
 }
 
-/* Plans all resources and records the decisions, if they are complete and differ from `row`. */
-static int plan_all(struct stack_pass *stack, struct tt_str id, const struct tt_item *row,
-                    struct tt_err *err)
+/* Plans all resources and records the decisions, if they are complete and new. */
+static int plan_all(struct stack_pass *stack, struct tt_err *err)
 {
-    struct tt_arena *arena = stack->pass->arena;
-    size_t count = stack->graph.resource_count, read_size = 0;
+    size_t read_size = 0, i, n;
+    yyjson_mut_doc *doc = tt_json_new(stack->pass->arena);
+    yyjson_mut_val *held;
     struct planning planning = {.stack = stack,
                                 .world = stack->world,
-                                .outlooks = alloc_zeroed(arena, count * sizeof(enum outlook)),
-                                .doc = tt_json_new(arena)};
-    TT_AUTO_BUF struct tt_buf json;
-    tt_buf_init(&json, ROW_SIZE_MAX);
+                                .items = stack->replacements->items,
+                                .doc = doc,
+                                .deletions = yyjson_mut_arr(doc),
+                                .held = yyjson_mut_arr(doc)};
+    bool is_written = false;
     planning.world.read_size = &read_size;
-    planning.world.planned = alloc_zeroed(arena, count * sizeof(yyjson_val *));
-    planning.decisions = yyjson_mut_obj(planning.doc);
-    int r = planning.outlooks && planning.world.planned && planning.decisions
-                ? TT_OK
-                : TT_TOO_LARGE(err, "the stack");
-    for (uint32_t i = 0; r == TT_OK && i < count; i++) {
-        r = plan_resource(&planning, &stack->graph.resources[stack->graph.order[i]], err);
-        tt_arena_reset(stack->world.arena);
-    }
+    int r = planning.deletions && planning.held ? plan_resources(&planning, err)
+                                                : TT_TOO_LARGE(err, "the stack");
     if (r != TT_OK || stack->replacements->is_planning) {
         return r;
     }
-    yyjson_mut_val *root = TT_JSON_BUILD(planning.doc, "{spec: %, decisions: %}",
-                                         TT_IN(spec_id(stack)), TT_IN(planning.decisions));
-    if (root == NULL) {
-        return TT_TOO_LARGE(err, "the stack");
+    yyjson_mut_arr_foreach(planning.held, i, n, held)
+    {
+        const struct tt_stack_id id = {tt_json_mut_get_str(held, "namespace"),
+                                       tt_json_mut_get_str(held, "name")};
+        r = r ? r
+              : stack_put_replacements(stack, &id, yyjson_mut_obj_get(held, "row"), &is_written,
+                                       err);
     }
-    tt_json_mut_write(&json, root);
-    if (row != NULL && tt_str_eq(row->value.bytes, tt_buf_view(&json))) {
-        return TT_OK;
-    }
-    r = tt_pass_put_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), id, &json, err);
-    return r ? r
-             : TT_FAIL(err, TT_EBUSY, "the replacements are planned: continuing in the next pass");
+    /* Without a held Stack, stack_up.c orders the deletions. */
+    yyjson_mut_val *row = TT_JSON_BUILD(
+        doc, "{spec: %, generation: %, decisions: %, deletions: %}", TT_IN(spec_id(stack)),
+        TT_IN(yyjson_mut_sint(doc, stack->generation)), TT_IN(planning.decisions),
+        TT_IN(n > 0 ? planning.deletions : yyjson_mut_arr(doc)));
+    r = r ? r : stack_put_replacements(stack, &stack->id, row, &is_written, err);
+    return r || !is_written ? r
+                            : TT_FAIL(err, TT_EBUSY,
+                                      "the replacements are planned: continuing in the next pass");
 }
 
 /* ---- recorded decisions ---- */
-
-/* Loads the decisions of `row`. Those for another spec are not due. */
-static void load_decisions(struct stack_pass *stack, yyjson_val *row, bool is_current)
-{
-    yyjson_val *key, *decision;
-    size_t i, n;
-    yyjson_obj_foreach(yyjson_obj_get(row, "decisions"), i, n, key, decision)
-    {
-        const struct tt_stack_resource *resource =
-            tt_graph_find(&stack->graph, tt_json_str_of(key));
-        if (resource == NULL) {
-            continue;
-        }
-        struct stack_replacement *own = stack_replacement_of(stack, resource);
-        own->decision = decision;
-        own->is_due =
-            is_current && is_decided_for(decision, tt_world_item(&stack->world, &resource->ref));
-        if (own->is_due && stack->is_cached != NULL) {
-            stack->is_cached[resource - stack->graph.resources] = false;
-        }
-    }
-}
 
 /* Marks the resources on which a managed resource depends that is removed or due for deletion. */
 static int find_dependents(struct stack_pass *stack, struct tt_err *err)
@@ -338,12 +635,16 @@ static int find_dependents(struct stack_pass *stack, struct tt_err *err)
     bool is_any = false;
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         is_any |= items[i].is_due;
+        if (items[i].is_due && stack->is_cached != NULL) {
+            stack->is_cached[i] = false;
+        }
     }
     int r = is_any ? tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id,
                                            &listed, &removed, err)
                    : TT_OK;
     for (size_t i = 0; r == TT_OK && i < removed.count; i++) {
-        bool is_managed = tt_str_eq_c(removed.items[i].ref.group, TT_MANAGED_GROUP);
+        bool is_managed = tt_str_eq_c(removed.items[i].ref.group, TT_MANAGED_GROUP) ||
+                          stack_is_stack(&removed.items[i].ref);
         yyjson_val *name;
         size_t j, n;
         yyjson_arr_foreach(is_managed ? removed.items[i].needs : NULL, j, n, name)
@@ -374,59 +675,45 @@ static bool has_undecided(const struct stack_pass *stack)
         const struct tt_stack_resource *resource = &stack->graph.resources[i];
         const struct tt_item *item = NULL;
         yyjson_val *stored = NULL;
-        is_found = (stack->is_cached == NULL || !stack->is_cached[i]) &&
-                   !stack->replacements->items[i].is_due && tt_kind_is_managed(resource->kind) &&
-                   tt_world_get(&stack->world, &resource->ref, &item, &stored, NULL) == TT_OK &&
-                   tt_managed_awaits_replacement(stored);
+        if ((stack->is_cached != NULL && stack->is_cached[i]) ||
+            stack->replacements->items[i].is_due) {
+            continue;
+        }
+        is_found =
+            tt_kind_is_stack(resource->kind)
+                ? !stack->replacements->defers_deletions &&
+                      stack_awaits_root(stack, &resource->ref, 0)
+                : tt_kind_is_managed(resource->kind) &&
+                      tt_world_get(&stack->world, &resource->ref, &item, &stored, NULL) == TT_OK &&
+                      tt_managed_awaits_replacement(stored);
         tt_arena_reset(stack->world.arena);
     }
     return is_found;
 }
 
-/* Reports whether spec.replace of any managed resource is, or may evaluate to, WhenNeeded. */
-static bool allows_replacements(const struct tt_graph *graph)
-{
-    for (uint32_t i = 0; i < graph->resource_count; i++) {
-        const struct tt_stack_resource *resource = &graph->resources[i];
-        if (!tt_str_eq_c(resource->ref.group, TT_MANAGED_GROUP)) {
-            continue;
-        }
-        yyjson_val *spec = yyjson_obj_get(resource->object, "spec");
-        struct tt_str policy = tt_json_get_str(spec, "replace");
-        if (yyjson_is_str(spec) || (policy.len > 0 && !tt_str_eq_c(policy, "Never"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf id;
-    const struct tt_item *row = NULL;
-    yyjson_doc *doc = NULL;
-    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    if (!allows_replacements(&stack->graph)) {
+    if (!stack_allows_replacements(&stack->graph)) {
         return TT_OK;
     }
-    tt_settled_id(&stack->id, &id);
-    stack->replacements = alloc_zeroed(
-        stack->pass->arena, sizeof *stack->replacements +
-                                stack->graph.resource_count * sizeof(struct stack_replacement));
-    int r = stack->replacements != NULL ? tt_pass_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE),
-                                                      tt_buf_view(&id), &row, err)
-                                        : TT_TOO_LARGE(err, "the stack");
-    if (r == TT_OK && row != NULL) {
-        r = tt_json_read(stack->pass->arena, row->value.bytes, &doc, err);
+    struct stack_replacements *all = stack->replacements =
+        alloc_zeroed(stack->pass->arena,
+                     sizeof *all + stack->graph.resource_count * sizeof(struct stack_replacement));
+    if (all == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
     }
-    if (r != TT_OK) {
+    yyjson_val *row = stack_replacements_row(stack, &stack->id);
+    bool is_current = row != NULL && tt_str_eq(tt_json_get_str(row, "spec"), spec_id(stack));
+    all->defers_deletions = stack_has_planning_parent(stack);
+    load_decisions(&stack->world, row, is_current, all->items);
+    int r = is_current
+                ? stack_tear_down(stack, yyjson_obj_get(row, "deletions"), &all->teardown, err)
+                : TT_OK;
+    if (r != TT_OK || all->teardown.len > 0) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    bool is_current = root != NULL && tt_str_eq(tt_json_get_str(root, "spec"), spec_id(stack));
-    load_decisions(stack, root, is_current);
     if (!is_current || has_undecided(stack)) {
-        r = plan_all(stack, tt_buf_view(&id), row, err);
+        r = plan_all(stack, err);
     }
     return r == TT_OK ? find_dependents(stack, err) : r;
 }
@@ -505,5 +792,5 @@ bool stack_may_reuse(const struct stack_pass *stack, const struct tt_stack_resou
     }
     /* An update might force another replacement. */
     return change->kind == TT_STACK_UNCHANGED && !tt_managed_awaits_replacement(change->stored) &&
-           (own == NULL || !is_decided_for(own->decision, change->item));
+           (own == NULL || !stack_is_decided_for(own->decision, change->item));
 }

@@ -23,6 +23,8 @@ struct stack_replacement {
 struct stack_replacements {
     bool is_planning;                 /* managed resources must not be changed yet */
     bool is_tearing_down;             /* some item is_torn_down */
+    bool defers_deletions;            /* to the root (stack_nested.h) */
+    struct tt_str teardown;           /* the progress of deletions across nested Stacks, or "" */
     struct stack_replacement items[]; /* by resource index */
 };
 
@@ -33,6 +35,8 @@ int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err) TT_MUS
 /* Returns the resource's entry in stack->replacements, or NULL if that is NULL. */
 struct stack_replacement *stack_replacement_of(const struct stack_pass *stack,
                                                const struct tt_stack_resource *resource);
+/* Reports whether the recorded decision names this object, which may be NULL. */
+bool stack_is_decided_for(yyjson_val *decision, const struct tt_item *item);
 /* Marks the resource as torn down if one of its dependencies is. */
 void stack_inherit_teardown(const struct stack_pass *stack,
                             const struct tt_stack_resource *resource);

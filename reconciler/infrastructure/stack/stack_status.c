@@ -211,14 +211,19 @@ static bool put_history(const struct stack_pass *stack, struct tt_object *object
            tt_json_set_str(object->doc, object->root, "status.failure", stack->failure);
 }
 
+static const char *idle_reason(const struct stack_pass *stack)
+{
+    bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
+    return stack->is_paused      ? TT_REASON_PAUSED
+           : stack->is_replacing ? stack_step_names[STACK_REPLACING]
+           : is_suspended        ? "Suspended"
+                                 : "Invalid";
+}
+
 int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
 {
     struct tt_object object;
-    bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
-    const char *reason = stack->is_paused ? TT_REASON_PAUSED
-                         : is_suspended   ? "Suspended"
-                                          : "Invalid";
-    struct tt_condition ready = {"Ready", "False", reason, idle};
+    struct tt_condition ready = {"Ready", "False", idle_reason(stack), idle};
     int64_t generation = tt_view_i64(&stack->view, "metadata.generation", 0);
     char since[TT_TIME_TEXT_SIZE];
     int r = tt_pass_edit_status(stack->pass, &stack->view, &object, err);

@@ -12,7 +12,7 @@
 #include "model/object/renames.h"
 #include "model/object/repair.h"
 #include "reconciler/engine/contention.h"
-#include "reconciler/infrastructure/stack/stack_replace.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum { ROW_SIZE_MAX = TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
 
@@ -558,18 +558,33 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
                                            : replace(stack, change, state, err);
 }
 
+/* Reports whether the change waits for the providers' plans or for the root, and records which. */
+static bool awaits_plans(const struct stack_pass *stack, const struct tt_stack_change *change,
+                         bool deletes_first, struct stack_state *state)
+{
+    const struct tt_kind *kind = change->resource->kind;
+    if (stack->replacements->is_planning && change->item != NULL &&
+        (tt_kind_is_managed(kind) || tt_kind_is_stack(kind))) {
+        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
+        return true;
+    }
+    if (deletes_first && stack->replacements->defers_deletions) {
+        set_step(state, STACK_WAITING, TT_STR("for the parent stack to replace it"));
+        return true;
+    }
+    return false;
+}
+
 /* Applies a change once its dependencies are ready. A managed resource also waits for the
  * providers' plans, and is deleted before a dependency that is replaced with it. */
 static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
 {
     struct stack_replacement *own = stack_replacement_of(stack, change->resource);
-    if (own != NULL && stack->replacements->is_planning && change->item != NULL &&
-        tt_kind_is_managed(change->resource->kind)) {
-        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
+    bool deletes_first = own != NULL && own->is_due && !change->resource->creates_first;
+    if (own != NULL && awaits_plans(stack, change, deletes_first, state)) {
         return sync_row(stack, change, err);
     }
-    bool deletes_first = own != NULL && own->is_due && !change->resource->creates_first;
     if (!(deletes_first && own->is_torn_down) && must_wait(stack, change, state)) {
         return sync_row(stack, change, err);
     }
@@ -651,6 +666,18 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
     return act_in_order(stack, change, state, err);
 }
 
+/* Resumes a held nested Stack once it has its new parameters and its dependencies are ready. */
+static int resume_nested(struct stack_pass *stack, const struct tt_stack_change *change,
+                         struct stack_state *state, struct tt_err *err)
+{
+    bool is_current = change->kind == TT_STACK_UNCHANGED || change->is_drift;
+    bool is_planning = stack->replacements != NULL && stack->replacements->is_planning;
+    return tt_kind_is_stack(change->resource->kind) && is_current && state->blocker.len == 0 &&
+                   change->unknown_count == 0 && !is_planning && !state->is_drifted
+               ? stack_resume(stack, &change->resource->ref, err)
+               : TT_OK;
+}
+
 /* Applies one resource. Drift is repaired only if `may_repair` is set. */
 static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource,
                           bool may_repair, struct tt_err *err)
@@ -665,8 +692,9 @@ static int apply_resource(struct stack_pass *stack, const struct tt_stack_resour
     }
     bool is_pending = false;
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
-    if (r != TT_OK || (r = stack_follow_decision(stack, &change, err)) != TT_OK ||
-        (r = stack_plan_protected(stack, &change, &is_pending, err)) != TT_OK) {
+    r = r ? r : stack_follow_decision(stack, &change, err);
+    r = r ? r : stack_plan_protected(stack, &change, &is_pending, err);
+    if (r != TT_OK || (r = resume_nested(stack, &change, state, err)) != TT_OK) {
         return r;
     }
     state->is_stale = change.kind != TT_STACK_UNCHANGED;

@@ -1,0 +1,328 @@
+#include "reconciler/infrastructure/stack/stack_nested.h"
+
+#include "model/stack/settled.h"
+#include "reconciler/engine/condition.h"
+
+enum { ROW_SIZE_MAX = 1 << 20 };
+
+bool stack_is_stack(const struct tt_object_ref *ref)
+{
+    return tt_str_eq_c(ref->group, TT_STACK_GROUP) && tt_str_eq_c(ref->resource, TT_STACK_PLURAL);
+}
+
+bool stack_get_parent(const struct stack_pass *stack, const struct tt_view *nested,
+                      struct tt_view *ret_parent)
+{
+    struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
+                                .resource = TT_STR(TT_STACK_PLURAL),
+                                .name = tt_stack_mark(nested->root)};
+    return ref.name.len > 0 && tt_str_cut(&ref.name, '/', &ref.ns) && ref.name.len > 0 &&
+           tt_pass_get(stack->pass, &ref, ret_parent, NULL) == TT_OK && ret_parent->root != NULL;
+}
+
+/* Checks one manifest. The document's depth bounds the recursion. */
+static bool allows_replacement(yyjson_val *object)
+{
+    struct tt_str version = tt_json_get_str(object, "apiVersion");
+    yyjson_val *spec = yyjson_obj_get(object, "spec"), *item;
+    size_t i, n;
+    if (tt_str_starts(version, TT_STR(TT_MANAGED_GROUP "/"))) {
+        struct tt_str policy = tt_json_get_str(spec, "replace");
+        return yyjson_is_str(spec) || (policy.len > 0 && !tt_str_eq_c(policy, "Never"));
+    }
+    yyjson_val *nested =
+        tt_str_eq_c(version, TT_STACK_VERSION) ? yyjson_obj_get(spec, "resources") : NULL;
+    yyjson_arr_foreach(nested, i, n, item)
+    {
+        if (allows_replacement(yyjson_obj_get(item, "object"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool stack_allows_replacements(const struct tt_graph *graph)
+{
+    bool is_any = false;
+    for (uint32_t i = 0; !is_any && i < graph->resource_count; i++) {
+        const struct tt_stack_resource *resource = &graph->resources[i];
+        is_any = (tt_str_eq_c(resource->ref.group, TT_MANAGED_GROUP) ||
+                  stack_is_stack(&resource->ref)) &&
+                 allows_replacement(resource->object);
+    }
+    return is_any;
+}
+
+/* ---- rows ---- */
+
+static const struct tt_item *find_row(const struct stack_pass *stack, const struct tt_stack_id *id,
+                                      struct tt_buf *key)
+{
+    const struct tt_item *row = NULL;
+    tt_buf_init(key, TT_OBJECT_KEY_SIZE_MAX);
+    tt_settled_id(id, key);
+    int r =
+        tt_pass_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(key), &row, NULL);
+    return r == TT_OK ? row : NULL;
+}
+
+yyjson_val *stack_replacements_row(const struct stack_pass *stack, const struct tt_stack_id *id)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    const struct tt_item *row = find_row(stack, id, &key);
+    yyjson_doc *doc = NULL;
+    return row != NULL && tt_json_read(stack->pass->arena, row->value.bytes, &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
+
+int stack_put_replacements(struct stack_pass *stack, const struct tt_stack_id *id,
+                           yyjson_mut_val *row, bool *ret_written, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    TT_AUTO_BUF struct tt_buf json;
+    const struct tt_item *old = find_row(stack, id, &key);
+    tt_buf_init(&json, ROW_SIZE_MAX);
+    if (row == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    tt_json_mut_write(&json, row);
+    if (old != NULL && tt_str_eq(old->value.bytes, tt_buf_view(&json))) {
+        return TT_OK;
+    }
+    *ret_written = true;
+    int r = stack_check_capacity(stack, err);
+    return r ? r
+             : tt_pass_put_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&key),
+                               &json, err);
+}
+
+/* ---- holding ---- */
+
+bool stack_has_planning_parent(const struct stack_pass *stack)
+{
+    struct tt_view parent;
+    return stack_get_parent(stack, &stack->view, &parent) &&
+           stack_replacements_row(stack, &(struct tt_stack_id){parent.ref.ns, parent.ref.name});
+}
+
+bool stack_root_is_planning(const struct stack_pass *stack)
+{
+    struct tt_view root = stack->view, parent;
+    unsigned depth = 0;
+    for (; depth < STACK_NESTING_MAX && stack_get_parent(stack, &root, &parent); depth++) {
+        root = parent;
+    }
+    yyjson_val *row =
+        depth > 0 ? stack_replacements_row(stack, &(struct tt_stack_id){root.ref.ns, root.ref.name})
+                  : NULL;
+    return row != NULL &&
+           tt_json_get_i64(row, "generation", 0) != tt_view_i64(&root, "metadata.generation", 0);
+}
+
+bool stack_awaits_root(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                       unsigned depth)
+{
+    const struct tt_stack_id id = {ref->ns, ref->name};
+    yyjson_val *row = stack_replacements_row(stack, &id);
+    struct tt_inventory inventory = {0};
+    if (row == NULL || depth == STACK_NESTING_MAX ||
+        tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < inventory.count; i++) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        yyjson_val *decision =
+            yyjson_obj_getn(yyjson_obj_get(row, "decisions"), entry->name.ptr, entry->name.len);
+        if (stack_is_stack(&entry->ref)
+                ? stack_awaits_root(stack, &entry->ref, depth + 1)
+                : yyjson_is_true(yyjson_obj_get(decision, "deletesFirst")) &&
+                      stack_is_decided_for(decision, tt_world_item(&stack->world, &entry->ref))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool stack_is_held(const struct stack_pass *stack)
+{
+    struct tt_view parent;
+    return tt_stack_mark(stack->view.root).len > 0 &&
+           yyjson_obj_get(stack_replacements_row(stack, &stack->id), "held") != NULL &&
+           stack_get_parent(stack, &stack->view, &parent);
+}
+
+int stack_resume(struct stack_pass *stack, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    const struct tt_stack_id id = {ref->ns, ref->name};
+    yyjson_val *row = stack_replacements_row(stack, &id);
+    if (yyjson_obj_get(row, "held") == NULL) {
+        return TT_OK;
+    }
+    yyjson_mut_doc *doc = tt_json_new(stack->world.arena);
+    yyjson_mut_val *copy = doc != NULL ? yyjson_val_mut_copy(doc, row) : NULL;
+    (void)tt_json_remove(copy, TT_STR("held")); /* a missing copy fails below */
+    bool is_written = false;
+    return stack_put_replacements(stack, &id, copy, &is_written, err);
+}
+
+/* ---- deleting ---- */
+
+/* Finds the object of a deletion. *ret_item is NULL if it is gone or has left its Stack. */
+static int find_doomed(const struct stack_pass *stack, yyjson_val *deletion,
+                       struct tt_inventory_entry *ret_entry, const struct tt_item **ret_item,
+                       struct tt_err *err)
+{
+    const struct tt_stack_id id = {tt_json_get_str(deletion, "namespace"),
+                                   tt_json_get_str(deletion, "stack")};
+    tt_arena_reset(stack->world.arena);
+    int r = tt_inventory_get(stack->pass->version, stack->world.arena, &id,
+                             tt_json_get_str(deletion, "resource"), ret_entry, err);
+    const struct tt_item *item = r == TT_OK && ret_entry->item != NULL
+                                     ? tt_world_item(&stack->world, &ret_entry->ref)
+                                     : NULL;
+    *ret_item = stack_is_decided_for(deletion, item) ? item : NULL;
+    return r;
+}
+
+/* Records in the inventory that the object's absence is not drift. */
+static int mark_replaced(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                         struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    struct tt_str row = entry->item->value.bytes;
+    tt_buf_init(&json, ROW_SIZE_MAX);
+    if (entry->flags & TT_INVENTORY_REPLACED) {
+        return TT_OK;
+    }
+    tt_buf_str(&json, tt_str_head(row, row.len - 1));
+    tt_buf_c(&json, ",\"replaced\":true}");
+    return tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
+}
+
+int stack_tear_down(struct stack_pass *stack, yyjson_val *deletions, struct tt_str *ret_progress,
+                    struct tt_err *err)
+{
+    struct tt_inventory_entry entry;
+    const struct tt_item *item = NULL;
+    yyjson_val *deletion;
+    size_t i, n;
+    int64_t highest = -1;
+    int r = TT_OK;
+    *ret_progress = TT_STR("");
+    yyjson_arr_foreach(deletions, i, n, deletion)
+    {
+        int64_t level = tt_json_get_i64(deletion, "level", 0);
+        r = r ? r : find_doomed(stack, deletion, &entry, &item, err);
+        highest = r == TT_OK && item != NULL && level > highest ? level : highest;
+    }
+    yyjson_arr_foreach(deletions, i, n, deletion)
+    {
+        struct tt_str needed = TT_STR("");
+        bool is_deleted = false;
+        if (r != TT_OK || tt_json_get_i64(deletion, "level", 0) != highest ||
+            (r = find_doomed(stack, deletion, &entry, &item, err)) != TT_OK || item == NULL) {
+            continue;
+        }
+        r = stack_check_capacity(stack, err);
+        r = r ? r : mark_replaced(stack, &entry, err);
+        r = r ? r : stack_delete_object(stack, item, &is_deleted, &needed, err);
+        *ret_progress = stack_printf(stack, "deleting %.*s %.*s for a replacement%s%.*s",
+                                     TT_STR_ARG(entry.kind), TT_STR_ARG(entry.ref.name),
+                                     needed.len > 0 ? ": " : "", TT_STR_ARG(needed));
+    }
+    return r == TT_OK && highest >= 0 && ret_progress->len == 0 ? TT_TOO_LARGE(err, "the stack")
+                                                                : r;
+}
+
+/* ---- former objects ---- */
+
+/* Reports whether the entry is a replaced managed resource, or a Stack that contains one. */
+static bool is_former(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                      unsigned depth)
+{
+    const struct tt_stack_id id = {entry->ref.ns, entry->ref.name};
+    struct tt_inventory inventory = {0};
+    bool is_found =
+        tt_str_eq_c(entry->ref.group, TT_MANAGED_GROUP) && tt_str_find(entry->name, '@') >= 0;
+    if (stack_is_stack(&entry->ref) && depth < STACK_NESTING_MAX &&
+        tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != 0) {
+        return true;
+    }
+    for (size_t i = 0; !is_found && i < inventory.count; i++) {
+        is_found = is_former(stack, &inventory.items[i], depth + 1);
+    }
+    return is_found;
+}
+
+/* Reports whether the parent's status lists the resource as neither Ready nor Drifted. */
+static bool is_in_progress(const struct tt_view *parent, struct tt_str name)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(parent->root, "status.resources"), i, n, item)
+    {
+        struct tt_str step = tt_json_get_str(item, "step");
+        if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
+            return !tt_str_eq_c(step, stack_step_names[STACK_READY]) &&
+                   !tt_str_eq_c(step, stack_step_names[STACK_DRIFTED]);
+        }
+    }
+    return false;
+}
+
+static bool needs(const struct tt_inventory_entry *entry, struct tt_str name)
+{
+    yyjson_val *need;
+    size_t i, n;
+    yyjson_arr_foreach(entry->needs, i, n, need)
+    {
+        if (tt_str_eq(tt_json_str_of(need), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether a direct dependent of the Stack `nested` has yet to move to its new outputs. */
+static bool has_dependents_in(const struct stack_pass *stack, const struct tt_view *parent,
+                              const struct tt_object_ref *nested)
+{
+    const struct tt_stack_id id = {parent->ref.ns, parent->ref.name};
+    struct tt_inventory inventory = {0};
+    struct tt_str name = TT_STR("");
+    if (tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != 0) {
+        return true;
+    }
+    for (size_t i = 0; i < inventory.count; i++) {
+        name = tt_is_same_object(&inventory.items[i].ref, nested) ? inventory.items[i].name : name;
+    }
+    for (size_t i = 0; i < inventory.count; i++) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        if (needs(entry, name) &&
+            (is_in_progress(parent, name) || is_in_progress(parent, entry->name) ||
+             is_former(stack, entry, 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool stack_has_outer_dependents(const struct stack_pass *stack)
+{
+    struct tt_view nested = stack->view, parent;
+    /* Pruning that has begun continues, although it makes this Stack unready. */
+    if (tt_view_is_deleting(&nested) ||
+        tt_str_eq_c(tt_json_get_str(tt_view_condition(&nested, "Ready"), "reason"),
+                    stack_step_names[STACK_DELETING])) {
+        return false;
+    }
+    for (unsigned depth = 0; depth < STACK_NESTING_MAX && stack_get_parent(stack, &nested, &parent);
+         depth++) {
+        if (!tt_view_is_deleting(&parent) && has_dependents_in(stack, &parent, &nested.ref)) {
+            return true;
+        }
+        nested = parent;
+    }
+    return false;
+}
