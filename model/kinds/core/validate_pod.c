@@ -265,21 +265,6 @@ static size_t count_ports(yyjson_mut_val *spec, const char *list)
     return count;
 }
 
-/* Limits the labels of a Pod, because every selector requirement searches them. A stored Pod may
- * keep the number that it has. */
-static void check_label_count(struct rule_check *ctx)
-{
-    enum { LABELS_MAX = 256 };
-    const struct tt_field_path metadata = {.name = TT_STR("metadata")};
-    size_t count = yyjson_mut_obj_size(tt_json_mut_get(ctx->root, "metadata.labels"));
-    if (count > LABELS_MAX && tt_str_eq_c(tt_json_mut_get_str(ctx->root, "kind"), "Pod") &&
-        (ctx->old == NULL ||
-         count > yyjson_mut_obj_size(tt_json_mut_get(ctx->old, "metadata.labels")))) {
-        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
-                   "Too many: %zu: must have at most %d items", count, (int)LABELS_MAX);
-    }
-}
-
 static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
                               const struct tt_field_path *path)
 {
@@ -301,7 +286,6 @@ static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
     check_sysctls(ctx, val, path);
     check_dns(ctx, val, path);
     check_creation_fields(ctx, val, path);
-    check_label_count(ctx);
 }
 
 /* Resets the mutable fields of spec, which must be a copy, to their old values. */
