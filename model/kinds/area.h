@@ -56,6 +56,7 @@ extern const struct tt_area kinds_area_extensions;
 extern const struct tt_area kinds_area_infra;
 extern const struct tt_area kinds_area_workflow;
 extern const struct tt_area kinds_area_site;
+extern const struct tt_area kinds_area_cost;
 
 /* All areas. Ends with NULL. */
 extern const struct tt_area *const kinds_areas[];

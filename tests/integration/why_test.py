@@ -20,7 +20,7 @@ NOT_READY = 3  # the exit code
 # versions of a StateMachineAlias from being deleted.
 DATA = """
 ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange NetworkIsolation
-NetworkPolicy PodTemplate PriorityClass Role RuntimeClass ServiceAccount StackRevision
+NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ServiceAccount StackRevision
 StateMachineAlias StateMachineVersion TerraformStateRevision
 """.split()
 

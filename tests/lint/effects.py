@@ -25,7 +25,7 @@ READERS = {
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "api/auth", "api/routes", "api/serve",
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
-         "model/kinds/storage/volume",
+         "model/kinds/storage/volume", "model/cost", "reconciler/cost",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
 }  # fmt: skip
 # Maps a code fragment to the name of the parent field that it accesses.
@@ -73,6 +73,7 @@ FOR_CLIENTS = {
     "EndpointSlice.endpoints.targetRef": "informational, for users",
     "EndpointSlice.endpoints.zone": "for topology-aware proxies",
     "Lease": "coordination between its clients",
+    "PriceBook.spec.prices.source": "informational, for users",
     "SelfSubjectAccessReview": "a review request, not stored",
     "Approval": "read by the approver",
     "Task": "read by workers",
