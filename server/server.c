@@ -24,6 +24,7 @@
 #include "base/service.h"
 #include "base/work.h"
 #include "lib/tls/stream.h"
+#include "model/metrics/store.h"
 #include "raft/replica.h"
 #include "server/backup/schedule.h"
 #include "server/ca.h"
@@ -81,6 +82,7 @@ struct server {
     struct server_reconcilers reconcilers;
     struct server_crashes *crashes;             /* owned */
     struct server_state_metrics *state_metrics; /* owned */
+    struct tt_metric_store *metric_store;       /* owned */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
@@ -370,6 +372,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .cluster_name = server->cluster,
         .features = tt_api_features,
         .dialect = &tt_states_dialect,
+        .metric_store = server->metric_store,
         .write_metrics = write_metrics,
         .metrics_ctx = server};
     int r = check_ports(&server->options, err);
@@ -396,6 +399,7 @@ static int open_api(struct server *server, struct tt_err *err)
 
 static int open_reconcilers(struct server *server, struct tt_err *err)
 {
+    server->metric_store = tt_metric_store_new(tt_clock_real());
     server->ca_bundle = server_ca_new();
     server_ca_read(server->ca_bundle, server->options.ca);
     struct tt_engine_config common = {.store = tt_replica_store(server->replica),
@@ -408,6 +412,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .webhooks = server->webhooks};
     const struct tt_domain_env env = {.cluster = common.cluster,
                                       .ca_bundle = server->ca_bundle,
+                                      .metrics = server->metric_store,
                                       .pod_cidr = server->options.pods,
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
@@ -551,6 +556,7 @@ static void tick_fired(struct tt_timer *timer)
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     seed_when_missing(server);
     server_state_metrics_tick(server->state_metrics);
+    tt_metric_store_tick(server->metric_store);
     server_reclaimer_tick(&server->reclaimer);
 }
 
@@ -728,6 +734,7 @@ void server_free(struct server *server)
     tt_webhook_caller_free(server->webhooks);
     tt_replica_free(server->replica);
     tt_cell_free(server->ca_bundle);
+    tt_metric_store_free(server->metric_store);
     tt_loop_free(server->loop);
     server_crashes_free(server->crashes);
     server_backups_free(server->backups);

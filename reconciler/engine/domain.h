@@ -17,6 +17,7 @@ struct tt_cluster;
 struct tt_controller;
 struct tt_effector;
 struct tt_install_options;
+struct tt_metric_store;
 struct tt_sandbox;
 
 /* The server's settings and services that constructors may use. */
@@ -29,6 +30,7 @@ struct tt_domain_env {
     const struct tt_sandbox *sandbox;         /* confines those executables */
     const char *egress_hosts;                 /* in the format of tt_egress_allows; NULL: none */
     const struct tt_install_options *install; /* for Terraform providers */
+    struct tt_metric_store *metrics;          /* model/metrics/store.h */
 };
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */
