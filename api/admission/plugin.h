@@ -77,6 +77,9 @@ struct tt_admission_plugin {
     X(admission_alias_plugin)                                                                      \
     X(admission_execution_plugin)                                                                  \
     X(admission_approval_plugin)                                                                   \
+    X(admission_scaling_bound_plugin)                                                              \
+    X(admission_scaling_status_plugin)                                                             \
+    X(admission_schedule_plugin)                                                                   \
     X(admission_placement_plugin)                                                                  \
     X(admission_delivery_plugin)
 

@@ -20,8 +20,8 @@ NOT_READY = 3  # the exit code
 # versions of a StateMachineAlias from being deleted.
 DATA = """
 ClusterRole ConfigMap ControllerRevision Event IngressClass Lease LimitRange NetworkIsolation
-NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ServiceAccount StackRevision
-StateMachineAlias StateMachineVersion TerraformStateRevision
+NetworkPolicy PodTemplate PriceBook PriorityClass Role RuntimeClass ScalingBound ServiceAccount
+StackRevision StateMachineAlias StateMachineVersion TerraformStateRevision
 """.split()
 
 

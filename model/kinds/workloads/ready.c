@@ -1,6 +1,7 @@
 /* Readiness of the workload kinds. */
 #include "model/kinds/workloads/hooks.h"
 
+#include "model/cost/scaling.h"
 #include "model/object/condition.h"
 
 #include <stdio.h>
@@ -18,7 +19,7 @@ static void report_shortfall(char missing[TT_MISSING_SIZE], int64_t actual, int6
 
 bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE])
 {
-    int64_t desired = tt_json_get_i64(deployment, "spec.replicas", 1);
+    int64_t desired = tt_scaling_replicas(deployment);
     int64_t updated = tt_json_get_i64(deployment, "status.updatedReplicas", 0);
     int64_t present = tt_json_get_i64(deployment, "status.replicas", 0);
     if (!ready_is_observed(deployment, missing)) {
@@ -38,7 +39,7 @@ bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
     if (ready_is_observed(set, missing)) {
         report_shortfall(missing, tt_json_get_i64(set, "status.readyReplicas", 0),
-                         tt_json_get_i64(set, "spec.replicas", 1), "ready");
+                         tt_scaling_replicas(set), "ready");
     }
     return missing[0] == '\0';
 }
@@ -52,7 +53,7 @@ static bool is_rolling(yyjson_val *set)
 
 bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
-    int64_t desired = tt_json_get_i64(set, "spec.replicas", 1);
+    int64_t desired = tt_scaling_replicas(set);
     int64_t partition = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (ready_is_observed(set, missing) && is_rolling(set)) {
         report_shortfall(missing, tt_json_get_i64(set, "status.updatedReplicas", 0),

@@ -6,6 +6,7 @@
 #include "base/cron.h"
 #include "base/zone.h"
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 
@@ -153,7 +154,9 @@ static bool needs_job(const struct cronjob_pass *rec, int64_t due)
 {
     int64_t late_max = tt_json_get_i64(rec->spec, "startingDeadlineSeconds", INT64_MAX);
     int64_t late = (int64_t)(rec->pass->now_ms / 1000) - due;
-    if (due == INT64_MIN || due <= last_scheduled(rec)) {
+    /* Times at which the CronJob was stopped are skipped, not missed. */
+    if (due == INT64_MIN || due <= last_scheduled(rec) ||
+        due < time_of(&rec->cron, "status.scaling.lastStartTime")) {
         return false;
     }
     if (late > late_max) {
@@ -323,7 +326,8 @@ static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
         r = delete_jobs(rec, JOB_FAILED, tt_json_get_i64(rec->spec, "failedJobsHistoryLimit", 1),
                         err);
     }
-    if (r != TT_OK || yyjson_is_true(yyjson_obj_get(rec->spec, "suspend"))) {
+    if (r != TT_OK || yyjson_is_true(yyjson_obj_get(rec->spec, "suspend")) ||
+        tt_scaling_is_stopped(rec->cron.root)) {
         return r;
     }
     r = find_due(rec, &due, err);

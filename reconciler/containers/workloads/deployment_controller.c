@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/rollout.h"
@@ -620,7 +621,7 @@ static const char *int_or_string(struct deployment_pass *rec, const char *dotted
 static int read_limits(struct deployment_pass *rec, struct tt_err *err)
 {
     const struct tt_view *deployment = &rec->deployment;
-    rec->limits.desired = tt_view_i64(deployment, "spec.replicas", 1);
+    rec->limits.desired = tt_scaling_replicas(deployment->root);
     rec->limits.paused = yyjson_is_true(tt_json_get(deployment->root, "spec.paused"));
     rec->limits.recreate =
         tt_str_eq(tt_view_str(deployment, "spec.strategy.type"), TT_STR("Recreate"));

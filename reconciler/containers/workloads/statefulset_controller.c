@@ -9,6 +9,7 @@
  * a name never has two pods. Claims are retained unless the set's policy deletes them
  * (retention.h). */
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
@@ -509,7 +510,7 @@ static bool has_pods(void *ctx, const struct revision *revision)
 static int read_set(struct statefulset_pass *rec, struct tt_err *err)
 {
     struct tt_arena *arena = rec->pass->arena;
-    int64_t replicas = tt_view_i64(&rec->set, "spec.replicas", 1);
+    int64_t replicas = tt_scaling_replicas(rec->set.root);
     if (replicas > REPLICAS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "a StatefulSet may have at most %d pods", REPLICAS_MAX);
     }

@@ -1,0 +1,177 @@
+/* Authorizes writes of ScalingBounds and Schedules and records their authors, and keeps clients
+ * from changing status.scaling. Failure: 403 names the missing permission. */
+#include "api/admission/scaling.h"
+
+#include "api/admission/deputy.h"
+#include "api/admission/plugin.h"
+#include "model/cost/schedule.h"
+
+struct write {
+    struct tt_admission *admission;
+    const struct tt_object *object;
+};
+
+static bool may_write(struct tt_admission *admission, struct tt_rbac_request request)
+{
+    request.verb = TT_STR("patch");
+    if (tt_admission_allows(admission, &request)) {
+        return true;
+    }
+    request.verb = TT_STR("update");
+    return tt_admission_allows(admission, &request);
+}
+
+int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling_kind *kind,
+                         struct tt_str ns, struct tt_str name, struct tt_err *err)
+{
+    const struct tt_rbac_request object = {
+        .group = tt_str_c(kind->group), .resource = tt_str_c(kind->plural), .ns = ns, .name = name};
+    struct tt_rbac_request scale = object;
+    scale.subresource = TT_STR("scale");
+    if (admission->subject == NULL || may_write(admission, object) ||
+        (kind->has_replicas && may_write(admission, scale))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "stopping and starting requires permission to %supdate %s%s%.*s in %.*s",
+                   kind->has_replicas ? "scale or " : "", kind->plural, name.len > 0 ? "/" : "",
+                   TT_STR_ARG(name), TT_STR_ARG(ns));
+}
+
+int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
+                          struct tt_err *err)
+{
+    const struct tt_object_ref calendar = {TT_STR(""), TT_STR("configmaps"), ns,
+                                           tt_json_get_str(spec, "holidaysFrom.configMapName")};
+    yyjson_val *targets = yyjson_obj_get(spec, "targets"), *target;
+    size_t i, count;
+    if (admission->subject != NULL && calendar.name.len > 0 &&
+        !admission_allows_verb(admission, "get", &calendar)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "spec.holidaysFrom requires permission to get configmaps/%.*s",
+                       TT_STR_ARG(calendar.name));
+    }
+    yyjson_arr_foreach(targets, i, count, target)
+    {
+        for (size_t k = 0; k < TT_SCALING_KIND_COUNT; k++) {
+            int r = tt_schedule_selects_kind(target, tt_scaling_kinds[k].kind)
+                        ? tt_authorize_scaling(admission, &tt_scaling_kinds[k], ns, TT_STR(""), err)
+                        : TT_OK;
+            if (r != TT_OK) {
+                return TT_WRAP(err, r, "spec.targets[%zu].kinds", i);
+            }
+        }
+    }
+    return TT_OK;
+}
+
+static int authorize_bound(void *ctx, struct tt_err *err)
+{
+    const struct write *write = ctx;
+    yyjson_mut_val *spec = yyjson_mut_obj_get(write->object->root, "spec");
+    const struct tt_scaling_kind *kind =
+        tt_scaling_kind(tt_json_mut_get_str(spec, "targetRef.kind"));
+    if (tt_str_eq_c(tt_json_mut_get_str(spec, "source"), "Safety") &&
+        write->admission->subject != NULL && !admission_is_superuser(write->admission)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "only cluster administrators may use the source Safety; use Override");
+    }
+    return kind == NULL /* validation rejects it */
+               ? TT_OK
+               : tt_authorize_scaling(write->admission, kind, tt_object_namespace(write->object),
+                                      tt_json_mut_get_str(spec, "targetRef.name"), err);
+}
+
+static int bound_delete(struct tt_admission *admission, struct tt_object *bound,
+                        const struct tt_delete_options *options, struct tt_err *err)
+{
+    (void)options;
+    return authorize_bound(&(struct write){admission, bound}, err);
+}
+
+static int bound_update(struct tt_admission *admission, struct tt_object *bound,
+                        const struct tt_object *old, struct tt_err *err)
+{
+    int r = old != NULL ? authorize_bound(&(struct write){admission, old}, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    r = admission_run_as(admission, bound, authorize_bound, &(struct write){admission, bound}, err);
+    return r != TT_OK ? r : admission_record_author(admission, bound, err);
+}
+
+static int bound_create(struct tt_admission *admission, struct tt_object *bound, struct tt_err *err)
+{
+    return bound_update(admission, bound, NULL, err);
+}
+
+const struct tt_admission_plugin admission_scaling_bound_plugin = {
+    .name = "ScalingBound",
+    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, TT_SCALING_BOUNDS)},
+    .on_create = bound_create,
+    .on_update = bound_update,
+    .on_delete = bound_delete,
+};
+
+static int authorize_schedule(void *ctx, struct tt_err *err)
+{
+    const struct write *write = ctx;
+    yyjson_mut_val *spec = yyjson_mut_obj_get(write->object->root, "spec");
+    yyjson_val *frozen = spec != NULL ? admission_freeze(write->admission, spec) : NULL;
+    return spec != NULL && frozen == NULL
+               ? TT_TOO_LARGE(err, "the request")
+               : tt_authorize_schedule(write->admission, tt_object_namespace(write->object), frozen,
+                                       err);
+}
+
+static int schedule_update(struct tt_admission *admission, struct tt_object *schedule,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    if (old != NULL && !admission_is_reauthorized(admission, schedule, old) &&
+        tt_json_equal(yyjson_mut_obj_get(schedule->root, "spec"),
+                      yyjson_mut_obj_get(old->root, "spec"))) {
+        return TT_OK;
+    }
+    int r = admission_run_as(admission, schedule, authorize_schedule,
+                             &(struct write){admission, schedule}, err);
+    return r != TT_OK ? r : admission_record_author(admission, schedule, err);
+}
+
+static int schedule_create(struct tt_admission *admission, struct tt_object *schedule,
+                           struct tt_err *err)
+{
+    return schedule_update(admission, schedule, NULL, err);
+}
+
+const struct tt_admission_plugin admission_schedule_plugin = {
+    .name = "Schedule",
+    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, "schedules")},
+    .on_create = schedule_create,
+    .on_update = schedule_update,
+};
+
+static int keep_scaling(struct tt_admission *admission, struct tt_object *object,
+                        const struct tt_object *old, struct tt_err *err)
+{
+    yyjson_mut_val *stored = tt_json_mut_get(old->root, "status.scaling");
+    (void)admission;
+    if (stored == NULL) {
+        (void)tt_json_remove_path(object->root, "status.scaling"); /* may be absent */
+        return TT_OK;
+    }
+    return tt_json_set(object->doc, object->root, "status.scaling",
+                       tt_json_copy(object->doc, stored))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the request");
+}
+
+/* Clients cannot write a Stack's status at all. */
+const struct tt_admission_plugin admission_scaling_status_plugin = {
+    .name = "ScalingStatus",
+    .resources = {ADMISSION_RESOURCE("apps", "deployments"),
+                  ADMISSION_RESOURCE("apps", "statefulsets"),
+                  ADMISSION_RESOURCE("batch", "cronjobs"),
+                  ADMISSION_RESOURCE("infra.tutti.dev", "servers"),
+                  ADMISSION_RESOURCE("infra.tutti.dev", "serverpools")},
+    .on_status_update = keep_scaling,
+};

@@ -1,0 +1,20 @@
+/* Authorizes Schedules and ScalingBounds: a user may bound only what they could stop by hand.
+ *
+ * Ownership: borrows.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN names the missing permission. */
+#ifndef API_ADMISSION_SCALING_H
+#define API_ADMISSION_SCALING_H
+
+#include "api/admission/object.h"
+#include "model/cost/scaling.h"
+
+/* Authorizes admission->subject, if there is one, to scale or update the object `name`, or every
+ * object of the kind in `ns` if `name` is empty. */
+int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling_kind *kind,
+                         struct tt_str ns, struct tt_str name, struct tt_err *err) TT_MUST_USE;
+/* Authorizes admission->subject, if there is one, for everything that a Schedule's `spec` names. */
+int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
+                          struct tt_err *err) TT_MUST_USE;
+
+#endif
