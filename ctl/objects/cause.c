@@ -558,11 +558,13 @@ static const struct {
     const char *step; /* value in the status */
     const char *kind; /* kind of the object that has the details */
 } pool_steps[] = {{"Creating", "Server"},
+                  {"Starting", "Server"},
                   {"Installing", "Software"},
                   {"Joining", "LoadBalancerBackend"},
                   {"Failed", "LoadBalancerBackend"},
                   {"Failing", "LoadBalancerBackend"},
                   {"Leaving", "Server"},
+                  {"Stopping", "Server"},
                   {"Serving", "DNSRecordSet"}}; /* until the records point to other members */
 enum { POOL_STEPS = sizeof pool_steps / sizeof pool_steps[0] };
 

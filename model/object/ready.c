@@ -32,7 +32,7 @@ bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MI
     return missing[0] == '\0';
 }
 
-static bool is_condition_true(bool needs_condition, yyjson_val *root, char missing[TT_MISSING_SIZE])
+bool ready_by_condition(bool needs_condition, yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
     yyjson_val *condition = tt_condition_find(root, "Ready");
     struct tt_str message = tt_json_get_str(condition, "message");
@@ -59,7 +59,7 @@ bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *roo
         return readiness->is_ready(root, ret_missing);
     }
     bool needs_condition = tt_str_ends(group, TT_STR(".tutti.dev")) && !readiness->has_no_condition;
-    return is_condition_true(needs_condition, root, ret_missing);
+    return ready_by_condition(needs_condition, root, ret_missing);
 }
 
 bool tt_kind_runs_to_completion(struct tt_str group, struct tt_str kind)

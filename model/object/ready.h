@@ -43,6 +43,9 @@ struct tt_readiness {
 
 /* Returns whether the status of a condition is True. Accepts NULL. */
 bool ready_is_true(yyjson_val *condition);
+/* Reports whether the Ready condition is True or, unless needs_condition is set, absent. Writes the
+ * reason to `missing` if not, and "" otherwise. */
+bool ready_by_condition(bool needs_condition, yyjson_val *root, char missing[TT_MISSING_SIZE]);
 /* Reports whether status.observedGeneration has reached metadata.generation. Writes the reason to
  * `missing` if not, and "" otherwise. */
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE]);

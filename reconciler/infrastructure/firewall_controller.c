@@ -3,6 +3,7 @@
  *
  * Each rule has its own pass, so that the work of a pass is linear in the namespace's Servers.
  */
+#include "model/kinds/infra/power.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -53,6 +54,10 @@ static int count_server(void *ctx, const struct tt_view *server, struct tt_err *
         return TT_OK;
     }
     rule->selected++;
+    if (tt_server_is_stopped(server->root)) {
+        rule->enforced++; /* it accepts no traffic, and gets the current rules when it starts */
+        return TT_OK;
+    }
     yyjson_arr_foreach(tt_json_get(server->root, "status.firewallRules"), i, count, item)
     {
         rule->enforced += tt_str_eq(tt_json_str_of(item), rule->id);

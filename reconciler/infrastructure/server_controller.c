@@ -4,6 +4,7 @@
  *   no run yet, or a new desired state → apply, which creates the machine if it is missing
  *   the last run is stale → refresh (read-only) → no drift
  *                                               → drift: apply, if the policy is Repair
+ *   should be stopped → stop, repeated under the Repair policy → should run again → apply
  *   deleted → delete → remove the finalizer
  *
  * The provider's input includes the FirewallRules, so a rule change triggers a run immediately. A
@@ -15,6 +16,7 @@
  * run, so that it is deleted before the object. A Server whose provider never ran, because it is
  * not installed, is deleted immediately. */
 #include "lib/json/build.h"
+#include "model/kinds/infra/power.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/firewall.h"
@@ -32,6 +34,8 @@ enum {
 #define RUN         "run"
 #define PROVISIONED "status.provisioned"
 #define REFRESHES   "refreshes"
+#define STOPS       "stops"
+#define POWER       "status.powerState"
 #define MACHINE     "machine" /* drift field of a machine that is not running */
 
 struct server_pass {
@@ -69,9 +73,18 @@ static bool knows_refresh(const struct server_pass *server)
         yyjson_obj_get(is_applied ? server->run.result : server->run.request, REFRESHES));
 }
 
-/* Builds the request for `verb`: apply, refresh or delete. The provider reads `input` on standard
- * input. A refresh receives the applied rules, not the current ones, and reports which of them
- * remain. */
+/* Reports whether the provider has the operation `stop`. A successful apply or refresh declares
+ * that, and each request passes it on to the next one. */
+static bool knows_stop(const struct server_pass *server)
+{
+    bool is_applied = server->state.last == SERVER_RUN_APPLY && server->state.has_succeeded;
+    return aws_of(server) != NULL || yyjson_is_true(yyjson_obj_get(server->run.result, STOPS)) ||
+           (!is_applied && yyjson_is_true(yyjson_obj_get(server->run.request, STOPS)));
+}
+
+/* Builds the request for `verb`: apply, refresh, stop or delete. The provider reads `input` on
+ * standard input. A refresh receives the applied rules, not the current ones, and reports which of
+ * them remain. */
 static yyjson_mut_val *request_of(const struct server_pass *server, const char *verb)
 {
     yyjson_val *spec = yyjson_obj_get(server->view.root, "spec"), *aws = aws_of(server);
@@ -95,7 +108,8 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
         yyjson_mut_val *request =
             TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
                           TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(verb), TT_IN(input));
-        bool ok = !knows_refresh(server) || yyjson_mut_obj_add_true(doc, request, REFRESHES);
+        bool ok = (!knows_refresh(server) || yyjson_mut_obj_add_true(doc, request, REFRESHES)) &&
+ (!knows_stop(server) || yyjson_mut_obj_add_true(doc, request, STOPS));
         return ok ? request : NULL;
     }
     const char *order = tt_arena_printf(server->pass->arena, "%s server", verb);
@@ -161,6 +175,7 @@ static enum server_run last_run(const struct server_pass *server)
     struct tt_str verb = tt_json_get_str(server->run.request, "do");
     return server->run.state == TT_EFFECT_NONE     ? SERVER_RUN_NONE
            : tt_str_starts(verb, TT_STR("delete")) ? SERVER_RUN_DELETE
+           : tt_str_starts(verb, TT_STR("stop")) ? SERVER_RUN_STOP
            : tt_str_starts(verb, TT_STR("look"))   ? SERVER_RUN_REFRESH
                                                    : SERVER_RUN_APPLY;
 }
@@ -192,11 +207,11 @@ static bool evaluate_drift(struct server_pass *server)
     struct server_state *state = &server->state;
     bool ok = true;
     server->drift = (struct tt_drift){.doc = server->object.doc};
-    if (state->last == SERVER_RUN_REFRESH && state->has_succeeded) {
+    if ((state->last == SERVER_RUN_REFRESH || state->last == SERVER_RUN_STOP) && state->has_succeeded) {
         server->down = tt_json_get_str(server->run.result, "down");
     }
     if (server->down.len > 0) {
-        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), TT_STR("running"), server->down);
+        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), tt_str_c(state->last == SERVER_RUN_STOP ? "stopped" : "running"), server->down);
     }
     if (ok && server->firewall.is_known) {
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
@@ -216,8 +231,12 @@ static bool evaluate(struct server_pass *server)
         .is_deleting = tt_view_is_deleting(&server->view),
         .may_exist = has_run || yyjson_is_true(tt_json_get(server->view.root, PROVISIONED)),
         .last = last_run(server),
+        .should_stop = tt_server_should_stop(server->view.root),
         .has_succeeded = server->run.state == TT_EFFECT_DONE && server->run.code == TT_OK,
         .is_recent = left_ms(server) > 0};
+    server->state.can_stop =
+        knows_stop(server) && (tt_view_str(&server->view, "status.address").len > 0 ||
+                               tt_json_get_str(server->run.result, "address").len > 0);
     read_firewall(server);
     bool ok = evaluate_drift(server);
     server->state.is_applied = firewall_is_applied(&server->firewall);
@@ -298,14 +317,76 @@ static struct tt_condition running_condition(const struct server_pass *server)
                                        TT_STR("the provider reports that the machine is ready")};
 }
 
-static bool report_running(struct server_pass *server)
+/* Copies the machine's identity from the result of an apply or a refresh to the status. */
+static bool set_identity(struct server_pass *server)
 {
     struct tt_str address = tt_json_get_str(server->run.result, "address");
-    const struct tt_condition ready = running_condition(server);
     return report_created(server, address) && set_machine(server) && set_host_keys(server) &&
-           set_drift(server) &&
-           tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
+}
+
+static bool report_running(struct server_pass *server)
+{
+    const struct tt_condition ready = running_condition(server);
+    return set_identity(server) && set_drift(server) &&
+           tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
+           tt_json_set_str(server->object.doc, server->object.root, POWER, TT_STR("Running"));
+}
+
+static bool has_power_state(const struct server_pass *server, const char *state)
+{
+    return tt_str_eq_c(tt_view_str(&server->view, POWER), state);
+}
+
+/* Sets the power state, which is also the reason of Ready=False. The Event is not a warning,
+ * because the change was requested. */
+static bool report_power(struct server_pass *server, const char *state, const char *message)
+{
+    const struct tt_condition ready = {"Ready", "False", state, tt_str_c(message)};
+    if (!has_power_state(server, state)) {
+        tt_pass_event(server->pass, &server->view, TT_EVENT_NORMAL, state, "%s", message);
+    }
+    return tt_object_set_condition(&server->object, &ready, server->pass->now_ms, false) &&
+           tt_json_set_str(server->object.doc, server->object.root, POWER, tt_str_c(state));
+}
+
+/* Reports a stopped machine. Its firewall status stays as it was. */
+static bool report_stopped(struct server_pass *server)
+{
+    return tt_drift_write(server->pass, &server->view, &server->object, &server->drift) &&
+           report_power(server, "Stopped", "the machine is stopped and keeps its disk");
+}
+
+/* Sets the condition Stopped while the provider cannot stop a machine that should be stopped. */
+static bool report_unstoppable(struct server_pass *server)
+{
+    const struct tt_condition stopped = {
+        "Stopped", "False", "NotSupported",
+        TT_STR("the machine keeps running because its provider has no stop operation; ask the "
+               "cluster operator to add one")};
+    yyjson_mut_val *known = tt_object_condition(&server->object, stopped.type);
+    if (server->state.should_stop && !knows_stop(server)) {
+        return !server->state.has_succeeded ||
+               tt_pass_set_condition(server->pass, &server->view, &server->object, &stopped);
+    }
+    yyjson_mut_val *all = tt_json_mut_get(server->object.root, "status.conditions");
+    for (size_t i = 0; known != NULL && i < yyjson_mut_arr_size(all); i++) {
+        if (yyjson_mut_arr_get(all, i) == known) {
+            (void)yyjson_mut_arr_remove(all, i); /* the index is valid */
+        }
+    }
+    return true;
+}
+
+/* Reports a failed stop or start. */
+static bool report_power_failure(struct server_pass *server)
+{
+    bool is_stop = server->state.last == SERVER_RUN_STOP;
+    const struct tt_condition ready = {"Ready", "False", is_stop ? "StopFailed" : "StartFailed",
+                                       server->run.message};
+    return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
+           tt_json_set_str(server->object.doc, server->object.root, POWER,
+                           tt_str_c(is_stop ? "Stopping" : "Starting"));
 }
 
 /* Reports an externally terminated machine that is not repaired, or whose repair is queued. */
@@ -342,13 +423,24 @@ static bool report_failure(struct server_pass *server)
     return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
 
+static bool report_run(struct server_pass *server)
+{
+    const struct server_state *state = &server->state;
+    bool is_start = state->last == SERVER_RUN_APPLY && has_power_state(server, "Starting");
+    if (!state->has_succeeded) {
+        return is_start || state->last == SERVER_RUN_STOP ? report_power_failure(server)
+                                                          : report_failure(server);
+    }
+    return state->last == SERVER_RUN_STOP ? report_stopped(server)
+           : server->down.len > 0         ? report_down(server)
+                                          : report_running(server);
+}
+
 static int update_status(struct server_pass *server, struct tt_err *err)
 {
     yyjson_mut_doc *doc = server->object.doc;
     int64_t generation = tt_view_i64(&server->view, "metadata.generation", 0);
-    bool ok = (!server->state.has_succeeded ? report_failure(server)
-               : server->down.len > 0       ? report_down(server)
-                                            : report_running(server)) &&
+    bool ok = report_run(server) && report_unstoppable(server) &&
               set_provisioned(server) &&
               tt_json_set(doc, server->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
@@ -382,6 +474,27 @@ static int repair(struct server_pass *server, struct tt_err *err)
     return ok ? run(server, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
 
+/* Stops the machine. The result of the previous run is saved first, because it may be the only
+ * record of a new machine. */
+static int stop(struct server_pass *server, struct tt_err *err)
+{
+    bool has_identity =
+        server->state.has_succeeded && tt_json_get_str(server->run.result, "address").len > 0;
+    bool ok = server->state.last == SERVER_RUN_STOP ||
+              ((!has_identity || (set_identity(server) && set_firewall(server))) &&
+               report_power(server, "Stopping", "the machine is being stopped"));
+    return ok ? run(server, "stop", err) : TT_TOO_LARGE(err, "the server status");
+}
+
+/* Creates, updates or starts the machine. */
+static int apply(struct server_pass *server, struct tt_err *err)
+{
+    bool is_start = server->state.last == SERVER_RUN_STOP;
+    return !is_start || report_power(server, "Starting", "the machine is being started")
+               ? run(server, "apply", err)
+               : TT_TOO_LARGE(err, "the server status");
+}
+
 static int reconcile_machine(struct server_pass *server, struct tt_err *err)
 {
     if (server->run.state == TT_EFFECT_OPEN) {
@@ -392,7 +505,9 @@ static int reconcile_machine(struct server_pass *server, struct tt_err *err)
     }
     switch (server_decide(&server->state)) {
     case SERVER_APPLY:
-        return run(server, "apply", err);
+        return apply(server, err);
+    case SERVER_STOP:
+        return stop(server, err);
     case SERVER_REFRESH:
         return run(server, "look", err);
     case SERVER_REPAIR:

@@ -11,14 +11,18 @@ static enum server_action decide_deletion(const struct server_state *state)
     return state->last == SERVER_RUN_DELETE && state->is_recent ? SERVER_REPORT : SERVER_DELETE;
 }
 
+/* Repeats the stop under the Repair policy, which reverts an external start. */
+static enum server_action decide_stop(const struct server_state *state)
+{
+    bool is_due = !state->is_recent && (!state->has_succeeded || state->drift == TT_DRIFT_REPAIR);
+    return state->last != SERVER_RUN_STOP || is_due ? SERVER_STOP : SERVER_REPORT;
+}
+
 /* If the drift policy leaves a terminated machine down, no other change recreates it either. */
-enum server_action server_decide(const struct server_state *state)
+static enum server_action decide_running(const struct server_state *state)
 {
     bool stays_down = state->is_down && state->drift != TT_DRIFT_REPAIR;
     bool has_run = state->last == SERVER_RUN_APPLY || state->last == SERVER_RUN_REFRESH;
-    if (state->is_deleting) {
-        return decide_deletion(state);
-    }
     /* A lost machine waits for a repair slot. */
     if (!has_run || (!state->is_applied && !state->is_down)) {
         return SERVER_APPLY;
@@ -33,6 +37,19 @@ enum server_action server_decide(const struct server_state *state)
         return SERVER_REFRESH;
     }
     return state->drift == TT_DRIFT_REPAIR ? SERVER_APPLY : SERVER_REPORT;
+}
+
+enum server_action server_decide(const struct server_state *state)
+{
+    if (state->is_deleting) {
+        return decide_deletion(state);
+    }
+    if (state->should_stop && state->can_stop) {
+        return decide_stop(state);
+    }
+    /* A machine that was deleted while it was stopped is drift, which a refresh confirms. */
+    return state->last == SERVER_RUN_STOP && state->is_down ? SERVER_REFRESH
+                                                            : decide_running(state);
 }
 
 bool server_is_in_doubt(int code, bool is_certain)

@@ -9,7 +9,13 @@
 
 #include "reconciler/engine/drift.h"
 
-enum server_run { SERVER_RUN_NONE, SERVER_RUN_APPLY, SERVER_RUN_REFRESH, SERVER_RUN_DELETE };
+enum server_run {
+    SERVER_RUN_NONE,
+    SERVER_RUN_APPLY,
+    SERVER_RUN_REFRESH,
+    SERVER_RUN_DELETE,
+    SERVER_RUN_STOP,
+};
 
 struct server_state {
     bool is_deleting;
@@ -21,14 +27,17 @@ struct server_state {
     bool can_refresh;           /* the provider has a read-only refresh */
     bool is_down;               /* found deleted or stopped after it had run */
     bool needs_repair;          /* some drift has the policy Repair */
+    bool should_stop;           /* the desired power state is Stopped */
+    bool can_stop;              /* the machine was created, and its provider can stop it */
     enum tt_drift_policy drift; /* policy for an externally terminated machine */
 };
 
 enum server_action {
-    SERVER_APPLY,   /* create the machine unless it exists */
+    SERVER_APPLY,   /* create the machine unless it exists, and start it */
     SERVER_REFRESH, /* read its state without changing it */
     SERVER_REPAIR,  /* apply, to repair drift */
     SERVER_DELETE,
+    SERVER_STOP,
     SERVER_REPORT,  /* only report the last run's result */
     SERVER_RELEASE, /* remove the finalizer */
 };

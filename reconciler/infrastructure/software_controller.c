@@ -144,7 +144,9 @@ static void evaluate(struct software_pass *host, struct software *software)
 {
     int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
     bool exists = host->server.item != NULL && !tt_view_is_deleting(&host->server);
+    struct tt_str power = exists ? tt_view_str(&host->server, "status.powerState") : TT_STR("");
     software->state = (struct software_state){
+        .is_server_stopped = tt_str_starts(power, TT_STR("Stop")) || tt_str_eq_c(power, "Starting"),
         .is_deleting = tt_view_is_deleting(&software->view),
         .is_running = software->run.state == TT_EFFECT_OPEN,
         .is_applied = tt_json_get_i64(software->run.request, "generation", -1) == generation &&
@@ -225,6 +227,29 @@ static int report_no_server(struct software_pass *host, struct software *softwar
                : TT_TOO_LARGE(err, "the software status");
 }
 
+/* Cancels or forgets the last run, so that neither its failure nor its backoff outlasts the stop.
+ * Installed software stays Ready, because it is on the disk that the machine keeps. */
+static int suspend(struct software_pass *host, struct software *software, struct tt_err *err)
+{
+    const struct tt_condition ready = {"Ready", "False", "ServerStopped",
+                                       TT_STR("the software is installed when the Server starts")};
+    struct tt_object *object = &software->object;
+    if (software->state.is_applied && !software->state.is_running && software->run.code == TT_OK) {
+        return report_result(host, software, err);
+    }
+    bool is_installed = tt_view_condition_true(&software->view, "Ready", NULL) &&
+                        tt_view_i64(&software->view, "status.observedGeneration", 0) ==
+                            tt_view_i64(&software->view, "metadata.generation", 0);
+    if (!is_installed && software->run.item != NULL) {
+        (void)tt_json_remove_path(object->root, "status.hash"); /* the run may have changed it */
+    }
+    if (!is_installed && !tt_object_set_condition(object, &ready, host->pass->now_ms, false)) {
+        return TT_TOO_LARGE(err, "the software status");
+    }
+    int r = tt_effect_remove(host->pass, &software->view, RUN, err);
+    return r == TT_OK ? save(host, software, err) : r;
+}
+
 /* ---- reconciling ---- */
 
 static int release(struct software_pass *host, struct software *software, struct tt_err *err)
@@ -249,6 +274,8 @@ static int reconcile_one(struct software_pass *host, struct software *software, 
         return report_result(host, software, err);
     case SOFTWARE_NO_SERVER:
         return report_no_server(host, software, err);
+    case SOFTWARE_SUSPEND:
+        return suspend(host, software, err);
     case SOFTWARE_RELEASE:
         return release(host, software, err);
     case SOFTWARE_WAIT:

@@ -5,6 +5,9 @@ enum software_action software_decide(const struct software_state *state)
     if (state->is_deleting) {
         return SOFTWARE_RELEASE;
     }
+    if (state->is_server_stopped) {
+        return SOFTWARE_SUSPEND;
+    }
     if (state->is_running) {
         return SOFTWARE_WAIT;
     }

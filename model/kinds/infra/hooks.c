@@ -1,6 +1,8 @@
 /* The hooks of the infra kinds; see model/kinds/area.h. */
 #include "model/kinds/infra/hooks.h"
 
+#include "model/kinds/infra/power.h"
+
 /* Rejects deleting a state that is locked or may still manage resources, because those resources
  * would be orphaned. */
 static int check_terraform_state(const struct tt_object *state, struct tt_err *err)
@@ -31,6 +33,7 @@ static int check_terraform_state(const struct tt_object *state, struct tt_err *e
 
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("infra.tutti.dev", "Quarantine", "quarantines"), .readiness.has_no_condition = true},
+    {TT_KIND("infra.tutti.dev", "Server", "servers"), .readiness.is_ready = infra_server_is_ready},
     {TT_KIND("infra.tutti.dev", "Stack", "stacks"), .strategy.is_encrypted = true},
     {TT_KIND("infra.tutti.dev", "StackRevision", "stackrevisions"), .strategy.is_encrypted = true,
      .readiness.has_no_condition = true},

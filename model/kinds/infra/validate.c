@@ -22,6 +22,11 @@ static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider",
                    "Forbidden: may not be set together with aws");
     }
+    if (has(val, "powerState") && !tt_str_eq_c(path->name, "spec")) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "powerState",
+                   "Forbidden: a pool stops and starts its own members; to stop the pool, use a "
+                   "Schedule or \"tuttictl sleep\"");
+    }
     if (is_aws && yyjson_mut_obj_size(yyjson_mut_obj_get(val, "settings")) > 0) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
                    "Forbidden: applies only to external providers; use the fields of aws");

@@ -48,6 +48,8 @@ struct pool {
     struct tt_view records;  /* the DNSRecordSet; item is NULL if there is none */
     bool are_records_stale;  /* this pass changed them, or failed to */
     yyjson_val *checked;     /* new health check results, or NULL */
+    size_t replicas;         /* members that should serve: spec.replicas within its bounds */
+    size_t size;             /* members to keep, including stopped ones; at least `replicas` */
     struct member *members;  /* sorted by name */
     size_t count;
 };
@@ -82,6 +84,21 @@ yyjson_val *pool_location(const struct pool *pool, size_t index);
  * failed member counts twice, and one that is being removed does not count. Skips templates with a
  * member whose machine cannot be created (is_stuck); returns NULL if all have one. */
 yyjson_val *pool_best_location(const struct pool *pool);
+
+/* Sets pool->replicas and pool->size. Both are 0 if the pool is being deleted. */
+void pool_load_replicas(struct pool *pool);
+/* Reports whether the member is Stopping or Stopped. */
+bool pool_is_suspended(const struct member *member);
+/* Moves the member to POOL_LEAVING, POOL_STOPPING or POOL_STARTING. */
+void pool_move(const struct pool *pool, struct member *member, enum pool_step step);
+/* Reports whether a member that the pool does not need now is stopped rather than deleted. */
+bool pool_keeps(const struct pool *pool, const struct member *member);
+/* Starts a stopped member in place of the new one that `choice` requests, or else removes a stopped
+ * member that exceeds the pool's size. */
+void pool_resume(struct pool *pool, struct pool_decision *choice);
+/* Adds the next write that stops a suspended member, whose backend is drained first, or that starts
+ * the Server of any other member. */
+int pool_sync_power(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 
 /* Sets pool->checked to the per-server results of the last health check, or to NULL unless that
  * check has completed successfully. */

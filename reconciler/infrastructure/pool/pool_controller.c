@@ -41,9 +41,8 @@ static int remove_member(struct pool *pool, const struct member *member, struct 
 static struct pool_decision choose(const struct pool *pool)
 {
     struct pool_member members[POOL_MEMBERS_MAX];
-    bool is_deleting = tt_view_is_deleting(&pool->view);
     const struct pool_desired desired = {
-        .replicas = is_deleting ? 0 : (size_t)tt_json_get_i64(pool->spec, "replicas", 0),
+        .replicas = pool->replicas,
         .max_replacements = (size_t)tt_json_get_i64(pool->spec, "maxConcurrentReplacements", 1),
         .has_other_location = pool_best_location(pool) != NULL};
     for (size_t i = 0; i < pool->count; i++) {
@@ -108,17 +107,23 @@ static void check_records(const struct pool *pool, struct tt_condition *ready)
  * are ready. */
 static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
-    int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
+    int64_t replicas = (int64_t)pool->replicas, stopped = 0;
+    for (size_t i = 0; i < pool->count; i++) {
+        stopped += pool->members[i].state.step == POOL_STOPPED;
+    }
     const struct tt_view *records = &pool->records;
     const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving",
                                        (long long)serving, (long long)replicas);
-    struct tt_condition ready = {"Ready", "True", "Serving",
+    if (text != NULL && stopped > 0) {
+        text = tt_arena_printf(pool->pass->arena, "%s, %lld stopped", text, (long long)stopped);
+    }
+    struct tt_condition ready = {"Ready", "True", stopped > 0 && replicas == 0 ? "Stopped" : "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
     if (records->item != NULL && !pool_owns(pool, records)) {
         ready = (struct tt_condition){
             "Ready", "False", "NameConflict",
             TT_STR("a DNSRecordSet with the pool's name exists and is not owned by the pool")};
-    } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
+    } else if (serving < replicas || (int64_t)pool->count - stopped != replicas || outdated > 0) {
         ready.status = "False";
         ready.reason = "Updating";
     } else if (pool_needs_records(pool)) {
@@ -136,7 +141,7 @@ static int update_status(struct pool *pool, struct tt_err *err)
     bool ok = list != NULL;
     for (size_t i = 0; ok && i < pool->count; i++) {
         serving += pool->members[i].state.step == POOL_SERVING;
-        outdated += pool->members[i].state.is_outdated;
+        outdated += pool->members[i].state.is_outdated && !pool_is_suspended(&pool->members[i]);
         ok = report_member(pool, &pool->members[i], list);
     }
     ok = ok && tt_json_set(doc, root, "status.members", list) &&
@@ -154,8 +159,8 @@ static int release(struct pool *pool, struct tt_err *err)
     return tt_pass_remove_finalizer(pool->pass, &pool->view, &pool->object, FINALIZER, err);
 }
 
-/* Moves the chosen member to the Leaving step once DNS resolves only to the others and cached
- * responses have expired. */
+/* Moves the chosen member to the Leaving or Stopping step once DNS resolves only to the others and
+ * cached responses have expired. */
 static void start_leaving(struct pool *pool, int64_t leaving)
 {
     struct member *member = leaving != POOL_NO_MEMBER ? &pool->members[leaving] : NULL;
@@ -170,10 +175,7 @@ static void start_leaving(struct pool *pool, int64_t leaving)
         member->message =
             TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
     } else if (member != NULL) {
-        member->state.step = POOL_LEAVING;
-        member->is_new_step = true;
-        member->message = pool_leaving_message(member);
-        member->since = pool_time(pool, pool->pass->now_ms);
+        pool_move(pool, member, pool_keeps(pool, member) ? POOL_STOPPING : POOL_LEAVING);
     }
 }
 
@@ -209,7 +211,8 @@ static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
 
 static int reconcile_members(struct pool *pool, struct tt_err *err)
 {
-    const struct pool_decision choice = choose(pool);
+    struct pool_decision choice = choose(pool);
+    pool_resume(pool, &choice);
     size_t write_count = pool->pass->write_count;
     int r = pool_sync_records(pool, choice.leaving, err);
     pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
@@ -236,6 +239,7 @@ static int sync_pool(struct pool *pool, struct tt_err *err)
     if (is_deleting && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
         return TT_OK; /* the garbage collector orphans the members first */
     }
+    pool_load_replicas(pool);
     int r = pool_load_checks(pool, err);
     if (r == TT_OK) {
         r = pool_load_members(pool, err);

@@ -135,6 +135,9 @@ static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yy
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     int r = TT_OK;
+    if (member->state.step > POOL_LEAVING) {
+        return pool_sync_power(pool, member, err);
+    }
     if (member->location != POOL_NO_LOCATION) {
         r = sync_mutable_fields(pool, &member->server,
                                 pool_location(pool, (size_t)member->location), err);
@@ -249,7 +252,7 @@ static bool have_records_moved(const struct pool *pool)
 
 bool pool_needs_records(const struct pool *pool)
 {
-    return !tt_view_is_deleting(&pool->view) && tt_json_get_i64(pool->spec, "replicas", 0) > 0 &&
+    return pool->replicas > 0 &&
            yyjson_obj_get(pool->spec, "records") != NULL;
 }
 

@@ -1,21 +1,29 @@
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
+static enum pool_step served_step(const struct pool_observation *state)
+{
+    if (!state->is_known) {
+        return state->had_failed ? POOL_FAILED : state->was_failing ? POOL_FAILING : POOL_SERVING;
+    }
+    if (!state->is_joined) {
+        return state->is_grace_over ? POOL_FAILED : POOL_FAILING;
+    }
+    return POOL_SERVING;
+}
+
 enum pool_step pool_step(const struct pool_observation *state)
 {
     if (state->is_leaving) {
         return POOL_LEAVING;
     }
-    if (state->has_served && !state->is_known) {
-        return state->had_failed ? POOL_FAILED : state->was_failing ? POOL_FAILING : POOL_SERVING;
-    }
-    if (state->has_served && !state->is_joined) {
-        return state->is_grace_over ? POOL_FAILED : POOL_FAILING;
+    if (state->is_suspended) {
+        return state->is_stopped ? POOL_STOPPED : POOL_STOPPING;
     }
     if (state->has_served) {
-        return POOL_SERVING;
+        return served_step(state);
     }
     if (!state->is_server_ready) {
-        return POOL_CREATING;
+        return state->was_starting ? POOL_STARTING : POOL_CREATING;
     }
     if (!state->is_installed) {
         return POOL_INSTALLING;
@@ -24,7 +32,7 @@ enum pool_step pool_step(const struct pool_observation *state)
 }
 
 struct counts {
-    size_t all;       /* members not leaving; the others are subsets */
+    size_t all;       /* members not leaving or stopped; the others are subsets */
     size_t good;      /* up to date, neither failed nor stuck */
     size_t preparing; /* have not served yet */
     size_t serving;   /* known to serve, up to date or not */
@@ -37,12 +45,17 @@ static bool serves(const struct pool_member *member)
     return member->step == POOL_SERVING && !member->is_unknown;
 }
 
+static bool is_active(const struct pool_member *member)
+{
+    return member->step < POOL_LEAVING || member->step == POOL_STARTING;
+}
+
 static struct counts count_members(const struct pool_member *members, size_t count)
 {
     struct counts counts = {0};
     for (size_t i = 0; i < count; i++) {
         const struct pool_member *member = &members[i];
-        if (member->step != POOL_LEAVING) {
+        if (is_active(member)) {
             counts.all++;
             counts.good += member->step != POOL_FAILED && !member->is_outdated && !member->is_stuck;
             counts.preparing += !member->has_served && !member->is_stuck;
@@ -105,7 +118,7 @@ struct pool_decision pool_decide(const struct pool_desired *desired,
             (counts.all < desired->replicas || counts.preparing < desired->max_replacements),
         .leaving = POOL_NO_MEMBER};
     for (size_t i = 0; i < count; i++) {
-        if (members[i].step != POOL_LEAVING && can_remove(desired, &members[i], &counts) &&
+        if (is_active(&members[i]) && can_remove(desired, &members[i], &counts) &&
             (choice.leaving == POOL_NO_MEMBER ||
              is_removed_first(&members[i], &members[choice.leaving]))) {
             choice.leaving = (int64_t)i;

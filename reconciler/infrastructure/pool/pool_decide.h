@@ -24,10 +24,17 @@ enum pool_step {
     POOL_FAILING, /* stopped serving; may recover */
     POOL_FAILED,  /* past the grace period; may recover until replaced */
     POOL_LEAVING, /* irreversible */
+    /* The steps of a member that is kept while the pool is scaled down; see pool_power.c. */
+    POOL_STOPPING, /* draining, or its machine is being stopped */
+    POOL_STOPPED,
+    POOL_STARTING, /* its machine is being started; continues like POOL_CREATING */
 };
 
 struct pool_observation {
     bool is_leaving;      /* chosen for removal, or its Server is being deleted */
+    bool is_suspended;    /* chosen to be stopped, or its Server should be stopped */
+    bool is_stopped;      /* drained, and its machine is stopped */
+    bool was_starting;    /* the previous step was STARTING */
     bool is_server_ready; /* its machine is usable */
     bool is_installed;    /* its Software, if any, is ready */
     bool is_joined;       /* receives traffic, if there is a load balancer */

@@ -1,6 +1,7 @@
 /* Loads a pool's members. A member is a Server with the pool's label and owner reference, plus the
  * Software and LoadBalancerBackend of the same name. Its history (whether it has served, when it
  * began to fail, whether it is leaving) comes from the pool's status. */
+#include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -8,7 +9,7 @@
 const char *const pool_step_names[] = {
     [POOL_CREATING] = "Creating", [POOL_INSTALLING] = "Installing", [POOL_JOINING] = "Joining",
     [POOL_SERVING] = "Serving",   [POOL_FAILING] = "Failing",       [POOL_FAILED] = "Failed",
-    [POOL_LEAVING] = "Leaving"};
+    [POOL_LEAVING] = "Leaving", [POOL_STOPPING] = "Stopping", [POOL_STOPPED] = "Stopped", [POOL_STARTING] = "Starting"};
 
 bool pool_owns(const struct pool *pool, const struct tt_view *view)
 {
@@ -52,7 +53,7 @@ static bool is_mutable(struct tt_str field)
 /* Counts the fields whose change requires a replacement. */
 static size_t count_fields(yyjson_val *spec)
 {
-    size_t count = yyjson_obj_size(spec);
+    size_t count = yyjson_obj_size(spec) - (yyjson_obj_get(spec, "powerState") != NULL);
     for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
         count -= yyjson_obj_get(spec, pool_mutable_fields[i]) != NULL;
     }
@@ -175,7 +176,13 @@ static struct pool_observation observe_member(const struct pool *pool, const str
     bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
                         is_ready(&member->software) ||
                         (has_served && member->software.item == NULL);
+    bool should_stop = tt_server_should_stop(member->server.root);
+    bool was_starting = was_at(known, POOL_STARTING);
     return (struct pool_observation){
+        .is_suspended = was_at(known, POOL_STOPPING) || was_at(known, POOL_STOPPED) || should_stop,
+        .is_stopped = should_stop && member->backend.item == NULL &&
+                      tt_server_is_stopped(member->server.root),
+        .was_starting = was_starting,
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
         .is_installed = is_installed,
@@ -204,10 +211,21 @@ struct tt_str pool_leaving_message(const struct member *member)
                : TT_STR("its machine is being deleted");
 }
 
+static struct tt_str stopping_message(const struct member *member)
+{
+    yyjson_val *unsupported = tt_view_condition(&member->server, "Stopped");
+    return member->backend.item != NULL ? pool_leaving_message(member)
+           : unsupported != NULL        ? tt_json_get_str(unsupported, "message")
+                                        : ready_field(&member->server, "message");
+}
+
 /* Returns the message of the object that the member waits for. */
 static struct tt_str message_of(const struct member *member)
 {
     switch (member->state.step) {
+    case POOL_STOPPING:
+        return stopping_message(member);
+    case POOL_STARTING:
     case POOL_CREATING:
         return ready_field(&member->server, "message");
     case POOL_INSTALLING:
@@ -226,6 +244,7 @@ static struct tt_str message_of(const struct member *member)
                            "message");
     case POOL_LEAVING:
         return pool_leaving_message(member);
+    case POOL_STOPPED:
     case POOL_SERVING:
         break;
     }
@@ -249,15 +268,17 @@ void pool_requeue(const struct pool *pool, uint64_t after_ms)
     }
 }
 
-/* Reports whether machine creation has failed for the whole grace period and other locations
- * exist. */
-static bool is_stuck(struct pool *pool, const struct member *member, uint64_t grace_ms)
+/* Reports whether creating or starting the machine has failed for the whole grace period and other
+ * locations exist. */
+static bool is_stuck(struct pool *pool, const struct member *member, yyjson_val *known, uint64_t grace_ms)
 {
+    bool cannot_start = member->state.step == POOL_STARTING &&
+                        tt_str_eq_c(ready_field(&member->server, "reason"), "StartFailed");
     uint64_t since_ms = 0;
     yyjson_val *condition = tt_view_condition(&member->server, "Ready");
-    if (member->state.step != POOL_CREATING || pool_location(pool, 1) == NULL ||
+    if ((member->state.step != POOL_CREATING && !cannot_start) || pool_location(pool, 1) == NULL ||
         !tt_str_eq_c(ready_field(&member->server, "status"), "False") ||
-        !tt_time_parse(tt_json_get_str(condition, "lastTransitionTime"), &since_ms)) {
+        !tt_time_parse(cannot_start ? tt_json_get_str(known, "since") : tt_json_get_str(condition, "lastTransitionTime"), &since_ms)) {
         return false;
     }
     if (since_ms + grace_ms > pool->pass->now_ms) {
@@ -295,10 +316,10 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
-    member->state.has_served = observed.has_served || member->state.step == POOL_SERVING;
+    member->state.has_served = (observed.has_served && !pool_is_suspended(member)) || member->state.step == POOL_SERVING;
     bool is_failing = member->state.step == POOL_FAILING || member->state.step == POOL_FAILED;
     member->state.failed_ms = is_failing && !was_failing ? now : failed_ms;
-    member->state.is_stuck = is_stuck(pool, member, grace_ms);
+    member->state.is_stuck = is_stuck(pool, member, known, grace_ms);
     if (member->state.step == POOL_FAILING && now < end_ms) {
         pool_requeue(pool, end_ms - now);
     }

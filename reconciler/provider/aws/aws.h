@@ -86,6 +86,7 @@ void aws_fail(struct aws_work *work, int code, const char *why, ...) TT_PRINTF(3
 
 void aws_server_apply(struct aws_work *work);
 void aws_server_refresh(struct aws_work *work);
+void aws_server_stop(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
 void aws_bucket_refresh(struct aws_work *work);

@@ -2,6 +2,7 @@
  *
  *   apply:   security group (aws_group.c) → describe ──none──▶ run → describe ... → running
  *   refresh: read the group's rules → describe → running or not
+ *   stop:    describe → stop → describe ... → stopped
  *   delete:  describe → terminate → describe ... → none left → delete the security group
  *
  * An instance is tagged with the Server's UID at launch, so it is found even if the response was
@@ -14,7 +15,7 @@
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws.h"
 
-enum { UNSEEN_MAX = 3, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
+enum { UNSEEN_MAX = 3, STOP_POLL_MS = 3000, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
 
 struct machine {
     struct tt_str group;    /* its security group; empty: securityGroupIds */
@@ -22,6 +23,7 @@ struct machine {
     unsigned unseen;        /* consecutive responses without an instance */
     bool is_new;            /* launched by this call */
     bool is_deleting;
+    bool is_stopping;
     bool is_refresh;        /* read-only */
     struct tt_str firewall; /* observed rules as JSON; empty if not read */
 };
@@ -236,7 +238,7 @@ static void report_running(struct aws_work *work, const struct aws_instance *ins
 static void replace(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
-    if (machine->is_refresh) {
+    if (machine->is_refresh || machine->is_stopping) {
         report_down(work, tt_str_c(machine->dead), "no longer exists");
     } else {
         run(work);
@@ -256,9 +258,26 @@ static void handle_missing(struct aws_work *work)
     }
 }
 
+static void continue_stop(struct aws_work *work, const struct aws_instance *instance)
+{
+    if (instance->state == AWS_INSTANCE_STOPPED) {
+        aws_done(work, TT_STR("{}"));
+    } else if (instance->state == AWS_INSTANCE_RUNNING) {
+        act_on(work, "StopInstances", instance->id);
+    } else if (instance->state == AWS_INSTANCE_STOPPING) {
+        aws_sleep(work, STOP_POLL_MS, describe); /* a shutdown can take minutes */
+    } else {
+        aws_wait(work, describe, "the instance %.*s is starting", TT_STR_ARG(instance->id));
+    }
+}
+
 static void handle_live(struct aws_work *work, const struct aws_instance *instance)
 {
     bool is_refresh = machine_of(work)->is_refresh;
+    if (machine_of(work)->is_stopping) {
+        continue_stop(work, instance);
+        return;
+    }
     switch (instance->state) {
     case AWS_INSTANCE_RUNNING:
         report_running(work, instance);
@@ -367,6 +386,14 @@ void aws_server_apply(struct aws_work *work)
         describe(work);
     } else {
         aws_group_apply(work, on_group_applied);
+    }
+}
+
+void aws_server_stop(struct aws_work *work)
+{
+    if (begin(work, false)) {
+        machine_of(work)->is_stopping = true;
+        describe(work);
     }
 }
 

@@ -1,0 +1,225 @@
+/* Tests stopping and starting a pool, with the real Server and Software controllers. The test acts
+ * as the arbiter, the provider, the installer, the load balancer and the name server. */
+#include "tests/unit/reconciler/infrastructure/pool/pool_world.h"
+
+#include "lib/json/build.h"
+
+#define RUNNING(more) "{\"address\":\"10.0.0.%zu\",\"refreshes\":true" more "}"
+#define STOPS         RUNNING(",\"stops\":true")
+enum { NIGHT_MS = 14 * 3600 * 1000 };
+
+static int64_t bound; /* the maximum that set_bound() writes */
+
+static void set_bound(struct tt_object *pool)
+{
+    assert_true(tt_json_set(pool->doc, pool->root, "status.scaling",
+                            TT_JSON_BUILD(pool->doc, "{bounds: [{source: %, max: %}]}",
+                                          TT_IN("Schedule"), TT_IN(bound))));
+}
+
+static void limit(struct world *world, int64_t max)
+{
+    bound = max;
+    world_edit(world, world_ref(INFRA, "serverpools", "default", "web"), set_bound);
+    world_settle(world);
+}
+
+/* Ends the open runs of `resource` that have the operation `verb`, and returns their number. */
+static size_t respond(struct world *world, const char *resource, const char *verb, int code,
+                      const char *result)
+{
+    const struct found found = find(world, INFRA, resource);
+    size_t ended = 0;
+    for (size_t i = 0; i < found.count; i++) {
+        const struct tt_object_ref ref = world_ref(INFRA, resource, "default", found.names[i]);
+        TT_AUTO(tt_pass) pass = world_pass(world);
+        struct tt_view view;
+        struct tt_effect_row run;
+        char text[TEXT_SIZE];
+        const char *number = strstr(result, "%zu");
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+        assert_int_equal(tt_effect_get(pass, &view, "run", &run, NULL), 0);
+        if (run.state == TT_EFFECT_OPEN && tt_str_eq_c(tt_json_get_str(run.request, "do"), verb)) {
+            (void)snprintf(text, sizeof text, "%.*s%zu%s", (int)(number ? number - result : 0),
+                           result, i + 1, number ? number + 3 : "");
+            world_end_effect(world, ref, "run", code, number != NULL ? text : result);
+            ended++;
+        }
+    }
+    return ended;
+}
+
+/* Reports whether the first object of `resource` has the text `expected` in `field`. */
+static bool has(struct world *world, const char *resource, const char *field, const char *expected)
+{
+    const struct found found = find(world, INFRA, resource);
+    const struct tt_object_ref ref = world_ref(INFRA, resource, "default", found.names[0]);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_json_write(&text, tt_json_get(view.root, field));
+    return tt_str_find_str(tt_buf_view(&text), tt_str_c(expected)) >= 0;
+}
+
+static void start(struct world *world, const char *result)
+{
+    assert_int_equal(respond(world, "servers", "apply", TT_OK, result), 2);
+    assert_int_equal(respond(world, "software", "apply", TT_OK, "{\"hash\":\"1\"}"), 2);
+    report_status(world, "loadbalancerbackends", "True", "");
+    report_status(world, "dnsrecordsets", "True", "");
+    assert_string_equal(steps(world), "Serving Serving");
+}
+
+static int setup_all(void **state)
+{
+    struct world *world = world_new();
+    *state = world;
+    world_add(world, tt_pool_controller_new());
+    world_add(world, tt_server_controller_new());
+    world_add(world, tt_software_controller_new());
+    world_create(world, INFRA "/v1", "ServerPool", "default", POOL);
+    world_settle(world);
+    return 0;
+}
+
+static void hold(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "metadata.finalizers",
+                            TT_JSON_BUILD(object->doc, "[%]", TT_IN("test/hold"))));
+}
+
+/* Sets a finalizer on all objects of `resource`, or removes the objects. */
+static void hold_all(struct world *world, const char *group, const char *resource, bool is_held)
+{
+    const struct found found = find(world, group, resource);
+    for (size_t i = 0; i < found.count; i++) {
+        const struct tt_object_ref ref = world_ref(group, resource, "default", found.names[i]);
+        struct tt_view view;
+        if (is_held) {
+            world_edit(world, ref, hold);
+            continue;
+        }
+        struct tt_pass *pass = world_pass(world);
+        assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+        assert_true(tt_view_is_deleting(&view));
+        assert_int_equal(tt_pass_remove(pass, &view, NULL), 0);
+        world_commit(world, pass);
+    }
+    world_settle(world);
+}
+
+static void pass_night(struct world *world)
+{
+    world->now_ms += NIGHT_MS;
+    world_settle(world);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2); /* reverts a start */
+    assert_string_equal(steps(world), "Stopped Stopped");
+}
+
+static void members_leave_dns_and_the_balancer_before_they_stop(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    hold_all(world, "dns.tutti.dev", "dnsrecordsets", true);
+    hold_all(world, INFRA, "loadbalancerbackends", true);
+    limit(world, 0);
+    assert_string_equal(steps(world), "Serving Serving");
+    hold_all(world, "dns.tutti.dev", "dnsrecordsets", false);
+    assert_string_equal(steps(world), "Stopping Stopping");
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 0);
+    hold_all(world, INFRA, "loadbalancerbackends", false);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2);
+    assert_string_equal(steps(world), "Stopped Stopped");
+    assert_true(has(world, "serverpools", "status.conditions", "0 of 0 serving, 2 stopped"));
+}
+
+static void the_same_members_return_after_the_night(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    const struct found before = find(world, INFRA, "servers");
+    tt_buf_reset(&world->events);
+    limit(world, 0);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2);
+    pass_night(world);
+    assert_false(has(world, "servers", "status", "drift"));
+    assert_true(has(world, "software", "status.conditions", "Installed"));
+    assert_int_equal(respond(world, "software", "apply", TT_OK, "{}"), 0);
+    assert_false(world_has_event(world, " Warning Fail") || world_has_event(world, "Warning Stop"));
+    limit(world, 2);
+    assert_string_equal(steps(world), "Starting Starting");
+    start(world, STOPS);
+    const struct found after = find(world, INFRA, "servers");
+    assert_memory_equal(&before, &after, sizeof before);
+}
+
+static void a_start_without_capacity_is_retried(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    limit(world, 0);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2);
+    pass_night(world);
+    limit(world, 2);
+    assert_int_equal(respond(world, "servers", "apply", TT_ETIMEOUT, "{}"), 2);
+    assert_true(world_has_event(world, "Warning StartFailed"));
+    world->now_ms += 11000;
+    world_settle(world);
+    assert_string_equal(steps(world), "Starting Starting");
+    start(world, STOPS);
+}
+
+static void a_lower_bound_stops_only_the_surplus(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    limit(world, 1);
+    report_status(world, "dnsrecordsets", "True", "");
+    assert_string_equal(steps(world), "Serving Serving"); /* until the TTL expires */
+    world->now_ms += 31000;
+    world_settle(world);
+    (void)respond(world, "servers", "look", TT_OK, STOPS);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 1);
+    assert_string_equal(steps(world), "Serving Stopped");
+}
+
+static void a_stopped_pool_can_be_deleted(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    limit(world, 0);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 2);
+    world_delete(world, world_ref(INFRA, "serverpools", "default", "web"));
+    world_settle(world);
+    assert_int_equal(respond(world, "servers", "delete", TT_OK, "{}"), 2);
+    assert_int_equal(count(world, "serverpools"), 0);
+}
+
+static void a_provider_that_cannot_stop_says_so(void **state)
+{
+    struct world *world = *state;
+    start(world, RUNNING(""));
+    limit(world, 0);
+    assert_int_equal(respond(world, "servers", "stop", TT_OK, "{}"), 0);
+    assert_true(has(world, "servers", "status.conditions", "NotSupported"));
+    assert_true(has(world, "serverpools", "status.members", "has no stop operation"));
+    limit(world, 2);
+    assert_false(has(world, "servers", "status.conditions", "NotSupported"));
+    assert_string_equal(steps(world), "Joining Joining");
+}
+
+#define POWER_TEST(name) cmocka_unit_test_setup_teardown(name, setup_all, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        POWER_TEST(members_leave_dns_and_the_balancer_before_they_stop),
+        POWER_TEST(the_same_members_return_after_the_night),
+        POWER_TEST(a_start_without_capacity_is_retried),
+        POWER_TEST(a_lower_bound_stops_only_the_surplus),
+        POWER_TEST(a_stopped_pool_can_be_deleted),
+        POWER_TEST(a_provider_that_cannot_stop_says_so)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
