@@ -16,6 +16,7 @@
 
 #include "api/admission/definitions.h"
 #include "base/cpu_share.h"
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/share.h"
 #include "reconciler/engine/contention.h"
@@ -46,6 +47,13 @@ struct leadership_msg {
     uint64_t term;            /* 0 = lost */
 };
 
+enum {
+    CLOCK_STEP_MS_MIN = 500, /* smaller differences between the clocks are not steps */
+    CLOCK_CHECK_MS = 1000,
+    CLOCK_RECHECK_MS = 25, /* for CLOCK_UNSTEADY_MS after a step */
+    CLOCK_UNSTEADY_MS = 5000,
+};
+
 struct run {
     struct tt_propose_op op;  /* the commit; completes once, on the loop */
     struct tt_engine *engine; /* borrowed */
@@ -53,6 +61,7 @@ struct run {
     char *key;                /* owned */
     size_t key_size;          /* bytes */
     uint64_t requeue_after_ms;
+    uint64_t stepped_ms;              /* the engine's, when the pass ran */
     bool requeue;                     /* the pass was full: requeue after the commit */
     struct tt_pass *event_pass;       /* owned; Events to record on commit; NULL: none */
     struct contention_writes *writes; /* owned */
@@ -136,6 +145,10 @@ static void committed(struct tt_propose_op *op)
     if (code == TT_OK && run->event_pass != NULL) {
         tt_recorder_record(engine->recorder, run->event_pass);
     }
+    if (run->requeue_after_ms > 0) { /* see follow_wall_clock */
+        run->requeue_after_ms -=
+            tt_u64_min(engine->stepped_ms - run->stepped_ms, run->requeue_after_ms - 1);
+    }
     finish(engine, run->lane, tt_str(run->key, run->key_size), run, code);
     run_free(run);
     engine_follow(engine); /* the commit is visible in the store now */
@@ -169,6 +182,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
     run->key = tt_str_xdup(key);
     run->key_size = key.len;
     run->requeue_after_ms = pass->requeue_after_ms;
+    run->stepped_ms = engine->stepped_ms;
     run->requeue = again;
     run->op.command = command;
     run->op.term = engine->term;
@@ -398,6 +412,27 @@ static bool can_run(const struct tt_engine *engine, const struct lane *lane)
            (!engine->is_listing || !tt_controller_has_cache(lane->controller));
 }
 
+/* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
+ * when it is set or the host resumes. Most delays end at a wall time, and an early pass is
+ * harmless. */
+static void follow_wall_clock(struct tt_engine *engine)
+{
+    uint64_t now = now_ms(engine);
+    int64_t offset_ms = (int64_t)tt_clock_wall_ms(engine->config.clock) - (int64_t)now;
+    int64_t step_ms = offset_ms - engine->clock_offset_ms;
+    if (step_ms > -CLOCK_STEP_MS_MIN && step_ms < CLOCK_STEP_MS_MIN) {
+        return;
+    }
+    engine->clock_offset_ms = offset_ms;
+    if (step_ms > 0) {
+        engine->stepped_ms += (uint64_t)step_ms;
+        engine->unsteady_until_ms = now + CLOCK_UNSTEADY_MS;
+        for (size_t i = 0; i < engine->config.controller_count; i++) {
+            tt_key_queue_advance(engine->lanes[i].queue, (uint64_t)step_ms, now);
+        }
+    }
+}
+
 static void arm_timer(struct tt_engine *engine)
 {
     uint64_t now = now_ms(engine);
@@ -420,7 +455,8 @@ static void arm_timer(struct tt_engine *engine)
         tt_poke_fire(&engine->more);
         return;
     }
-    tt_timer_start(&engine->timer, due - now, 0);
+    uint64_t check_ms = now < engine->unsteady_until_ms ? CLOCK_RECHECK_MS : CLOCK_CHECK_MS;
+    tt_timer_start(&engine->timer, tt_u64_min(due - now, check_ms), 0);
 }
 
 /* Runs one pass of the lane if it has a ready key and capacity. Returns whether it ran one. */
@@ -441,6 +477,7 @@ static void dispatch(struct tt_engine *engine)
     size_t count = engine->config.controller_count;
     uint64_t until_ms = now_ms(engine) + TIME_SLICE_MS;
     size_t idle = 0; /* consecutive lanes without work */
+    follow_wall_clock(engine);
     while (engine->term != 0 && idle < count && now_ms(engine) < until_ms) {
         idle = step(engine, &engine->lanes[engine->next_lane]) ? 0 : idle + 1;
         engine->next_lane = (engine->next_lane + 1) % count;
@@ -563,6 +600,8 @@ static void leadership_lost(struct tt_leadership_listener *listener)
 static void loop_started(void *ctx)
 {
     struct tt_engine *engine = ctx;
+    engine->clock_offset_ms =
+        (int64_t)tt_clock_wall_ms(engine->config.clock) - (int64_t)now_ms(engine);
     tt_timer_init(&engine->timer, engine->loop, timer_fired);
     tt_timer_init(&engine->sync_timer, engine->loop, on_sync_timer);
     tt_recorder_start(engine->recorder);

@@ -51,10 +51,13 @@ struct tt_engine {
     struct tt_history_cursor cursor; /* position in the observed history */
     /* Referenced; the last observed version, which passes read; NULL: not leading. */
     struct tt_version *seen;
-    bool is_listing;      /* rows from `listed` on are not observed yet */
-    struct tt_buf listed; /* while listing: the first key not yet observed */
-    bool is_paused;       /* after a restore; as of the last listing */
-    bool resync_due;      /* a queue overflowed: list everything again */
+    int64_t clock_offset_ms;    /* the wall clock minus the monotonic one, as last accounted for */
+    uint64_t stepped_ms;        /* the sum of the wall clock's forward steps */
+    uint64_t unsteady_until_ms; /* until then, further steps are expected */
+    bool is_listing;            /* rows from `listed` on are not observed yet */
+    struct tt_buf listed;       /* while listing: the first key not yet observed */
+    bool is_paused;             /* after a restore; as of the last listing */
+    bool resync_due;            /* a queue overflowed: list everything again */
 };
 
 static inline uint64_t now_ms(const struct tt_engine *engine)

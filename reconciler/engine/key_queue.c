@@ -271,6 +271,16 @@ bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t
     return true;
 }
 
+void tt_key_queue_advance(struct tt_key_queue *queue, uint64_t by_ms, uint64_t now_ms)
+{
+    lock(queue);
+    for (size_t i = 0; i < queue->heap_count; i++) { /* keeps the order of the heap */
+        uint64_t *due_ms = &queue->heap[i]->due_ms;
+        *due_ms -= *due_ms > now_ms ? tt_u64_min(by_ms, *due_ms - now_ms) : 0;
+    }
+    unlock(queue);
+}
+
 static void wake_due(struct tt_key_queue *queue, uint64_t now_ms)
 {
     while (queue->heap_count > 0 && queue->heap[0]->due_ms <= now_ms) {

@@ -36,6 +36,8 @@ bool tt_key_queue_add(struct tt_key_queue *queue, struct tt_str key, uint64_t no
  * already due earlier or is backing off. An active key is queued again only after
  * tt_key_queue_done. Returns false if the key is new and the queue is full. */
 bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t due_ms);
+/* Makes every delayed key due `by_ms` earlier, but not before now_ms. */
+void tt_key_queue_advance(struct tt_key_queue *queue, uint64_t by_ms, uint64_t now_ms);
 /* Returns the namespace in an object's store key, else the text before the first slash, else "". */
 struct tt_str tt_key_queue_namespace(struct tt_str key);
 /* Makes the keys that are due at now_ms ready, then takes one and makes it active. Namespaces

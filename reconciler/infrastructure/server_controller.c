@@ -109,7 +109,7 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
             TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
                           TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(verb), TT_IN(input));
         bool ok = (!knows_refresh(server) || yyjson_mut_obj_add_true(doc, request, REFRESHES)) &&
- (!knows_stop(server) || yyjson_mut_obj_add_true(doc, request, STOPS));
+                  (!knows_stop(server) || yyjson_mut_obj_add_true(doc, request, STOPS));
         return ok ? request : NULL;
     }
     const char *order = tt_arena_printf(server->pass->arena, "%s server", verb);
@@ -175,7 +175,7 @@ static enum server_run last_run(const struct server_pass *server)
     struct tt_str verb = tt_json_get_str(server->run.request, "do");
     return server->run.state == TT_EFFECT_NONE     ? SERVER_RUN_NONE
            : tt_str_starts(verb, TT_STR("delete")) ? SERVER_RUN_DELETE
-           : tt_str_starts(verb, TT_STR("stop")) ? SERVER_RUN_STOP
+           : tt_str_starts(verb, TT_STR("stop"))   ? SERVER_RUN_STOP
            : tt_str_starts(verb, TT_STR("look"))   ? SERVER_RUN_REFRESH
                                                    : SERVER_RUN_APPLY;
 }
@@ -207,11 +207,14 @@ static bool evaluate_drift(struct server_pass *server)
     struct server_state *state = &server->state;
     bool ok = true;
     server->drift = (struct tt_drift){.doc = server->object.doc};
-    if ((state->last == SERVER_RUN_REFRESH || state->last == SERVER_RUN_STOP) && state->has_succeeded) {
+    if ((state->last == SERVER_RUN_REFRESH || state->last == SERVER_RUN_STOP) &&
+        state->has_succeeded) {
         server->down = tt_json_get_str(server->run.result, "down");
     }
     if (server->down.len > 0) {
-        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), tt_str_c(state->last == SERVER_RUN_STOP ? "stopped" : "running"), server->down);
+        ok = tt_drift_add(&server->drift, TT_STR(MACHINE),
+                          tt_str_c(state->last == SERVER_RUN_STOP ? "stopped" : "running"),
+                          server->down);
     }
     if (ok && server->firewall.is_known) {
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
@@ -440,8 +443,7 @@ static int update_status(struct server_pass *server, struct tt_err *err)
 {
     yyjson_mut_doc *doc = server->object.doc;
     int64_t generation = tt_view_i64(&server->view, "metadata.generation", 0);
-    bool ok = report_run(server) && report_unstoppable(server) &&
-              set_provisioned(server) &&
+    bool ok = report_run(server) && report_unstoppable(server) && set_provisioned(server) &&
               tt_json_set(doc, server->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
     tt_pass_requeue_after(server->pass, left_ms(server));

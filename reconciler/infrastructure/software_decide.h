@@ -11,12 +11,12 @@
 
 struct software_state {
     bool is_deleting;
-    bool is_running;      /* its provider is running */
-    bool is_applied;      /* the last run was for this spec and machine */
-    bool is_recent;       /* the last run is not stale yet */
-    bool is_server_ready; /* the Server accepts logins */
+    bool is_running;        /* its provider is running */
+    bool is_applied;        /* the last run was for this spec and machine */
+    bool is_recent;         /* the last run is not stale yet */
+    bool is_server_ready;   /* the Server accepts logins */
     bool is_server_stopped; /* the Server is stopping, stopped or starting */
-    bool is_server_busy;  /* other Software is being installed on it */
+    bool is_server_busy;    /* other Software is being installed on it */
 };
 
 enum software_action {

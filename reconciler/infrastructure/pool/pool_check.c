@@ -79,7 +79,8 @@ int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known
 {
     member->check = check_of(pool, member, known);
     if (tt_str_starts(tt_json_get_str(known, "step"), TT_STR("St"))) {
-        member->is_health_known = true; /* Stopping, Stopped or Starting: earlier results are void */
+        member->is_health_known =
+            true; /* Stopping, Stopped or Starting: earlier results are void */
         return TT_OK;
     }
     bool has_port = member->check.port > 0, is_good = true;

@@ -117,7 +117,8 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
     if (text != NULL && stopped > 0) {
         text = tt_arena_printf(pool->pass->arena, "%s, %lld stopped", text, (long long)stopped);
     }
-    struct tt_condition ready = {"Ready", "True", stopped > 0 && replicas == 0 ? "Stopped" : "Serving",
+    struct tt_condition ready = {"Ready", "True",
+                                 stopped > 0 && replicas == 0 ? "Stopped" : "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
     if (records->item != NULL && !pool_owns(pool, records)) {
         ready = (struct tt_condition){

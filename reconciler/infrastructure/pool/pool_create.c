@@ -252,8 +252,7 @@ static bool have_records_moved(const struct pool *pool)
 
 bool pool_needs_records(const struct pool *pool)
 {
-    return pool->replicas > 0 &&
-           yyjson_obj_get(pool->spec, "records") != NULL;
+    return pool->replicas > 0 && yyjson_obj_get(pool->spec, "records") != NULL;
 }
 
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err)

@@ -9,7 +9,8 @@
 const char *const pool_step_names[] = {
     [POOL_CREATING] = "Creating", [POOL_INSTALLING] = "Installing", [POOL_JOINING] = "Joining",
     [POOL_SERVING] = "Serving",   [POOL_FAILING] = "Failing",       [POOL_FAILED] = "Failed",
-    [POOL_LEAVING] = "Leaving", [POOL_STOPPING] = "Stopping", [POOL_STOPPED] = "Stopped", [POOL_STARTING] = "Starting"};
+    [POOL_LEAVING] = "Leaving",   [POOL_STOPPING] = "Stopping",     [POOL_STOPPED] = "Stopped",
+    [POOL_STARTING] = "Starting"};
 
 bool pool_owns(const struct pool *pool, const struct tt_view *view)
 {
@@ -270,7 +271,8 @@ void pool_requeue(const struct pool *pool, uint64_t after_ms)
 
 /* Reports whether creating or starting the machine has failed for the whole grace period and other
  * locations exist. */
-static bool is_stuck(struct pool *pool, const struct member *member, yyjson_val *known, uint64_t grace_ms)
+static bool is_stuck(struct pool *pool, const struct member *member, yyjson_val *known,
+                     uint64_t grace_ms)
 {
     bool cannot_start = member->state.step == POOL_STARTING &&
                         tt_str_eq_c(ready_field(&member->server, "reason"), "StartFailed");
@@ -278,7 +280,9 @@ static bool is_stuck(struct pool *pool, const struct member *member, yyjson_val 
     yyjson_val *condition = tt_view_condition(&member->server, "Ready");
     if ((member->state.step != POOL_CREATING && !cannot_start) || pool_location(pool, 1) == NULL ||
         !tt_str_eq_c(ready_field(&member->server, "status"), "False") ||
-        !tt_time_parse(cannot_start ? tt_json_get_str(known, "since") : tt_json_get_str(condition, "lastTransitionTime"), &since_ms)) {
+        !tt_time_parse(cannot_start ? tt_json_get_str(known, "since")
+                                    : tt_json_get_str(condition, "lastTransitionTime"),
+                       &since_ms)) {
         return false;
     }
     if (since_ms + grace_ms > pool->pass->now_ms) {
@@ -316,7 +320,8 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
-    member->state.has_served = (observed.has_served && !pool_is_suspended(member)) || member->state.step == POOL_SERVING;
+    member->state.has_served =
+        (observed.has_served && !pool_is_suspended(member)) || member->state.step == POOL_SERVING;
     bool is_failing = member->state.step == POOL_FAILING || member->state.step == POOL_FAILED;
     member->state.failed_ms = is_failing && !was_failing ? now : failed_ms;
     member->state.is_stuck = is_stuck(pool, member, known, grace_ms);

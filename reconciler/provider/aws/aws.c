@@ -523,7 +523,7 @@ static const struct {
     {"look bucket", aws_bucket_refresh}, {"delete bucket", aws_bucket_delete},
     {"look records", aws_records},       {"write records", aws_records},
     {"remove records", aws_records},     {"watch targets", aws_targets},
-    {"write targets", aws_targets}, {"stop server", aws_server_stop},
+    {"write targets", aws_targets},      {"stop server", aws_server_stop},
 };
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)

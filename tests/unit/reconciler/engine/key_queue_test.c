@@ -39,6 +39,18 @@ static void a_key_added_twice_is_taken_once(void **state)
     assert_false(tt_key_queue_take(queue, 1, &key));
 }
 
+static void a_clock_step_brings_delayed_keys_forward(void **state)
+{
+    struct tt_key_queue *queue = *state;
+    struct tt_str key;
+    assert_true(tt_key_queue_add_at(queue, TT_STR("soon"), 200));
+    assert_true(tt_key_queue_add_at(queue, TT_STR("late"), 9000));
+    tt_key_queue_advance(queue, 5000, 100);
+    assert_true(tt_key_queue_take(queue, 100, &key));
+    assert_true(tt_str_eq_c(key, "soon"));
+    assert_int_equal(tt_key_queue_next_due_ms(queue, 100), 4000);
+}
+
 static void a_key_added_while_active_runs_again(void **state)
 {
     struct tt_key_queue *queue = *state;
@@ -214,6 +226,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_waiting_namespace_keeps_its_order_and_blocks_no_other),
+        cmocka_unit_test_setup_teardown(a_clock_step_brings_delayed_keys_forward, setup, teardown),
         cmocka_unit_test_setup_teardown(namespaces_take_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(stats_age_without_progress_of_the_queue, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_counts_as_failing_until_it_succeeds, setup, teardown),

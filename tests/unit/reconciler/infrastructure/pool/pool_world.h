@@ -48,7 +48,8 @@ static inline const char *steps(struct world *world)
     text[0] = '\0';
     for (unsigned step = 0; step < 10; step++) {
         static const char *const names[] = {"Creating", "Installing", "Joining", "Serving",
-                                            "Failing",  "Failed",     "Leaving", "Stopping", "Stopped", "Starting"};
+                                            "Failing",  "Failed",     "Leaving", "Stopping",
+                                            "Stopped",  "Starting"};
         yyjson_arr_foreach(tt_json_get(view.root, "status.members"), i, n, item)
         {
             if (tt_str_eq_c(tt_json_get_str(item, "step"), names[step])) {
