@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/core/core.h"
+#include "reconciler/cost/cost.h"
 #include "reconciler/engine/metrics.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/provider/provider.h"
@@ -12,7 +13,7 @@
 
 static const struct tt_domain *const domains[] = {
     &tt_containers_domain, &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
-    &tt_terraform_domain,  &tt_workflow_domain, &tt_sites_domain,
+    &tt_terraform_domain,  &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 

@@ -13,6 +13,7 @@ enum { SKUS_MAX = 200000, ARENA_MAX = 64 << 20, NAME_SIZE = 256 };
 
 struct row {
     struct row *next; /* an earlier row with the same SKU */
+    struct row *next_dated;
     const char *provider, *region;
     uint64_t start_ms;
     int64_t price;
@@ -26,6 +27,7 @@ struct tt_prices {
     struct tt_map *by_sku;
     char currency[4];
     size_t ignored_count;
+    struct row *dated; /* one row for each run of equal start dates, linked by next_dated */
 };
 
 static const struct {
@@ -160,6 +162,10 @@ static bool add_row(struct tt_prices *prices, yyjson_val *val)
         return false;
     }
     *kept = row;
+    if (row.start_ms > 0 && (prices->dated == NULL || prices->dated->start_ms != row.start_ms)) {
+        kept->next_dated = prices->dated;
+        prices->dated = kept;
+    }
     struct tt_err full = {0};
     return tt_map_set(prices->by_sku, sku, kept, &full) == TT_OK;
 }
@@ -194,6 +200,15 @@ const char *tt_prices_currency(const struct tt_prices *prices)
 size_t tt_prices_ignored_count(const struct tt_prices *prices)
 {
     return prices->ignored_count;
+}
+
+uint64_t tt_prices_next_start_ms(const struct tt_prices *prices, uint64_t after_ms)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (const struct row *row = prices->dated; row != NULL; row = row->next_dated) {
+        next_ms = row->start_ms > after_ms ? tt_u64_min(next_ms, row->start_ms) : next_ms;
+    }
+    return next_ms;
 }
 
 /* Reports whether `a` takes precedence over `b`. */

@@ -34,6 +34,9 @@ const char *tt_prices_currency(const struct tt_prices *prices);
 /* Returns the number of PriceBooks that are not used because of their currency or size. */
 size_t tt_prices_ignored_count(const struct tt_prices *prices);
 
+/* Returns the first startDate after the wall time `after_ms`, or UINT64_MAX if there is none. */
+uint64_t tt_prices_next_start_ms(const struct tt_prices *prices, uint64_t after_ms);
+
 enum tt_price_measure { TT_PRICE_EACH, TT_PRICE_MILLICORES, TT_PRICE_BYTES };
 struct tt_price_query {
     struct tt_str provider, region;

@@ -328,17 +328,27 @@ static bool set_identity(struct server_pass *server)
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }
 
+static bool has_power_state(const struct server_pass *server, const char *state)
+{
+    return tt_str_eq_c(tt_view_str(&server->view, POWER), state);
+}
+
+/* Sets the power state and, if it is a change, its time, which the savings ledger books. */
+static bool set_power(struct server_pass *server, const char *state)
+{
+    char now[TT_TIME_TEXT_SIZE];
+    return tt_json_set_str(server->object.doc, server->object.root, POWER, tt_str_c(state)) &&
+           (has_power_state(server, state) ||
+            tt_json_set_str(server->object.doc, server->object.root, "status.powerStateTime",
+                            tt_str(now, tt_time_format(server->pass->now_ms, now))));
+}
+
 static bool report_running(struct server_pass *server)
 {
     const struct tt_condition ready = running_condition(server);
     return set_identity(server) && set_drift(server) &&
            tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
-           tt_json_set_str(server->object.doc, server->object.root, POWER, TT_STR("Running"));
-}
-
-static bool has_power_state(const struct server_pass *server, const char *state)
-{
-    return tt_str_eq_c(tt_view_str(&server->view, POWER), state);
+           set_power(server, "Running");
 }
 
 /* Sets the power state, which is also the reason of Ready=False. The Event is not a warning,
@@ -350,7 +360,7 @@ static bool report_power(struct server_pass *server, const char *state, const ch
         tt_pass_event(server->pass, &server->view, TT_EVENT_NORMAL, state, "%s", message);
     }
     return tt_object_set_condition(&server->object, &ready, server->pass->now_ms, false) &&
-           tt_json_set_str(server->object.doc, server->object.root, POWER, tt_str_c(state));
+           set_power(server, state);
 }
 
 /* Reports a stopped machine. Its firewall status stays as it was. */
@@ -388,8 +398,7 @@ static bool report_power_failure(struct server_pass *server)
     const struct tt_condition ready = {"Ready", "False", is_stop ? "StopFailed" : "StartFailed",
                                        server->run.message};
     return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
-           tt_json_set_str(server->object.doc, server->object.root, POWER,
-                           tt_str_c(is_stop ? "Stopping" : "Starting"));
+           set_power(server, is_stop ? "Stopping" : "Starting");
 }
 
 /* Reports an externally terminated machine that is not repaired, or whose repair is queued. */

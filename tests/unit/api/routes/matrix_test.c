@@ -50,6 +50,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/certificates/reissue", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, "rAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_POST, "A"},
+    {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/plan", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/terraform/state/*", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/terraform/state/*", TT_HTTP_POST, "nrAsa"},

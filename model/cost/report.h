@@ -1,0 +1,58 @@
+/* Cost reports: sums the ledger's accounts over a period, by group.
+ *
+ * A spending report on the whole cluster allocates the cost of the nodes to the workloads on them,
+ * so that workloads + idle + overhead = assets. Source: the OpenCost specification.
+ *
+ * Ownership: a report borrows its query and copies what it needs from the rows.
+ * Thread: one.
+ * Errors: TT_ETOOLARGE if a report has too many groups. */
+#ifndef MODEL_COST_REPORT_H
+#define MODEL_COST_REPORT_H
+
+#include "model/cost/ledger.h"
+#include "model/object/selector.h"
+
+enum tt_report_by {
+    TT_REPORT_BY_NAMESPACE,
+    TT_REPORT_BY_STACK,
+    TT_REPORT_BY_LABEL,
+    TT_REPORT_BY_TARGET,
+    TT_REPORT_BY_HOUR, /* by target and hour: the ledger's rows */
+    TT_REPORT_BY_DAY,  /* by target and day, for tt_report_write_focus */
+};
+
+struct tt_report_query {
+    struct tt_str ns;                         /* "": the whole cluster */
+    const struct tt_label_selector *selector; /* NULL: every target */
+    enum tt_report_by by;
+    struct tt_str label;     /* the key, for TT_REPORT_BY_LABEL */
+    bool is_savings;         /* only the targets that a decision affected; by target or hour */
+    uint64_t from_ms, to_ms; /* extended to whole hours */
+    uint64_t now_ms;
+    const struct tt_prices *prices; /* for the currency */
+};
+
+struct tt_report;
+struct tt_report *tt_report_new(const struct tt_report_query *query);
+void tt_report_free(struct tt_report *report);
+TT_DEFINE_AUTO(tt_report)
+/* Writes the range of store keys that hold the query's accounts. Initializes both buffers. */
+void tt_report_range(const struct tt_report_query *query, struct tt_buf *ret_from,
+                     struct tt_buf *ret_to);
+/* Adds the account with the stored text `row`. */
+int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *err) TT_MUST_USE;
+/* Returns the sum of everything that was added. */
+struct tt_ledger_amounts tt_report_total(const struct tt_report *report);
+/* Returns the rate at which the added targets cost money now. */
+int64_t tt_report_rate(const struct tt_report *report);
+/* Appends the report as JSON, as docs/reference/api.md describes it. Call it once. */
+void tt_report_write(struct tt_report *report, struct tt_buf *out);
+/* Appends a report by day as CSV in the FinOps FOCUS 1.0 format, without unpriced time. */
+void tt_report_write_focus(const struct tt_report *report, struct tt_str account_id,
+                           struct tt_buf *out);
+
+/* Returns the start of the calendar month (UTC) that contains `wall_ms`. */
+uint64_t tt_month_start_ms(uint64_t wall_ms);
+uint64_t tt_month_end_ms(uint64_t wall_ms);
+
+#endif

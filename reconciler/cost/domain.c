@@ -1,0 +1,8 @@
+/* Registers the controllers of this folder. */
+#include "reconciler/cost/cost.h"
+
+static const struct tt_controller_entry controllers[] = {
+    {TT_ENGINE_INFRASTRUCTURE, .create = tt_ledger_controller_new},
+};
+
+const struct tt_domain tt_cost_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

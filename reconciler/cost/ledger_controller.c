@@ -1,0 +1,441 @@
+/* Records in the savings ledger when each billable object runs, at which rate, and why not.
+ *
+ * A pass derives an object's state from its status and books a transition if it differs from the
+ * account. No timer books time, so an outage or a clock step neither loses nor doubles an hour.
+ * The key SWEEP closes the accounts whose owner has vanished and deletes expired archives.
+ * Without a PriceBook, the controller opens no account. */
+#include "reconciler/cost/cost.h"
+
+#include <stdio.h>
+
+#include "base/intmath.h"
+#include "base/map.h"
+#include "model/cost/scaling.h"
+#include "model/patch/three_way.h"
+#include "reconciler/engine/cost/ledger.h"
+#include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/engine/observer.h"
+
+#define SWEEP "sweep"
+#define INFRA "infra.tutti.dev"
+enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000 };
+
+struct ledger_controller {
+    struct tt_controller controller;
+    struct tt_price_cache prices;
+    struct tt_map *servers; /* name → owned namespace, to find the Server of a Node */
+};
+
+/* The ledger's view of one object. */
+struct entry {
+    struct ledger_controller *self;
+    struct tt_pass *pass;
+    struct tt_view view;
+    struct tt_ledger_target target;
+    struct tt_ledger_state state;
+    int64_t desired; /* what would run without any bound */
+    struct tt_scaling_decision decision;
+    uint64_t at_ms; /* when `running` last changed, if the object records that; else 0 */
+    bool is_billed_elsewhere;
+};
+
+static bool has_value(const struct entry *entry, const char *dotted, const char *value)
+{
+    return tt_str_eq_c(tt_view_str(&entry->view, dotted), value);
+}
+
+/* Reports whether the pod or Job has a controller whose account covers it, without parsing it. */
+static bool is_covered(const struct tt_item *item)
+{
+    static const char *const owners[] = {"\"kind\":\"ReplicaSet\"",
+                                         "\"kind\":\"StatefulSet\"",
+                                         "\"kind\":\"DaemonSet\"",
+                                         "\"kind\":\"Job\"",
+                                         "\"kind\":\"CronJob\"",
+                                         "\"kind\":\"Deployment\"",
+                                         "\"kind\":\"ReplicationController\""};
+    ptrdiff_t at = tt_str_find_str(item->value.bytes, TT_STR("\"ownerReferences\":["));
+    if (at < 0) {
+        return false;
+    }
+    struct tt_str list = tt_str_skip(item->value.bytes, (size_t)at);
+    list = tt_str_head(list, (size_t)tt_str_find(list, ']'));
+    for (size_t i = 0; i < sizeof owners / sizeof owners[0]; i++) {
+        if (tt_str_find_str(list, tt_str_c(owners[i])) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void read_replicas(struct entry *entry)
+{
+    entry->state.running = tt_view_i64(&entry->view, "status.replicas", 0);
+    entry->desired = tt_view_i64(&entry->view, "spec.replicas", 1);
+    entry->decision = tt_scaling_decide(entry->view.root, entry->desired);
+}
+
+static void read_daemon_set(struct entry *entry)
+{
+    entry->state.running = tt_view_i64(&entry->view, "status.currentNumberScheduled", 0);
+}
+
+static void read_job(struct entry *entry)
+{
+    entry->state.running = tt_view_i64(&entry->view, "status.active", 0);
+}
+
+static void read_cron_job(struct entry *entry)
+{
+    entry->state.running =
+        (int64_t)yyjson_arr_size(tt_json_get(entry->view.root, "status.active")) *
+        tt_view_i64(&entry->view, "spec.jobTemplate.spec.parallelism", 1);
+}
+
+static void read_pod(struct entry *entry)
+{
+    entry->state.running = has_value(entry, "status.phase", "Running");
+}
+
+static void read_claim(struct entry *entry)
+{
+    entry->state.running = has_value(entry, "status.phase", "Bound");
+}
+
+static void read_volume(struct entry *entry)
+{
+    entry->state.running = 1;
+    entry->is_billed_elsewhere = has_value(entry, "status.phase", "Bound");
+}
+
+static void read_node(struct entry *entry)
+{
+    entry->state.running = 1;
+    entry->is_billed_elsewhere = tt_map_get(entry->self->servers, entry->view.ref.name) != NULL;
+}
+
+static void read_provider_kind(struct entry *entry)
+{
+    entry->state.running = tt_json_get(entry->view.root, "status.attributes") != NULL;
+}
+
+/* A machine is billed while it starts and stops, too. */
+static void read_server(struct entry *entry)
+{
+    bool exists = tt_view_str(&entry->view, "status.provisionTime").len > 0;
+    entry->state.running = exists && !has_value(entry, "status.powerState", "Stopped");
+    entry->desired = exists && !has_value(entry, "spec.powerState", "Stopped");
+    entry->decision = tt_scaling_decide(entry->view.root, entry->desired);
+    tt_time_parse(tt_view_str(&entry->view, "status.powerStateTime"), &entry->at_ms);
+
+    struct tt_object_ref ref = {TT_STR(INFRA), TT_STR("serverpools"), entry->view.ref.ns, {0}};
+    struct tt_str kind, uid;
+    struct tt_view other;
+    if (tt_view_controller(&entry->view, &kind, &ref.name, &uid) &&
+        tt_str_eq_c(kind, "ServerPool") && tt_pass_get(entry->pass, &ref, &other, NULL) == TT_OK &&
+        other.root != NULL) {
+        entry->desired = exists;
+        entry->decision = tt_scaling_decide(other.root, tt_view_i64(&other, "spec.replicas", 1));
+        entry->target.stack = tt_json_str_of(
+            yyjson_obj_get(tt_json_get(other.root, "metadata.annotations"), TT_STACK_ANNOTATION));
+        if (yyjson_obj_size(tt_json_get(other.root, "metadata.labels")) > 0) {
+            entry->target.labels = tt_json_get(other.root, "metadata.labels");
+        }
+    }
+    ref = (struct tt_object_ref){TT_STR(""), TT_STR("nodes"), TT_STR(""), entry->view.ref.name};
+    if (tt_pass_get(entry->pass, &ref, &other, NULL) == TT_OK && other.item != NULL) {
+        entry->target.class = TT_COST_NODE;
+    }
+}
+
+static const struct billable {
+    const char *group, *plural; /* plural NULL: every resource of the group */
+    enum tt_cost_class class;
+    void (*read)(struct entry *entry);
+    bool may_be_covered;
+} BILLABLE[] = {
+    {"", "pods", TT_COST_WORKLOAD, read_pod, true},
+    {"", "nodes", TT_COST_NODE, read_node, false},
+    {"", "persistentvolumeclaims", TT_COST_VOLUME, read_claim, false},
+    {"", "persistentvolumes", TT_COST_VOLUME, read_volume, false},
+    {"", "replicationcontrollers", TT_COST_WORKLOAD, read_replicas, false},
+    {"apps", "daemonsets", TT_COST_WORKLOAD, read_daemon_set, false},
+    {"apps", "deployments", TT_COST_WORKLOAD, read_replicas, false},
+    {"apps", "replicasets", TT_COST_WORKLOAD, read_replicas, true},
+    {"apps", "statefulsets", TT_COST_WORKLOAD, read_replicas, false},
+    {"batch", "cronjobs", TT_COST_WORKLOAD, read_cron_job, false},
+    {"batch", "jobs", TT_COST_WORKLOAD, read_job, true},
+    {INFRA, "servers", TT_COST_MACHINE, read_server, false},
+    {"terraform.tutti.dev", NULL, TT_COST_OTHER, read_provider_kind, false},
+};
+enum { BILLABLE_COUNT = sizeof BILLABLE / sizeof BILLABLE[0] };
+
+static const struct billable *billable_of(const struct tt_object_ref *ref)
+{
+    for (const struct billable *b = BILLABLE; b < BILLABLE + BILLABLE_COUNT; b++) {
+        if (tt_str_eq_c(ref->group, b->group) &&
+            (b->plural == NULL || tt_str_eq_c(ref->resource, b->plural))) {
+            return b;
+        }
+    }
+    return NULL;
+}
+
+/* ---- Observing ---- */
+
+static void enqueue(struct tt_observer *observer, const struct tt_object_ref *ref)
+{
+    char key[TT_OBJECT_KEY_SIZE_MAX];
+    snprintf(key, sizeof key, "%.*s/%.*s/%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->group),
+             TT_STR_ARG(ref->resource), TT_STR_ARG(ref->name));
+    tt_observe_add(observer, tt_str_c(key), 0);
+}
+
+static void enqueue_all(struct tt_observer *observer, const struct billable *billable)
+{
+    char from[128], to[sizeof from + 1];
+    snprintf(from, sizeof from, "o/%s/%s%s", billable->group[0] != '\0' ? billable->group : "core",
+             billable->plural != NULL ? billable->plural : "", billable->plural != NULL ? "/" : "");
+    snprintf(to, sizeof to, "%s~", from);
+    TT_AUTO(tt_scan) scan = NULL;
+    struct tt_object_ref ref;
+    int r = tt_scan_new(observer->version, tt_str_c(from), tt_str_c(to), 0, &scan, NULL);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        if (!(billable->may_be_covered && is_covered(item)) && tt_key_parse(item->key, &ref)) {
+            enqueue(observer, &ref);
+        }
+    }
+}
+
+/* Pairs a new or deleted Server or Node with the other of the same name, so that the machine is
+ * billed once. */
+static void observe_machine(struct ledger_controller *self, const struct tt_change *change,
+                            const struct tt_object_ref *ref, bool is_server,
+                            struct tt_observer *observer)
+{
+    const char *ns = tt_map_get(self->servers, ref->name);
+    struct tt_object_ref other = {TT_STR(""), TT_STR("nodes"), TT_STR(""), ref->name};
+    if (!is_server) {
+        other = (struct tt_object_ref){TT_STR(INFRA), TT_STR("servers"), tt_str_c(ns), ref->name};
+    } else if (change->item == NULL && tt_str_eq_c(ref->ns, ns)) {
+        tt_map_remove(self->servers, ref->name);
+    } else if (change->item != NULL && ns == NULL) {
+        char *copy = tt_str_xdup(ref->ns);
+        if (tt_map_set(self->servers, ref->name, copy, NULL) != TT_OK) {
+            tt_free(copy);
+        }
+    }
+    if ((is_server || ns != NULL) && tt_ledger_is_enabled(observer->version)) {
+        enqueue(observer, &other);
+    }
+}
+
+static void observe_cost_kind(const struct tt_change *change, const struct tt_object_ref *ref,
+                              struct tt_observer *observer)
+{
+    if (tt_str_eq_c(ref->resource, "pricebooks")) {
+        for (size_t i = 0; i < BILLABLE_COUNT; i++) {
+            enqueue_all(observer, &BILLABLE[i]);
+        }
+    }
+    if (change->item == NULL && !tt_str_eq_c(ref->resource, TT_SCALING_BOUNDS)) {
+        tt_observe_add(observer, TT_STR(SWEEP), 0); /* it may have owned accounts */
+    }
+}
+
+static void observe(struct tt_controller *controller, const struct tt_change *change,
+                    const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    struct ledger_controller *self = (struct ledger_controller *)controller;
+    const struct billable *billable = billable_of(ref);
+    if (billable == NULL) {
+        if (tt_str_eq_c(ref->group, TT_COST_GROUP)) {
+            observe_cost_kind(change, ref, observer);
+        }
+        return;
+    }
+    if ((change->item == NULL || change->prev == NULL) &&
+        (billable->read == read_server || billable->read == read_node)) {
+        observe_machine(self, change, ref, billable->read == read_server, observer);
+    }
+    if (tt_ledger_is_enabled(observer->version) &&
+        (!billable->may_be_covered || (change->item != NULL && !is_covered(change->item)) ||
+         (change->prev != NULL && !is_covered(change->prev)))) {
+        enqueue(observer, ref);
+    }
+}
+
+/* ---- Reconciling ---- */
+
+/* Sets the baseline and the decision. A decision lasts until the target has returned to its own
+ * count, so that the baseline has no gap while it starts. */
+static void set_baseline(struct entry *entry, const struct tt_ledger_state *before)
+{
+    struct tt_ledger_state *state = &entry->state;
+    const struct tt_scaling_bound *winner = &entry->decision.winner;
+    if (entry->decision.is_bounded) {
+        state->decision = winner->owner.len > 0
+                              ? winner->owner
+                              : tt_str_c(tt_arena_printf(entry->pass->arena, "ScalingBound/%.*s",
+                                                         TT_STR_ARG(winner->name)));
+    } else if (state->running < entry->desired) {
+        state->decision = before->decision;
+    }
+    state->baseline = state->decision.len > 0 ? entry->desired : state->running;
+}
+
+/* Returns the time of the newest write, which is closer to the change than the pass's own time. */
+static uint64_t change_time_ms(const struct tt_pass *pass)
+{
+    uint64_t time_ms = tt_version_time_ms(pass->version);
+    return time_ms > 0 ? time_ms : pass->now_ms;
+}
+
+static int record(struct entry *entry, struct tt_err *err)
+{
+    struct tt_pass *pass = entry->pass;
+    struct tt_ledger_state *state = &entry->state;
+    struct tt_ledger_account account;
+    int r = tt_pass_ledger_get(pass, &entry->target, &account, err);
+    if (r != TT_OK ||
+        (account.since_ms == 0 && state->running == 0 && !entry->decision.is_bounded)) {
+        return r;
+    }
+    const struct tt_prices *prices = tt_price_cache_get(&entry->self->prices, pass->version);
+    state->is_priced =
+        tt_price_object(prices, entry->view.root, pass->now_ms, &state->rate) == TT_PRICED;
+    set_baseline(entry, &account.state);
+    uint64_t at_ms = change_time_ms(pass);
+    uint64_t start_ms = tt_prices_next_start_ms(prices, account.since_ms);
+    bool is_same = state->running == account.state.running;
+    if (!is_same && account.since_ms > 0 && entry->at_ms >= account.since_ms) {
+        at_ms = entry->at_ms;
+    } else if (is_same && state->rate != account.state.rate && start_ms <= pass->now_ms &&
+               tt_prices_next_start_ms(prices, start_ms) > pass->now_ms) {
+        int64_t old_rate; /* a startDate has passed if it explains the recorded rate */
+        (void)tt_price_object(prices, entry->view.root, start_ms - 1, &old_rate);
+        at_ms = old_rate == account.state.rate ? start_ms : at_ms;
+    }
+    start_ms = tt_prices_next_start_ms(prices, pass->now_ms);
+    if (start_ms != UINT64_MAX) {
+        tt_pass_requeue_after(pass, tt_u64_min(start_ms - pass->now_ms, SWEEP_MS));
+    }
+    return tt_pass_ledger_record(pass, &entry->target, state, at_ms, err);
+}
+
+static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass,
+                            const struct tt_object_ref *ref, struct tt_err *err)
+{
+    const struct billable *billable = billable_of(ref);
+    const struct tt_kind *kind = tt_pass_kind(pass, ref);
+    struct entry entry = {.self = self, .pass = pass};
+    int r = tt_pass_get(pass, ref, &entry.view, err);
+    if (r != TT_OK || billable == NULL || kind == NULL) {
+        return r;
+    }
+    entry.target = (struct tt_ledger_target){
+        .ns = ref->ns, .kind = kind->kind, .name = ref->name, .class = billable->class};
+    if (entry.view.root != NULL) {
+        entry.target.owner = entry.view.item->key;
+        entry.target.labels = tt_json_get(entry.view.root, "metadata.labels");
+        entry.target.stack = tt_json_str_of(yyjson_obj_get(
+            tt_json_get(entry.view.root, "metadata.annotations"), TT_STACK_ANNOTATION));
+        entry.is_billed_elsewhere = billable->may_be_covered && is_covered(entry.view.item);
+        billable->read(&entry);
+    }
+    if (entry.view.root == NULL || entry.is_billed_elsewhere) {
+        return tt_pass_ledger_record(pass, &entry.target, NULL, change_time_ms(pass), err);
+    }
+    return record(&entry, err);
+}
+
+static int sweep_row(struct tt_pass *pass, const struct tt_item *item, struct tt_arena *scratch,
+                     struct tt_err *err)
+{
+    struct tt_str id = tt_str_skip(item->key, strlen(TT_LEDGER_PREFIX)), rest = id, part;
+    uint64_t end_ms;
+    tt_str_cut(&rest, ':', &part);
+    tt_str_cut(&rest, ':', &part);
+    if (tt_str_eq_c(part, "done")) {
+        bool is_expired = tt_str_cut(&rest, ':', &part) && tt_str_to_u64(part, &end_ms) &&
+                          end_ms + TT_LEDGER_RETENTION_MS < pass->now_ms &&
+                          !tt_pass_has_written(pass, item->key);
+        return is_expired ? tt_pass_remove_row(pass, TT_STR(TT_LEDGER_TABLE), id, err) : TT_OK;
+    }
+    yyjson_doc *doc;
+    struct tt_ledger_account account;
+    tt_arena_reset(scratch);
+    int r = tt_json_read(scratch, item->value.bytes, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_ledger_read(yyjson_doc_get_root(doc), &account);
+    if (tt_ledger_is_enabled(pass->version) &&
+        (account.target.owner.len == 0 ||
+         tt_version_get(pass->version, account.target.owner) != NULL)) {
+        return TT_OK;
+    }
+    return tt_pass_ledger_record(pass, &account.target, NULL, change_time_ms(pass), err);
+}
+
+static int sweep(struct tt_pass *pass, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(64 << 10, TT_PASS_ARENA_MAX);
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_pass_requeue_after(pass, SWEEP_MS);
+    int r = tt_scan_new(pass->version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~"), 0,
+                        &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        r = sweep_row(pass, item, scratch, err);
+    }
+    return r;
+}
+
+static int reconcile(struct tt_controller *controller, struct tt_pass *pass, struct tt_str key,
+                     struct tt_err *err)
+{
+    struct tt_object_ref ref = {0};
+    if (tt_str_eq_c(key, SWEEP)) {
+        return sweep(pass, err);
+    }
+    tt_str_cut(&key, '/', &ref.ns);
+    tt_str_cut(&key, '/', &ref.group);
+    tt_str_cut(&key, '/', &ref.resource);
+    ref.name = key;
+    return reconcile_object((struct ledger_controller *)controller, pass, &ref, err);
+}
+
+static void reset(struct tt_controller *controller)
+{
+    struct ledger_controller *self = (struct ledger_controller *)controller;
+    tt_map_free(self->servers);
+    self->servers = tt_map_new(SERVERS_MAX, tt_free);
+    tt_price_cache_fini(&self->prices);
+}
+
+static void free_controller(struct tt_controller *controller)
+{
+    struct ledger_controller *self = (struct ledger_controller *)controller;
+    tt_map_free(self->servers);
+    tt_price_cache_fini(&self->prices);
+    tt_free(self);
+}
+
+static const struct tt_controller declaration = {
+    .name = "cost-ledger",
+    .always_key = SWEEP,
+    .observe = observe,
+    .reconcile = reconcile,
+    .needs_all_kinds = true,
+    .reset = reset,
+    .free = free_controller,
+};
+
+struct tt_controller *tt_ledger_controller_new(void)
+{
+    struct ledger_controller *self = TT_NEW(struct ledger_controller);
+    tt_controller_init(&self->controller, &declaration);
+    self->servers = tt_map_new(SERVERS_MAX, tt_free);
+    return &self->controller;
+}

@@ -1,0 +1,156 @@
+/* Books the time since an account's last transition, stores the new state, and archives the account
+ * when it is full or closed. */
+#include "reconciler/engine/cost/ledger.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/intmath.h"
+
+enum { ROW_SIZE_MAX = 64 << 10 };
+#define TABLE TT_STR(TT_LEDGER_TABLE)
+
+bool tt_ledger_is_enabled(const struct tt_version *version)
+{
+    return tt_version_count_range(version, TT_STR(TT_PRICE_BOOKS_PREFIX),
+                                  TT_STR(TT_PRICE_BOOKS_PREFIX "~")) > 0;
+}
+
+static void open_id(struct tt_buf *id, const struct tt_ledger_target *target)
+{
+    tt_buf_init(id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(id, "%.*s:open:%.*s:%.*s", TT_STR_ARG(target->ns), TT_STR_ARG(target->kind),
+                  TT_STR_ARG(target->name));
+}
+
+static int read_account(struct tt_pass *pass, struct tt_str id, struct tt_ledger_account *ret,
+                        struct tt_str *ret_text, struct tt_err *err)
+{
+    const struct tt_item *item = NULL;
+    yyjson_doc *doc = NULL;
+    int r = tt_pass_row(pass, TABLE, id, &item, err);
+    if (r == TT_OK && item != NULL) {
+        r = tt_json_read(pass->arena, item->value.bytes, &doc, err);
+    }
+    *ret_text = item != NULL ? item->value.bytes : TT_STR("");
+    tt_ledger_read(r == TT_OK ? yyjson_doc_get_root(doc) : NULL, ret);
+    return r;
+}
+
+int tt_pass_ledger_get(struct tt_pass *pass, const struct tt_ledger_target *target,
+                       struct tt_ledger_account *ret_account, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf id;
+    struct tt_str text;
+    open_id(&id, target);
+    return read_account(pass, tt_buf_view(&id), ret_account, &text, err);
+}
+
+static int put_account(struct tt_pass *pass, struct tt_str id,
+                       const struct tt_ledger_account *account, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, ROW_SIZE_MAX);
+    tt_ledger_write(account, &row);
+    return tt_pass_put_row(pass, TABLE, id, &row, err);
+}
+
+/* Deletes the namespace's oldest archived account if its archive is full. */
+static int make_room(struct tt_pass *pass, struct tt_str ns, struct tt_err *err)
+{
+    char from[128], to[128];
+    snprintf(from, sizeof from, TT_LEDGER_PREFIX "%.*s:done:", TT_STR_ARG(ns));
+    snprintf(to, sizeof to, TT_LEDGER_PREFIX "%.*s:done;", TT_STR_ARG(ns));
+    if (tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to)) <
+        TT_LEDGER_ARCHIVE_MAX) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(pass->version, tt_str_c(from), tt_str_c(to), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        if (!tt_pass_has_written(pass, item->key)) {
+            return tt_pass_remove_row(pass, TABLE, tt_str_skip(item->key, strlen(TT_LEDGER_PREFIX)),
+                                      err);
+        }
+    }
+    return r;
+}
+
+/* Moves all but the last `kept_count` spans to the archive. */
+static int archive(struct tt_pass *pass, struct tt_ledger_account *account, size_t kept_count,
+                   struct tt_err *err)
+{
+    struct tt_ledger_account done = *account;
+    done.state = (struct tt_ledger_state){0};
+    done.span_count -= kept_count;
+    memcpy(account->spans, done.spans + done.span_count, kept_count * sizeof done.spans[0]);
+    account->span_count = kept_count;
+    if (done.span_count == 0) {
+        return TT_OK;
+    }
+    /* The revision keeps the key unique if the clock has been set back. */
+    TT_AUTO_BUF struct tt_buf id;
+    tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&id, "%.*s:done:%015" PRIu64 ":%.*s:%.*s:%" PRIu64, TT_STR_ARG(done.target.ns),
+                  done.since_ms, TT_STR_ARG(done.target.kind), TT_STR_ARG(done.target.name),
+                  tt_version_revision(pass->version));
+    int r = make_room(pass, done.target.ns, err);
+    return r != TT_OK ? r : put_account(pass, tt_buf_view(&id), &done, err);
+}
+
+static int close_account(struct tt_pass *pass, struct tt_str id, struct tt_ledger_account *account,
+                         uint64_t at_ms, struct tt_err *err)
+{
+    tt_ledger_accrue(account, at_ms);
+    /* A stored account has at most TT_LEDGER_SPANS_MAX spans; update_account leaves room. */
+    int r = archive(pass, account, 0, err);
+    return r != TT_OK ? r : tt_pass_remove_row(pass, TABLE, id, err);
+}
+
+static int update_account(struct tt_pass *pass, struct tt_str id, struct tt_ledger_account *account,
+                          const struct tt_ledger_state *state, uint64_t at_ms, struct tt_err *err)
+{
+    tt_ledger_accrue(account, at_ms);
+    account->state = *state;
+    /* The last span stays, because its hour may not have ended. */
+    int r = account->span_count > TT_LEDGER_SPANS_MAX - 3 ? archive(pass, account, 1, err) : TT_OK;
+    return r != TT_OK ? r : put_account(pass, id, account, err);
+}
+
+static bool is_stored(struct tt_ledger_account account, const struct tt_ledger_state *state,
+                      struct tt_str stored)
+{
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, ROW_SIZE_MAX);
+    account.state = *state;
+    tt_ledger_write(&account, &row);
+    return tt_str_eq(tt_buf_view(&row), stored);
+}
+
+int tt_pass_ledger_record(struct tt_pass *pass, const struct tt_ledger_target *target,
+                          const struct tt_ledger_state *state, uint64_t at_ms, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf id;
+    struct tt_ledger_account account;
+    struct tt_str stored;
+    open_id(&id, target);
+    int r = read_account(pass, tt_buf_view(&id), &account, &stored, err);
+    if (r != TT_OK ||
+        (stored.len == 0 && (state == NULL || !tt_ledger_is_enabled(pass->version)))) {
+        return r;
+    }
+    size_t write_count = pass->write_count;
+    at_ms = tt_u64_min(at_ms, pass->now_ms);
+    if (state == NULL) {
+        r = close_account(pass, tt_buf_view(&id), &account, at_ms, err);
+    } else {
+        account.target = *target;
+        if (!is_stored(account, state, stored)) {
+            r = update_account(pass, tt_buf_view(&id), &account, state, at_ms, err);
+        }
+    }
+    if (r != TT_OK) {
+        tt_pass_truncate(pass, write_count);
+    }
+    return r;
+}

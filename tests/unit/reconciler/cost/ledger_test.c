@@ -1,0 +1,242 @@
+/* Tests the savings ledger from transitions of objects to the report. */
+#include "model/cost/report.h"
+#include "reconciler/cost/cost.h"
+#include "reconciler/engine/cost/ledger.h"
+#include "reconciler/engine/cost/prices.h"
+#include "tests/unit/reconciler/settle.h"
+
+#define INFRA  "infra.tutti.dev"
+#define MONDAY UINT64_C(1799020800000) /* 2027-01-04T00:00:00Z */
+#define STOPPED                                                                                    \
+    "\"scaling\":{\"bounds\":[{\"name\":\"b\",\"owner\":\"Schedule/"                               \
+    "office\",\"source\":\"Schedule\",\"max\":0}]}"
+#define EXISTS "\"provisionTime\":\"2027-01-01T00:00:00Z\""
+
+static int setup(void **state)
+{
+    struct world *world = *state = world_new();
+    world->now_ms = MONDAY;
+    world_add(world, tt_ledger_controller_new());
+    world_create(
+        world, "cost.tutti.dev/v1", "PriceBook", "",
+        "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"prices\":["
+        "{\"provider\":\"lab\",\"sku\":\"big\",\"price\":3.6},"
+        "{\"provider\":\"lab\",\"sku\":\"big\",\"price\":7.2,\"startDate\":\"2027-02-01\"},"
+        "{\"provider\":\"cluster\",\"sku\":\"n\",\"price\":10},"
+        "{\"provider\":\"cluster\",\"sku\":\"cpu\",\"unit\":\"CoreHour\",\"price\":1}]}}");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void set_status(struct world *world, struct tt_object_ref ref, const char *json)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object object;
+    yyjson_doc *doc;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(json), &doc, NULL), 0);
+    assert_true(tt_json_set(object.doc, object.root, "status",
+                            yyjson_val_mut_copy(object.doc, yyjson_doc_get_root(doc))));
+    assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), 0);
+    world_commit(world, pass);
+}
+
+static void set_server(struct world *world, const char *status)
+{
+    set_status(world, world_ref(INFRA, "servers", "dev", "db"), status);
+    world_settle(world);
+}
+
+static void create_server(struct world *world, const char *size)
+{
+    char json[256];
+    snprintf(json, sizeof json,
+             "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"provider\":\"lab\",\"settings\":{"
+             "\"size\":\"%s\"}}}",
+             size);
+    world_create(world, INFRA "/v1", "Server", "dev", json);
+    set_server(world, "{" EXISTS "}");
+}
+
+static void create_deployment(struct world *world, const char *ns, int cores)
+{
+    char json[512];
+    snprintf(json, sizeof json,
+             "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+             "\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+             "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{"
+             "\"cpu\":\"%d\"}}}]}}}}",
+             cores);
+    world_create(world, "apps/v1", "Deployment", ns, json);
+    set_status(world, world_ref("apps", "deployments", ns, "web"), "{\"replicas\":1}");
+    world_settle(world);
+}
+
+static void expect(struct world *world, struct tt_report_query query, const char *part)
+{
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    TT_AUTO_PRICE_CACHE struct tt_price_cache cache = {0};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO_BUF struct tt_buf out;
+    TT_AUTO(tt_scan) scan = NULL;
+    query.to_ms = query.now_ms = world->now_ms;
+    query.prices = tt_price_cache_get(&cache, version);
+    TT_AUTO(tt_report) report = tt_report_new(&query);
+    tt_report_range(&query, &from, &to);
+    assert_int_equal(tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL), 0);
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        assert_int_equal(tt_report_add(report, item->value.bytes, NULL), 0);
+    }
+    tt_buf_init(&out, 1 << 20);
+    tt_report_write(report, &out);
+    if (strstr(out.ptr, part) == NULL) {
+        fail_msg("no %s in %s", part, out.ptr);
+    }
+}
+
+#define SAVINGS                                                                                    \
+    ((struct tt_report_query){.ns = TT_STR("dev"), .by = TT_REPORT_BY_TARGET, .is_savings = true})
+#define SPENDING ((struct tt_report_query){.by = TT_REPORT_BY_NAMESPACE})
+
+/* Three weeks also fill the account, so some of it is archived. */
+static void office_weeks_are_exact_to_the_second(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "big");
+    set_server(world, "{" EXISTS ",\"powerState\":\"Stopped\"," STOPPED "}");
+    for (uint64_t day = 0; day < 21; day += day % 7 == 4 ? 3 : 1) {
+        world->now_ms = MONDAY + day * TT_DAY_MS + 8 * TT_HOUR_MS - 72000;
+        set_server(world, "{" EXISTS ",\"powerState\":\"Starting\"}");
+        world->now_ms += 10 * TT_HOUR_MS + 75000;
+        set_server(world, "{" EXISTS ",\"powerState\":\"Stopped\"," STOPPED "}");
+    }
+    world->now_ms = MONDAY + 21 * TT_DAY_MS;
+    expect(world, SAVINGS,
+           "\"cost\":541.125000000,\"baselineCost\":1814.400000000,\"saved\":1273.275000000,"
+           "\"runningSeconds\":541125,\"baselineSeconds\":1814400,\"unpricedSeconds\":0,"
+           "\"savedPercent\":70.18,\"decision\":\"Schedule/office\"");
+    struct tt_report_query hourly = SAVINGS;
+    hourly.by = TT_REPORT_BY_HOUR;
+    expect(world, hourly, "\"start\":\"2027-01-22T07:00:00Z\",\"cost\":0.072000000,");
+}
+
+static void transition_before_an_outage_keeps_its_time(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "big");
+    set_status(world, world_ref(INFRA, "servers", "dev", "db"),
+               "{" EXISTS ",\"powerState\":\"Stopped\",\"powerStateTime\":"
+               "\"2027-01-04T00:01:40Z\"," STOPPED "}");
+    world->now_ms += 5 * TT_HOUR_MS;
+    world_settle(world);
+    expect(world, SAVINGS, "\"runningSeconds\":100,\"baselineSeconds\":18000,");
+}
+
+static void clock_set_back_books_no_hour_twice(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "big");
+    world->now_ms += 3 * TT_HOUR_MS;
+    set_server(world, "{" EXISTS ",\"powerState\":\"Stopped\"," STOPPED "}");
+    world->now_ms -= 2 * TT_HOUR_MS;
+    set_server(world, "{" EXISTS "}");
+    world->now_ms = MONDAY + 4 * TT_HOUR_MS;
+    expect(world, SPENDING, "\"runningSeconds\":14400,\"baselineSeconds\":14400,");
+}
+
+static void unpriced_is_not_free(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "unknown");
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING, "\"unpricedSeconds\":3600");
+}
+
+static void new_price_applies_from_its_start_date(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "big");
+    world->now_ms += 29 * TT_DAY_MS; /* one day after it */
+    world_settle(world);
+    expect(world, SPENDING, "\"cost\":2592.000000000");
+}
+
+static void allocation_adds_up_and_idle_is_never_negative(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "Node", "",
+                 "{\"metadata\":{\"name\":\"n\",\"labels\":{\"node.kubernetes.io/instance-type\":"
+                 "\"n\"}}}");
+    create_server(world, "big");
+    create_deployment(world, "dev", 3);
+    create_deployment(world, "kube-system", 1);
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING,
+           "\"assets\":13.600000000,\"workloads\":6.600000000,\"idle\":6.000000000,"
+           "\"overhead\":1.000000000,\"excess\":0.000000000");
+    create_deployment(world, "greedy", 32);
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING,
+           "\"assets\":27.200000000,\"workloads\":26.200000000,\"idle\":0.000000000,"
+           "\"overhead\":1.000000000,\"excess\":20.000000000");
+}
+
+static void server_that_is_a_node_is_billed_once(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "Node", "",
+                 "{\"metadata\":{\"name\":\"db\",\"labels\":{\"node.kubernetes.io/instance-type\":"
+                 "\"n\"}}}");
+    create_server(world, "big");
+    world->now_ms += TT_HOUR_MS;
+    expect(world, SPENDING, "\"assets\":3.600000000,\"workloads\":0.000000000,\"idle\":3.6");
+}
+
+static void account_of_another_controller_closes_with_its_owner_and_expires(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "ConfigMap", "dev", "{\"metadata\":{\"name\":\"owner\"}}");
+    const struct tt_ledger_target target = {.ns = TT_STR("dev"),
+                                            .kind = TT_STR("EC2Instance"),
+                                            .name = TT_STR("i-1"),
+                                            .owner = TT_STR("o/core/configmaps/dev/owner")};
+    const struct tt_ledger_state running = {1, 1, TT_MONEY_ONE, true, TT_STR("")};
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_ledger_record(pass, &target, &running, world->now_ms, NULL), 0);
+    world_commit(world, pass);
+    world->now_ms += 2 * TT_HOUR_MS;
+    world_delete(world, world_ref("", "configmaps", "dev", "owner"));
+    world_settle(world);
+    world->now_ms += 2 * TT_HOUR_MS;
+    expect(world, SPENDING, "\"cost\":2.000000000");
+    world->now_ms += TT_LEDGER_RETENTION_MS;
+    world_settle(world);
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    assert_int_equal(
+        tt_version_count_range(version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~")), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(office_weeks_are_exact_to_the_second),
+        TEST(transition_before_an_outage_keeps_its_time),
+        TEST(clock_set_back_books_no_hour_twice),
+        TEST(unpriced_is_not_free),
+        TEST(new_price_applies_from_its_start_date),
+        TEST(allocation_adds_up_and_idle_is_never_negative),
+        TEST(server_that_is_a_node_is_billed_once),
+        TEST(account_of_another_controller_closes_with_its_owner_and_expires),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
