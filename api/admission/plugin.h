@@ -77,6 +77,7 @@ struct tt_admission_plugin {
     X(admission_alias_plugin)                                                                      \
     X(admission_execution_plugin)                                                                  \
     X(admission_approval_plugin)                                                                   \
+    X(admission_idle_policy_plugin)                                                                \
     X(admission_scaling_bound_plugin)                                                              \
     X(admission_scaling_status_plugin)                                                             \
     X(admission_schedule_plugin)                                                                   \

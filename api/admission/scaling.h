@@ -16,5 +16,9 @@ int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling
 /* Authorizes admission->subject, if there is one, for everything that a Schedule's `spec` names. */
 int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                           struct tt_err *err) TT_MUST_USE;
+/* Authorizes admission->subject, if there is one, to use the Secret that an IdlePolicy names, which
+ * is empty if it names none. */
+int tt_authorize_idle_policy(struct tt_admission *admission, struct tt_str ns,
+                             struct tt_str secret_name, struct tt_err *err) TT_MUST_USE;
 
 #endif

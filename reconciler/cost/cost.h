@@ -12,5 +12,7 @@ extern const struct tt_domain tt_cost_domain;
 
 /* Creates the controller of the savings ledger. */
 struct tt_controller *tt_ledger_controller_new(void);
+/* Creates the controller of IdlePolicies. */
+struct tt_controller *tt_idle_controller_new(void);
 
 #endif

@@ -59,6 +59,9 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
  *   owned. The bucket is created only if owned is set.
  * - "look records", "write records", "remove records": as for class "dns", with hostedZoneId
  *   instead of server.
+ * - "find waste": the unattached volumes and addresses and the instances that have `tags`. The
+ *   result's `resources` have kind, id, state, sku and, from CloudWatch, activity.
+ * - "stop waste", "delete waste": the one of them with `kind` and `id`, if it is still unused.
  * - "watch targets", "write targets": the targets of a load balancer's target group. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 

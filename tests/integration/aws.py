@@ -172,7 +172,7 @@ class Aws:
             "Host": f"{service}.eu-central-1.amazonaws.com", "Content-Type": kind})  # fmt: skip
 
     def query(self, service, action, **fields):
-        version = "2016-11-15" if service == "ec2" else "2015-12-01"
+        version = {"ec2": "2016-11-15", "monitoring": "2010-08-01"}.get(service, "2015-12-01")
         fields = {name.replace("_", "."): value for name, value in fields.items()}
         body = urllib.parse.urlencode({"Action": action, "Version": version, **fields}).encode()
         response = self.request(service, body=body)

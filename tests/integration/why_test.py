@@ -240,6 +240,8 @@ CASES = [
     Case("TerraformState", "a", "locked by ann", {"ID": "1", "Who": "ann"}),
     Case("Quarantine", "a", "crashed the job controller",
          spec(controller="job", key="default/absent")),
+    Case("IdlePolicy", "a", "absent",
+         spec(aws={"region": "eu-west-1", "credentialsSecretRef": ABSENT, "tags": {"a": "b"}})),
     # Workflows
     Case("StateMachine", "ask", "is ready",
          machine("approval", {"title": "Refund", "assignees": ["finance"]}), code=0),

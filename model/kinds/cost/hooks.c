@@ -7,8 +7,8 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("cost.tutti.dev", "PriceBook", "pricebooks"), .readiness.has_no_condition = true},
 };
 
-static const struct tt_rule *const validators[] = {kinds_validate_schedule, kinds_validate_price,
-                                                   NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_idle, kinds_validate_schedule,
+                                                   kinds_validate_price, NULL};
 
 const struct tt_area kinds_area_cost = {
     .kinds = kinds,

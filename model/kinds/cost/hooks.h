@@ -9,6 +9,7 @@
 #include "model/kinds/area.h"
 
 extern const struct tt_rule kinds_validate_schedule[];
+extern const struct tt_rule kinds_validate_idle[];
 extern const struct tt_rule kinds_validate_price[];
 
 #endif

@@ -409,11 +409,12 @@ static void begin(struct aws_work *work, const char *service, const char *method
 
 void aws_query(struct aws_work *work, const char *service, const char *action)
 {
-    bool is_ec2 = strcmp(service, "ec2") == 0;
+    const char *version = strcmp(service, "ec2") == 0          ? "2016-11-15"
+                          : strcmp(service, "monitoring") == 0 ? "2010-08-01"
+                                                               : "2015-12-01";
     begin(work, service, "POST", action);
     tt_buf_char(&work->url, '/');
-    tt_buf_printf(&work->body, "Action=%s&Version=%s", action,
-                  is_ec2 ? "2016-11-15" : "2015-12-01");
+    tt_buf_printf(&work->body, "Action=%s&Version=%s", action, version);
 }
 
 void aws_put(struct aws_work *work, struct tt_str value, const char *name, ...)
@@ -523,7 +524,9 @@ static const struct {
     {"look bucket", aws_bucket_refresh}, {"delete bucket", aws_bucket_delete},
     {"look records", aws_records},       {"write records", aws_records},
     {"remove records", aws_records},     {"watch targets", aws_targets},
-    {"write targets", aws_targets},      {"stop server", aws_server_stop},
+    {"write targets", aws_targets},      {"find waste", aws_waste_find},
+    {"stop waste", aws_waste_stop},      {"delete waste", aws_waste_delete},
+    {"stop server", aws_server_stop},
 };
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)

@@ -97,5 +97,9 @@ void aws_records(struct aws_work *work);
 /* Starts the AWS requests that watch or change the targets of a load balancer's target group,
  * according to the `do` member of the effect request. */
 void aws_targets(struct aws_work *work);
+/* Start the AWS requests that find, stop and delete unused resources. */
+void aws_waste_find(struct aws_work *work);
+void aws_waste_stop(struct aws_work *work);
+void aws_waste_delete(struct aws_work *work);
 
 #endif

@@ -1,0 +1,65 @@
+/* The parts of the IdlePolicy controller. A pass computes the findings and stores them if they have
+ * changed. Otherwise it carries out the stored steps, so that no action precedes its record.
+ *
+ * Ownership: everything borrows from the pass.
+ * Thread: the engine's loop.
+ * Errors: those of a pass. */
+#ifndef RECONCILER_COST_IDLE_H
+#define RECONCILER_COST_IDLE_H
+
+#include "model/cost/price.h"
+#include "reconciler/cost/idle_decide.h"
+#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/effects/effect.h"
+
+#define IDLE_APPROVAL_GROUP "workflow.tutti.dev"
+enum { IDLE_FINDINGS_MAX = 100, IDLE_CANDIDATES_MAX = 1000, IDLE_KIND_COUNT = 4 };
+
+struct idle_kind {
+    const char *kind, *group, *plural;
+};
+extern const struct idle_kind idle_kinds[IDLE_KIND_COUNT];
+extern const char *const idle_steps[IDLE_KEPT + 1];
+
+struct idle_pass {
+    struct tt_pass *pass;
+    struct tt_view view;     /* the policy */
+    struct tt_object object; /* its mutable copy */
+    struct tt_identity identity;
+    const struct tt_prices *prices;
+    struct tt_effect_row scan; /* the last search in AWS */
+    yyjson_val *resources;     /* its result; NULL unless it is current */
+    yyjson_mut_val *findings;  /* the new list */
+    size_t new_count;          /* candidates that need a new finding */
+    bool is_truncated;         /* a limit hid some resources */
+};
+
+/* A resource that the policy selects. */
+struct idle_candidate {
+    struct tt_str kind, name, uid, owner;
+    const struct tt_view *view; /* NULL for an AWS resource */
+    int64_t generation;
+    const char *reason;
+    enum idle_activity activity;
+    bool is_orphan, is_compute, is_stop_observed, is_priced;
+    int64_t rate;                          /* money per hour, if is_priced */
+    const char *stop_block, *delete_block; /* why that step is impossible; NULL: it is not */
+};
+
+/* Returns the stored finding with this uid, or NULL. */
+yyjson_val *idle_finding(const struct idle_pass *idle, struct tt_str uid);
+enum idle_step idle_step_of(yyjson_val *finding);
+/* Decides the candidate's step, and appends its finding to idle->findings if it has one. */
+int idle_record(struct idle_pass *idle, const struct idle_candidate *candidate,
+                struct tt_err *err) TT_MUST_USE;
+/* Calls idle_record for each selected object and AWS resource. */
+int idle_find(struct idle_pass *idle, struct tt_err *err) TT_MUST_USE;
+/* Reads the Approval of a finding. A view without an item means that there is none, or that it does
+ * not belong to the policy's current spec. */
+int idle_approval(struct idle_pass *idle, yyjson_val *finding, struct tt_view *ret_view,
+                  struct tt_err *err) TT_MUST_USE;
+/* Creates and deletes the ScalingBounds and Approvals of the stored findings, and deletes the
+ * objects whose deletion was approved. */
+int idle_act(struct idle_pass *idle, struct tt_err *err) TT_MUST_USE;
+
+#endif

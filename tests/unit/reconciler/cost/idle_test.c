@@ -1,0 +1,253 @@
+/* Tests the IdlePolicy controller on objects, with stored usage summaries and a virtual clock. */
+#include "lib/json/build.h"
+#include "reconciler/cost/cost.h"
+#include "reconciler/cost/idle_decide.h"
+#include "tests/unit/reconciler/settle.h"
+
+enum { IDLE_HOURS = 4, BUSY = 500000000, QUIET = 1000000 };
+
+static struct tt_usage_hour summary(uint64_t hour, uint64_t nanocores)
+{
+    return (struct tt_usage_hour){.hour = hour,
+                                  .covered_s = 3600,
+                                  .replica_s = 3600,
+                                  .cpu_p95_nanocores = nanocores,
+                                  .has_network = true};
+}
+
+static void missing_stale_or_absurd_summaries_are_never_idle(void **state)
+{
+    const struct idle_limits limits = {.hours = 3, .cpu_nanocores = 30000000, .bytes_per_s = 1000};
+    struct tt_usage_hour hours[] = {summary(96, BUSY), summary(97, QUIET), summary(98, QUIET),
+                                    summary(99, QUIET)};
+    (void)state;
+    assert_int_equal(idle_classify(hours, 4, 100, &limits), IDLE_UNUSED);
+    assert_int_equal(idle_classify(hours, 4, 101, &limits), IDLE_UNUSED);
+    assert_int_equal(idle_classify(hours, 4, 102, &limits), IDLE_UNKNOWN);
+    assert_int_equal(idle_classify(hours, 4, 50, &limits), IDLE_UNKNOWN);
+    assert_int_equal(idle_classify(hours, 3, 100, &limits), IDLE_ACTIVE);
+    assert_int_equal(idle_classify(hours + 2, 2, 100, &limits), IDLE_UNKNOWN);
+    assert_int_equal(idle_classify(hours, 0, 100, &limits), IDLE_UNKNOWN);
+    hours[2].covered_s = 60;
+    assert_int_equal(idle_classify(hours, 4, 100, &limits), IDLE_UNKNOWN);
+    hours[2] = summary(98, QUIET);
+    hours[2].has_network = false;
+    assert_int_equal(idle_classify(hours, 4, 100, &limits), IDLE_UNKNOWN);
+    hours[3].rx_bytes = 1;
+    hours[3].tx_bytes = UINT64_MAX;
+    assert_int_equal(idle_classify(hours, 4, 100, &limits), IDLE_ACTIVE);
+}
+
+static void store_summary(struct world *world, const char *name, uint64_t nanocores)
+{
+    const struct tt_workload_ref workload = {
+        .ns = TT_STR("dev"), .kind = TT_STR("Deployment"), .name = tt_str_c(name)};
+    const struct tt_usage_hour hour = summary(world->now_ms / TT_USAGE_HOUR_MS - 1, nanocores);
+    struct tt_pass *pass = world_pass(world);
+    const struct tt_item *item = NULL;
+    char text[TT_USAGE_ID_SIZE];
+    struct tt_str id = tt_usage_row_id(&workload, hour.hour / 24, text);
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 1 << 20);
+    assert_int_equal(tt_pass_row(pass, TT_STR(TT_USAGE_TABLE), id, &item, NULL), 0);
+    assert_true(tt_usage_row_merge(item != NULL ? item->value.bytes : TT_STR(""), &hour, 1, &row));
+    assert_int_equal(tt_pass_put_row(pass, TT_STR(TT_USAGE_TABLE), id, &row, NULL), 0);
+    world_commit(world, pass);
+}
+
+/* Lets `count` hours pass, in which the Deployment "web" uses `nanocores`, or is unmeasured. */
+static void pass_hours(struct world *world, size_t count, uint64_t nanocores)
+{
+    for (size_t i = 0; i < count; i++) {
+        world->now_ms += TT_USAGE_HOUR_MS;
+        if (nanocores > 0) {
+            store_summary(world, "web", nanocores);
+        }
+        world_settle(world);
+    }
+}
+
+static struct tt_object_ref web(void)
+{
+    return world_ref("apps", "deployments", "dev", "web");
+}
+
+static bool exists(struct world *world, struct tt_object_ref ref)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    return view.item != NULL && !tt_view_is_deleting(&view);
+}
+
+static int count_one(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    (void)view, (void)err;
+    ++*(size_t *)ctx;
+    return TT_OK;
+}
+
+static size_t count_of(struct world *world, const char *group, const char *plural)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref prefix = world_ref(group, plural, "dev", "");
+    size_t count = 0;
+    assert_int_equal(tt_pass_each(pass, &prefix, count_one, &count, NULL), 0);
+    return count;
+}
+
+/* Returns a field of the first finding, which is valid until the next call. */
+static const char *finding(struct world *world, const char *field)
+{
+    static char text[128];
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref("cost.tutti.dev", "idlepolicies", "dev", "p");
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    yyjson_val *first = yyjson_arr_get_first(tt_json_get(view.root, "status.findings"));
+    snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_json_get_str(first, field)));
+    return text;
+}
+
+static void assert_step(struct world *world, const char *step, size_t bounds, size_t approvals)
+{
+    assert_string_equal(finding(world, "step"), step);
+    assert_int_equal(count_of(world, "cost.tutti.dev", "scalingbounds"), bounds);
+    assert_int_equal(count_of(world, "workflow.tutti.dev", "approvals"), approvals);
+}
+
+static void set_approved(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "status.decision", TT_STR("Approved")));
+}
+
+static void approve(struct world *world)
+{
+    world_edit(world,
+               world_ref("workflow.tutti.dev", "approvals", "dev", finding(world, "approval")),
+               set_approved);
+    world_settle(world);
+}
+
+static int set_up(void **state)
+{
+    struct world *world = world_new();
+    world_add(world, tt_idle_controller_new());
+    world_create(world, "apps/v1", "Deployment", "dev",
+                 "{\"metadata\":{\"name\":\"web\",\"labels\":{\"owner\":\"ann\"}},\"spec\":{"
+                 "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{"
+                 "\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":"
+                 "\"i\"}],\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{\"claimName\":"
+                 "\"used\"}}]}}}}");
+    world_create(world, "cost.tutti.dev/v1", "IdlePolicy", "dev",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"selector\":{},\"idleHours\":4,"
+                 "\"stopAfter\":\"5h\",\"deleteAfter\":\"6h\"}}");
+    *state = world;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void an_idle_workload_is_reported_stopped_and_deleted_only_if_approved(void **state)
+{
+    struct world *world = *state;
+    pass_hours(world, IDLE_HOURS - 1, QUIET);
+    assert_step(world, "", 0, 0);
+    pass_hours(world, 5, QUIET);
+    assert_step(world, "Reported", 0, 0);
+    assert_true(world_has_event(world, "Deployment/web Warning Unused"));
+    assert_string_equal(finding(world, "owner"), "ann");
+    pass_hours(world, 1, QUIET);
+    assert_step(world, "Stopped", 1, 0);
+    pass_hours(world, 100, 0);
+    assert_step(world, "AwaitingApproval", 1, 1);
+    assert_true(exists(world, web()));
+    approve(world);
+    pass_hours(world, 1, 0);
+    assert_false(exists(world, web()));
+    assert_step(world, "", 0, 0);
+}
+
+static void a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding(void **state)
+{
+    struct world *world = *state;
+    pass_hours(world, IDLE_HOURS, QUIET);
+    pass_hours(world, 50, 0);
+    assert_step(world, "Reported", 0, 0);
+    pass_hours(world, 1, BUSY);
+    assert_step(world, "", 0, 0);
+}
+
+static void set_woken(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "status.scaling.bounds",
+                            TT_JSON_BUILD(object->doc, "[{source: %, max: %, overruled: true}]",
+                                          TT_IN("Idle"), TT_IN(0))));
+}
+
+static void waking_a_workload_cancels_its_approved_deletion(void **state)
+{
+    struct world *world = *state;
+    pass_hours(world, IDLE_HOURS + 5, QUIET);
+    pass_hours(world, 6, 0);
+    assert_step(world, "AwaitingApproval", 1, 1);
+    world_edit(world, web(), set_woken);
+    approve(world);
+    assert_step(world, "", 0, 0);
+    assert_true(exists(world, web()));
+}
+
+static void set_bound(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "status.phase", TT_STR("Bound")));
+}
+
+static void create_claim(struct world *world, const char *name)
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"accessModes\":["
+                     "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}",
+                     name);
+    world_create(world, "v1", "PersistentVolumeClaim", "dev", json);
+    world_edit(world, world_ref("", "persistentvolumeclaims", "dev", name), set_bound);
+}
+
+static void a_claim_is_orphaned_only_if_no_template_names_it(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "apps/v1", "StatefulSet", "dev",
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"replicas\":0,\"selector\":{"
+                 "\"matchLabels\":{\"a\":\"c\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":"
+                 "\"c\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}},"
+                 "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"data\"},\"spec\":{"
+                 "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":"
+                 "\"1Gi\"}}}}]}}");
+    create_claim(world, "used");
+    create_claim(world, "data-db-0");
+    pass_hours(world, 1, 0);
+    assert_step(world, "", 0, 0);
+    create_claim(world, "left");
+    pass_hours(world, 7, 0);
+    assert_step(world, "AwaitingApproval", 0, 1);
+    assert_string_equal(finding(world, "name"), "left");
+    approve(world);
+    assert_false(exists(world, world_ref("", "persistentvolumeclaims", "dev", "left")));
+}
+
+#define WORLD_TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(missing_stale_or_absurd_summaries_are_never_idle),
+        WORLD_TEST(an_idle_workload_is_reported_stopped_and_deleted_only_if_approved),
+        WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
+        WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
+        WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
