@@ -162,7 +162,7 @@ static void undelay(struct tt_key_queue *queue, struct entry *entry)
 struct tt_str tt_key_queue_namespace(struct tt_str key)
 {
     struct tt_object_ref ref;
-    if (tt_key_parse(key, &ref)) {
+    if (tt_str_starts(key, TT_STR("o/")) && tt_key_parse(key, &ref)) {
         return ref.ns;
     }
     ptrdiff_t slash = tt_str_find(key, '/');
