@@ -29,6 +29,7 @@ struct table {
     X(NULL, ctl_edit_commands)                                                                     \
     X(NULL, ctl_delete_commands)                                                                   \
     X(NULL, ctl_rollout_commands)                                                                  \
+    X(NULL, ctl_wake_commands)                                                                     \
     X(NULL, ctl_revision_commands)                                                                 \
     X("Workflows", ctl_workflow_create_commands)                                                   \
     X(NULL, ctl_execution_commands)                                                                \

@@ -8,6 +8,7 @@
 #include "api/admission/chain.h"
 #include "api/admission/plugin.h"
 #include "api/admission/review.h"
+#include "api/routes/schedule.h"
 #include "api/serve/worker.h"
 #include "base/elide.h"
 #include "model/object/warnings.h"
@@ -282,6 +283,12 @@ static int review(void *ctx, const struct tt_stack_world *world, struct tt_stack
     }
     reviewer->has_changed_rules |=
         is_rule(&rq->worker->webhooks, change->resource->kind, &change->resource->ref);
+    struct tt_str saving = tt_json_mut_get_str(
+        api_schedule_saving(rq, &attempt.admission, &change->desired), "summary");
+    if (saving.len > 0) {
+        tt_issues_add(&attempt.warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""), "saves %.*s",
+                      TT_STR_ARG(saving));
+    }
     return add_notes(world, change, &attempt.warnings, rejection, err);
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/elide.h"
 #include "ctl/common/output.h"
+#include "ctl/cost/scaling_text.h"
 #include "ctl/describe/events.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
@@ -22,6 +23,7 @@ enum { LINKS_MAX = 16, PATH_MAX_SIZE = 16 << 10 };
 struct chain {
     const struct ctl_chain_reader *reader; /* borrowed */
     struct tt_buf *text;                   /* borrowed; receives the output */
+    yyjson_val *first;                     /* the object that is explained; may be NULL */
     size_t depth;                          /* number of links written */
     struct ctl_object_id last;             /* object of the last link; kind "" if none */
     yyjson_val *quarantines;               /* NULL if they cannot be listed */
@@ -231,6 +233,10 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     if (r != TT_OK) {
         return r;
     }
+    chain->first = chain->depth == 0 ? object : chain->first;
+    if (cause->text.len == 0 && tt_scaling_is_stopped(object)) {
+        cause->state = "is stopped by a ScalingBound";
+    }
     if (cause->text.len == 0) { /* its dependents will be ready shortly */
         if (chain->depth == 0) {
             write_link(chain, id, 0,
@@ -315,6 +321,7 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
     }
     if (r == TT_OK) {
         write_warning(&chain);
+        ctl_scaling_write(chain.first, text);
         write_owners(&chain, id);
     }
     if (r == TT_OK && chain.forbidden.len > 0) {

@@ -18,6 +18,7 @@
 #include "ctl/objects/provider_wait.h"
 #include "ctl/objects/prune.h"
 #include "ctl/stack/plan.h"
+#include "model/cost/scaling.h"
 #include "model/kinds/core/normalize.h"
 #include "model/patch/three_way.h"
 #include "model/schema/registry.h"
@@ -303,6 +304,16 @@ static const char *dry_suffix(const struct apply *apply)
     return suffix[apply->dry];
 }
 
+static void report_saving(const struct apply *apply, const struct subject *subject)
+{
+    struct tt_str saving =
+        tt_json_get_str(yyjson_doc_get_root(apply->response.doc), "status.expectedSaving.summary");
+    if (apply->dry != DRY_CLIENT && saving.len > 0 &&
+        tt_str_eq_c(subject->resource->group, TT_COST_GROUP)) {
+        ctl_print("  expected saving: %.*s\n", TT_STR_ARG(saving));
+    }
+}
+
 static void report(struct apply *apply, const struct subject *subject)
 {
     struct tt_str label = tt_buf_view(&subject->label);
@@ -312,6 +323,7 @@ static void report(struct apply *apply, const struct subject *subject)
         ctl_print("%.*s\n", TT_STR_ARG(label));
     } else {
         ctl_print("%.*s %s%s\n", TT_STR_ARG(label), subject->outcome, dry_suffix(apply));
+        report_saving(apply, subject);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "ctl/common/watch.h"
 #include "ctl/common/workload.h"
 #include "lib/json/json.h"
+#include "model/cost/scaling.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
@@ -167,7 +168,11 @@ static bool check_rollout(void *ctx, yyjson_val *object)
     const struct ctl_resource *type = rollout->target->resource;
     if (tt_object_is_ready(type->group, type->kind, object, step)) {
         rollout->is_failed = false;
-        print_progress(rollout, "successfully rolled out");
+        struct tt_scaling_decision decision = tt_scaling_decide(object, 1);
+        TT_AUTO_FREE char *stopped =
+            tt_xasprintf("rolled out, but stopped by the ScalingBound %.*s; see \"tuttictl why\"",
+                         TT_STR_ARG(decision.winner.name));
+        print_progress(rollout, decision.count == 0 ? stopped : "successfully rolled out");
         return true;
     }
     TT_AUTO_FREE char *whole =

@@ -10,6 +10,10 @@
 
 extern const struct tt_domain tt_cost_domain;
 
+/* Creates the controller that resolves ScalingBounds into status.scaling. */
+struct tt_controller *tt_arbiter_controller_new(void);
+/* Creates the controller of Schedules. */
+struct tt_controller *tt_schedule_controller_new(void);
 /* Creates the controller of the savings ledger. */
 struct tt_controller *tt_ledger_controller_new(void);
 /* Creates the controller of IdlePolicies. */

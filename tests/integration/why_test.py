@@ -265,6 +265,10 @@ CASES = [
                                                  sites={"matchLabels": {"city": "rome"}})),
     Case("Placement", "nothing", "no object matches its selector to=oslo",
          spec(selector={"matchLabels": {"to": "oslo"}}, sites={})),
+    Case("Schedule", "holidays", "ConfigMap none are ignored", spec(
+        timeZone="UTC", windows=[{"start": "00:00", "end": "24:00"}],
+        holidaysFrom={"configMapName": "none", "key": "ics"},
+        targets=[{"selector": {"matchLabels": {"no": "match"}}}])),
     Case("Delivery", "*/", "Site paris: .*join", None),
 ]
 # fmt: on

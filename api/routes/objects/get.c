@@ -1,6 +1,7 @@
 /* Handles GET of one object: a single lookup in a version that satisfies the client's
  * resourceVersion. */
 #include "api/routes/features.h"
+#include "api/routes/schedule.h"
 #include "api/serve/worker.h"
 
 static int get_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -9,6 +10,7 @@ static int get_from(struct api_request *rq, struct tt_version *version, struct t
     if (!item) {
         return api_not_found(rq, rq->path.name, err);
     }
+    api_schedule_warn_stopped(rq, item);
     int r = api_respond_item(rq, item, err);
     return r == TT_EPENDING ? api_reviews_send(rq, get_from, err) : r;
 }

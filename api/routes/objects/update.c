@@ -11,6 +11,7 @@
 #include "api/admission/review.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
+#include "api/routes/schedule.h"
 #include "model/object/renames.h"
 #include "model/object/warnings.h"
 
@@ -81,6 +82,7 @@ static void choose_action(struct api_request *rq, struct api_write *op,
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_placed(rq, object);
+        api_schedule_set_saving(rq, &op->admission, object);
     }
     op->action = tt_object_deletion_complete(object) ? API_WRITE_DELETE
                  : is_same                           ? API_WRITE_NOTHING

@@ -2,6 +2,7 @@
 #include "model/kinds/workloads/hooks.h"
 
 #include "base/clock.h"
+#include "model/cost/scaling.h"
 #include "model/object/condition.h"
 #include "model/schema/quantity.h"
 
@@ -47,9 +48,10 @@ static void template_labels(struct cell *cell)
 
 static void replicas_ready(struct cell *cell)
 {
-    tt_buf_printf(cell->buf, "%lld/%lld",
-                  (long long)tt_json_get_i64(cell->root, "status.readyReplicas", 0),
-                  (long long)tt_json_get_i64(cell->root, "spec.replicas", 0));
+    tt_buf_printf(
+        cell->buf, "%lld/%lld", (long long)tt_json_get_i64(cell->root, "status.readyReplicas", 0),
+        (long long)tt_scaling_decide(cell->root, tt_json_get_i64(cell->root, "spec.replicas", 0))
+            .count);
 }
 
 /* Writes the object's controller, such as "daemonset.apps/web". */

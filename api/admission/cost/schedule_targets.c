@@ -1,0 +1,212 @@
+/* Summarizes every object of the namespace that can be a target, parsing one at a time, and then
+ * keeps those that a selector or a selected Stack covers. */
+#include "api/admission/cost/schedule_targets.h"
+
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+#include "model/stack/inventory.h"
+
+#include <stdlib.h>
+
+enum { KEY_SIZE_MAX = 512, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20, NESTING_MAX = 32 };
+enum { SUMMARY_SIZE_MAX = 512, INITIAL_CAPACITY = 16 };
+
+struct search {
+    const struct tt_schedule_query *query;
+    struct tt_arena *scratch;
+    const struct tt_label_selector **selectors; /* parallel to spec.targets; NULL: it has none */
+    struct tt_schedule_targets found;
+    size_t capacity;
+};
+
+static bool is_selected(const struct search *search, const char *kind, yyjson_val *object)
+{
+    yyjson_val *targets = yyjson_obj_get(search->query->spec, "targets"), *target;
+    size_t i, count;
+    yyjson_arr_foreach(targets, i, count, target)
+    {
+        if (search->selectors[i] != NULL && tt_schedule_selects_kind(target, kind) &&
+            tt_label_selector_imatch(search->selectors[i],
+                                     tt_json_get(object, "metadata.labels"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_pool_member(yyjson_val *object)
+{
+    yyjson_val *owner = yyjson_arr_get_first(tt_json_get(object, "metadata.ownerReferences"));
+    return tt_str_eq_c(tt_json_get_str(owner, "kind"), "ServerPool");
+}
+
+static struct tt_schedule_target *add_target(struct search *search)
+{
+    struct tt_schedule_targets *found = &search->found;
+    if (found->count == search->capacity) {
+        search->capacity = search->capacity * 2 + INITIAL_CAPACITY;
+        void *items = tt_arena_alloc(search->query->arena, search->capacity * sizeof *found->items);
+        if (items == NULL) {
+            return NULL;
+        }
+        found->items = found->count > 0
+                           ? memcpy(items, found->items, found->count * sizeof *found->items)
+                           : items;
+    }
+    return &found->items[found->count++];
+}
+
+static int summarize(struct search *search, const struct tt_scaling_kind *kind, struct tt_str name,
+                     yyjson_val *object, struct tt_err *err)
+{
+    const struct tt_schedule_query *query = search->query;
+    struct tt_str stack = tt_stack_mark(object), ns;
+    bool has_stack = stack.len > 0 && tt_str_cut(&stack, '/', &ns) && tt_str_eq(ns, query->ns);
+    const char *copy =
+        has_stack && stack.len > 0 ? tt_arena_strndup(query->arena, stack.ptr, stack.len) : "";
+    struct tt_schedule_target *target = copy != NULL ? add_target(search) : NULL;
+    if (target == NULL) {
+        return TT_TOO_LARGE(err, "the list of targets");
+    }
+    struct tt_scaling_decision woken = tt_scaling_decide(object, 0);
+    *target = (struct tt_schedule_target){.kind = kind,
+                                          .name = name,
+                                          .stack = tt_str_c(copy),
+                                          .is_selected = is_selected(search, kind->kind, object),
+                                          .is_woken = woken.is_bounded &&
+                                                      woken.winner.source == TT_SOURCE_OVERRIDE,
+                                          .lead_ms = tt_scaling_lead_ms(kind, object),
+                                          .priced = TT_NOT_BILLABLE};
+    if (strcmp(kind->kind, "CronJob") != 0) { /* the running time of its Jobs is unknown */
+        target->priced = tt_price_object(query->prices, object, query->now_ms, &target->rate);
+        target->rate = tt_money_scale(target->rate, tt_json_get_i64(object, "spec.replicas", 1), 1);
+    }
+    return TT_OK;
+}
+
+static int read_item(struct search *search, const struct tt_scaling_kind *kind,
+                     const struct tt_item *item, struct tt_err *err)
+{
+    struct tt_object_ref ref;
+    struct tt_str text;
+    yyjson_doc *doc;
+    tt_arena_reset(search->scratch);
+    if (!tt_key_parse(item->key, &ref) ||
+        !search->query->text(search->query->ctx, item, search->scratch, &text)) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt %.*s", TT_STR_ARG(item->key));
+    }
+    int r = tt_json_read(search->scratch, text, &doc, err);
+    return r != TT_OK || is_pool_member(yyjson_doc_get_root(doc))
+               ? r
+               : summarize(search, kind, ref.name, yyjson_doc_get_root(doc), err);
+}
+
+static int read_kind(struct search *search, const struct tt_scaling_kind *kind, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {tt_str_c(kind->group), tt_str_c(kind->plural),
+                                      search->query->ns, TT_STR("")};
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_buf_init(&from, KEY_SIZE_MAX);
+    tt_buf_init(&to, KEY_SIZE_MAX);
+    int r = tt_key_list_prefix(&from, &ref, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    r = tt_scan_new(search->query->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        r = read_item(search, kind, item, err);
+    }
+    return r;
+}
+
+static int by_name(const void *name, const void *target)
+{
+    return tt_str_cmp(*(const struct tt_str *)name,
+                      ((const struct tt_schedule_target *)target)->name);
+}
+
+/* Marks the resources of selected Stacks, and drops what is neither selected nor marked. The Stacks
+ * are the last items, in name order. */
+static void keep_covered(struct tt_schedule_targets *found)
+{
+    size_t first = found->count, kept = 0;
+    while (first > 0 && strcmp(found->items[first - 1].kind->kind, "Stack") == 0) {
+        first--;
+    }
+    for (size_t i = 0; i < found->count; i++) {
+        const struct tt_schedule_target *at = &found->items[i];
+        for (size_t depth = 0; at != NULL && depth < NESTING_MAX; depth++) {
+            at = bsearch(&at->stack, found->items + first, found->count - first, sizeof *at,
+                         by_name);
+            found->items[i].is_covered |= at != NULL && at->is_selected;
+        }
+    }
+    for (size_t i = 0; i < found->count; i++) {
+        if (found->items[i].is_selected || found->items[i].is_covered) {
+            found->items[kept++] = found->items[i];
+        }
+    }
+    found->count = kept;
+}
+
+int tt_schedule_find_targets(const struct tt_schedule_query *query,
+                             struct tt_schedule_targets *ret_targets, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_val *targets = yyjson_obj_get(query->spec, "targets"), *target;
+    size_t i, count = yyjson_arr_size(targets);
+    struct search search = {.query = query,
+                            .scratch = scratch,
+                            .selectors = tt_arena_alloc(query->arena, (count + 1) * sizeof(void *)),
+                            .found.currency =
+                                query->prices != NULL ? tt_prices_currency(query->prices) : ""};
+    int r = search.selectors != NULL ? TT_OK : TT_TOO_LARGE(err, "the list of targets");
+    for (i = 0; r == TT_OK && (target = yyjson_arr_get(targets, i)) != NULL; i++) {
+        yyjson_val *selector = yyjson_obj_get(target, "selector");
+        search.selectors[i] = NULL;
+        if (selector != NULL) {
+            r = tt_label_selector_ifrom(query->arena, selector, &search.selectors[i], err);
+        }
+    }
+    for (i = 0; r == TT_OK && i < TT_SCALING_KIND_COUNT; i++) {
+        r = read_kind(&search, &tt_scaling_kinds[i], err);
+    }
+    if (r == TT_OK) {
+        keep_covered(&search.found);
+        *ret_targets = search.found;
+    }
+    return r;
+}
+
+yyjson_mut_val *tt_schedule_saving(yyjson_mut_doc *doc, const struct tt_calendar *calendar,
+                                   const struct tt_schedule_targets *targets)
+{
+    int64_t closed_s = tt_calendar_closed_s(calendar), rate = 0;
+    int64_t permille = closed_s * 1000 / TT_WEEK_S;
+    size_t unpriced = 0;
+    char money[TT_MONEY_TEXT_SIZE];
+    TT_AUTO_BUF struct tt_buf text;
+    for (size_t i = 0; i < targets->count; i++) {
+        rate = tt_money_add(rate, targets->items[i].rate);
+        unpriced += targets->items[i].priced == TT_UNPRICED;
+    }
+    tt_buf_init(&text, SUMMARY_SIZE_MAX);
+    tt_buf_printf(&text, "%d.%d%%", (int)(permille / 10), (int)(permille % 10));
+    size_t percent_size = text.len;
+    tt_buf_printf(&text, " of the running time (%.4g of 168 hours a week) of %zu existing object%s",
+                  (double)closed_s / 3600, targets->count, targets->count == 1 ? "" : "s");
+    if (rate > 0) {
+        int64_t monthly = tt_money_scale(rate, closed_s * TT_HOURS_PER_MONTH, TT_WEEK_S);
+        tt_buf_printf(&text, ", %s %s a month", tt_money_format(monthly, 2, money),
+                      targets->currency);
+    }
+    if (unpriced > 0) {
+        tt_buf_printf(&text, " (%zu unpriced)", unpriced);
+    }
+    return TT_JSON_BUILD(doc, "{percent: %, summary: %}",
+                         TT_IN(tt_str_head(tt_buf_view(&text), percent_size)),
+                         TT_IN(tt_buf_view(&text)));
+}

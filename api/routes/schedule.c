@@ -1,0 +1,71 @@
+/* Computes the expected saving of a Schedule for plans and writes, including dry runs. */
+#include "api/routes/schedule.h"
+
+#include "api/admission/context.h"
+#include "api/admission/cost/schedule_targets.h"
+#include "api/admission/seal.h"
+#include "api/routes/cost.h"
+#include "api/serve/worker.h"
+
+static bool open_item(const void *sealer, const struct tt_item *item, struct tt_arena *arena,
+                      struct tt_str *ret_text)
+{
+    return tt_item_text(item, sealer, arena, ret_text, NULL) == TT_OK;
+}
+
+yyjson_mut_val *api_schedule_saving(struct api_request *rq, const struct tt_admission *admission,
+                                    const struct tt_object *object)
+{
+    if (object->root == NULL || !tt_str_eq_c(object->kind->kind, "Schedule") ||
+        !tt_str_eq_c(object->kind->group, TT_COST_GROUP) || tt_object_namespace(object).len == 0) {
+        return NULL;
+    }
+    TT_AUTO(tt_prices) prices = api_prices_new(admission->version);
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
+    const struct tt_schedule_query query = {.version = admission->version,
+                                            .arena = admission->arena,
+                                            .ns = tt_object_namespace(object),
+                                            .spec = spec != NULL ? admission_freeze(admission, spec)
+                                                                 : NULL,
+                                            .prices = prices,
+                                            .now_ms = admission->now_ms,
+                                            .text = open_item,
+                                            .ctx = rq->worker->api->config.sealer};
+    struct tt_calendar calendar;
+    struct tt_schedule_targets targets;
+    return query.spec != NULL &&
+                   tt_calendar_read(query.arena, query.spec, NULL, &calendar, NULL) == TT_OK &&
+                   tt_schedule_find_targets(&query, &targets, NULL) == TT_OK
+               ? tt_schedule_saving(object->doc, &calendar, &targets)
+               : NULL;
+}
+
+void api_schedule_set_saving(struct api_request *rq, const struct tt_admission *admission,
+                             const struct tt_object *object)
+{
+    yyjson_mut_val *saving = api_schedule_saving(rq, admission, object);
+    if (saving != NULL &&
+        !tt_json_set(object->doc, object->root, "status.expectedSaving", saving)) {
+        return; /* the controller sets it later */
+    }
+}
+
+void api_schedule_warn_stopped(struct api_request *rq, const struct tt_item *item)
+{
+    yyjson_doc *doc;
+    if (!tt_str_eq_c(rq->kind->group, "apps") ||
+        tt_str_find_str(item->value.bytes, TT_STR("\"scaling\":{")) < 0 ||
+        tt_json_read(rq->arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    int64_t desired = tt_json_get_i64(root, "spec.replicas", 1);
+    struct tt_scaling_decision decision = tt_scaling_decide(root, desired);
+    if (decision.count < desired) {
+        tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                      "the ScalingBound %.*s allows %lld of %lld replicas (%.*s); \"kubectl "
+                      "rollout status\" waits until it ends",
+                      TT_STR_ARG(decision.winner.name), (long long)decision.count,
+                      (long long)desired, TT_STR_ARG(decision.winner.reason));
+    }
+}

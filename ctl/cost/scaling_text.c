@@ -1,0 +1,60 @@
+/* Example output:
+ *   Scaling: Running, with 3 of the 3 replicas that the spec or autoscaler requests.
+ *     wins:  Override (override-deployment-web), at least 1: woken manually
+ *     loses: Schedule (Schedule/office-hours), stopped: Schedule office-hours is closed ... */
+#include "ctl/cost/scaling_text.h"
+
+#include "base/clock.h"
+#include "ctl/common/output.h"
+
+static void write_bound(const struct tt_scaling_bound *bound, const char *role, struct tt_buf *text)
+{
+    char until[TT_TIME_TEXT_SIZE];
+    tt_buf_printf(text, "  %-6s %s (", role, tt_scaling_sources[bound->source]);
+    (void)ctl_write_printable(text, bound->owner.len > 0 ? bound->owner : bound->name);
+    tt_buf_c(text, bound->max == 0 ? "), stopped" : ")");
+    if (bound->min > 0) {
+        tt_buf_printf(text, ", at least %lld", (long long)bound->min);
+    }
+    if (bound->max > 0 && bound->max != TT_SCALING_UNBOUNDED) {
+        tt_buf_printf(text, ", at most %lld", (long long)bound->max);
+    }
+    if (bound->until_ms > 0 && bound->source != TT_SOURCE_SCHEDULE) { /* its reason has the time */
+        tt_buf_printf(text, ", until %.*s", (int)tt_time_format(bound->until_ms, until), until);
+    }
+    tt_buf_c(text, bound->reason.len > 0 ? ": " : "");
+    (void)ctl_write_printable(text, bound->reason);
+    tt_buf_char(text, '\n');
+}
+
+void ctl_scaling_write(yyjson_val *object, struct tt_buf *text)
+{
+    const struct tt_scaling_kind *kind = tt_scaling_kind(tt_json_get_str(object, "kind"));
+    yyjson_val *entries = tt_json_get(object, "status.scaling.bounds"), *entry;
+    int64_t desired = tt_json_get_i64(object, "spec.replicas", 1);
+    struct tt_scaling_decision decision = tt_scaling_decide(object, desired);
+    size_t i, count;
+    bool has_losers = false;
+    if (kind == NULL || yyjson_arr_size(entries) == 0) {
+        return;
+    }
+    tt_buf_c(text, "Scaling: ");
+    (void)ctl_write_printable(text, tt_json_get_str(object, "status.scaling.phase"));
+    if (kind->has_replicas) {
+        tt_buf_printf(text, ", with %lld of the %lld replicas that the spec or autoscaler requests",
+                      (long long)decision.count, (long long)desired);
+    }
+    tt_buf_c(text, ".\n");
+    yyjson_arr_foreach(entries, i, count, entry)
+    {
+        has_losers |= tt_scaling_bound_read(entry).is_overruled;
+    }
+    yyjson_arr_foreach(entries, i, count, entry)
+    {
+        /* If the count is not clamped, the strongest bound still wins by overruling others. */
+        const struct tt_scaling_bound bound = tt_scaling_bound_read(entry);
+        bool wins = decision.is_bounded ? tt_str_eq(bound.name, decision.winner.name)
+                                        : i == 0 && has_losers;
+        write_bound(&bound, wins ? "wins:" : bound.is_overruled ? "loses:" : "holds:", text);
+    }
+}

@@ -1,0 +1,15 @@
+/* Describes the scaling arbiter's decision about an object, from its status.scaling.
+ *
+ * Ownership: borrows.
+ * Thread: any.
+ * Errors: none. */
+#ifndef CTL_COST_SCALING_TEXT_H
+#define CTL_COST_SCALING_TEXT_H
+
+#include "model/cost/scaling.h"
+
+/* Appends the effective count and one line for each bound, marking the winner and the losers.
+ * Appends nothing if the object has no bounds. */
+void ctl_scaling_write(yyjson_val *object, struct tt_buf *text);
+
+#endif

@@ -1,0 +1,29 @@
+/* What the files of the arbiter controller share.
+ *
+ * Ownership: everything is in the pass's arena.
+ * Thread: the engine's loop.
+ * Errors: those of the pass. */
+#ifndef RECONCILER_COST_ARBITER_H
+#define RECONCILER_COST_ARBITER_H
+
+#include "reconciler/cost/bounds.h"
+#include "reconciler/engine/deputy.h"
+
+/* The reconciliation of one target. */
+struct arbitration {
+    struct tt_pass *pass;
+    struct tt_rbac **rbac; /* the controller's */
+    const struct tt_scaling_kind *kind;
+    struct tt_view target;
+    struct tt_scaling_bound *bounds; /* strongest first, once resolved */
+    size_t count;
+    struct tt_scaling_range range;
+    const char *phase; /* the result */
+    int64_t start_s;   /* a new measurement of the start time; 0: none */
+};
+
+/* Passes the bounds of a Stack on to its resources, in dependency order. Sets `phase`, and start_s
+ * to the time that the Stack's slowest chain of resources needs to start. */
+int arbiter_stack(struct arbitration *rec, struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,321 @@
+/* Passes a Stack's bounds on to its resources as ScalingBounds that the Stack owns.
+ *
+ * A resource stops once everything that depends on it has stopped. It starts once its dependencies
+ * are ready, and early enough for it and its dependents to be ready when the Stack's stop ends.
+ * Resources that cannot be stopped, such as Services, only pass these constraints on. The bounds
+ * are written as the author of the Stack's deciding bound; a resource that this user may not stop
+ * keeps running. */
+#include "api/admission/scaling.h"
+#include "model/stack/inventory.h"
+#include "reconciler/cost/arbiter.h"
+
+#include <stdlib.h>
+
+struct member {
+    const struct tt_inventory_entry *entry;
+    const struct tt_scaling_kind *kind; /* NULL: it cannot be stopped */
+    struct tt_view view;
+    struct bound_slot slot;
+    size_t unordered_dependents;
+    uint64_t lead_ms;          /* for itself and its slowest chain of dependents */
+    struct tt_str needed_by;   /* a dependent that runs or is due to */
+    struct tt_str waiting_for; /* a dependency that has not started yet */
+    bool is_due;               /* it is time to start it, although the Stack is still stopped */
+};
+struct stack {
+    struct arbitration *rec;
+    const struct tt_scaling_bound *cause; /* the deciding bound; NULL: none */
+    struct tt_identity identity;
+    bool is_authorized; /* the identity is still valid */
+    struct tt_inventory inventory;
+    struct member *members; /* parallel to the inventory */
+    size_t *order;          /* dependents first; lacks the members of a cycle of stale rows */
+    size_t order_count;
+};
+
+static int by_name(const void *name, const void *entry)
+{
+    return tt_str_cmp(*(const struct tt_str *)name,
+                      ((const struct tt_inventory_entry *)entry)->name);
+}
+
+/* Returns the next dependency in an iteration over a member's `needs`, or NULL. */
+static struct member *next_dependency(const struct stack *stack, yyjson_arr_iter *needs)
+{
+    for (yyjson_val *need; (need = yyjson_arr_iter_next(needs)) != NULL;) {
+        struct tt_str name = tt_json_str_of(need);
+        const struct tt_inventory_entry *entry =
+            bsearch(&name, stack->inventory.items, stack->inventory.count, sizeof *entry, by_name);
+        if (entry != NULL) {
+            return &stack->members[entry - stack->inventory.items];
+        }
+    }
+    return NULL;
+}
+
+static void sort_members(struct stack *stack)
+{
+    struct member *dependency;
+    for (size_t i = 0; i < stack->inventory.count; i++) {
+        yyjson_arr_iter needs = yyjson_arr_iter_with(stack->members[i].entry->needs);
+        while ((dependency = next_dependency(stack, &needs)) != NULL) {
+            dependency->unordered_dependents++;
+        }
+    }
+    for (size_t i = 0; i < stack->inventory.count; i++) {
+        if (stack->members[i].unordered_dependents == 0) {
+            stack->order[stack->order_count++] = i;
+        }
+    }
+    for (size_t i = 0; i < stack->order_count; i++) {
+        yyjson_arr_iter needs = yyjson_arr_iter_with(stack->members[stack->order[i]].entry->needs);
+        while ((dependency = next_dependency(stack, &needs)) != NULL) {
+            if (--dependency->unordered_dependents == 0) {
+                stack->order[stack->order_count++] = (size_t)(dependency - stack->members);
+            }
+        }
+    }
+}
+
+static int read_member(struct stack *stack, const struct tt_stack_id *id, struct member *member,
+                       struct tt_err *err)
+{
+    struct arbitration *rec = stack->rec;
+    const struct tt_object_ref *ref = &member->entry->ref;
+    const struct tt_scaling_kind *kind = tt_scaling_resource(ref->group, ref->resource);
+    if (kind == NULL || !tt_str_eq(ref->ns, id->ns)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(rec->pass, ref, &member->view, err);
+    if (r != TT_OK || !tt_is_marked_by(member->view.root, id)) {
+        return r;
+    }
+    member->kind = kind;
+    return bounds_get(rec->pass, &rec->target, kind, ref->name, &member->slot, err);
+}
+
+static int read_members(struct stack *stack, struct tt_err *err)
+{
+    struct tt_pass *pass = stack->rec->pass;
+    const struct tt_stack_id id = {stack->rec->target.ref.ns, stack->rec->target.ref.name};
+    int r = tt_inventory_read(pass->version, pass->arena, &id, &stack->inventory, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    size_t count = stack->inventory.count;
+    stack->members = tt_arena_alloc(pass->arena, (count + 1) * sizeof *stack->members);
+    stack->order = tt_arena_alloc(pass->arena, (count + 1) * sizeof *stack->order);
+    if (stack->members == NULL || stack->order == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        stack->members[i] = (struct member){.entry = &stack->inventory.items[i]};
+        r = read_member(stack, &id, &stack->members[i], err);
+    }
+    return r;
+}
+
+/* Finds the bound that stops the Stack, or else the strongest one, and its author. */
+static int read_cause(struct stack *stack, struct tt_err *err)
+{
+    struct arbitration *rec = stack->rec;
+    for (size_t i = 0; stack->cause == NULL && i < rec->count; i++) {
+        if (!rec->bounds[i].is_overruled && (rec->range.max > 0 || rec->bounds[i].max == 0)) {
+            stack->cause = &rec->bounds[i];
+        }
+    }
+    if (stack->cause == NULL) {
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                      rec->target.ref.ns, stack->cause->name};
+    struct tt_view bound;
+    int r = tt_pass_get(rec->pass, &ref, &bound, err);
+    stack->is_authorized = r == TT_OK && tt_pass_identity(rec->pass, rec->rbac, ref.ns, bound.root,
+                                                          &stack->identity, NULL) == TT_OK;
+    rec->pass->deputy = stack->identity.deputy;
+    return r;
+}
+
+static bool is_in_phase(const struct member *member, const char *phase)
+{
+    return tt_str_eq_c(tt_view_str(&member->view, "status.scaling.phase"), phase);
+}
+
+/* Reports whether the Stack's bound stops the member, or did so and it is not ready yet. */
+static bool is_pending(const struct member *member)
+{
+    struct tt_scaling_decision decision = tt_scaling_decide(member->view.root, 1);
+    return member->kind != NULL &&
+           (member->slot.stored.max == 0 || is_in_phase(member, TT_SCALING_STARTING) ||
+            (decision.count == 0 && tt_str_eq(decision.winner.name, member->slot.name)));
+}
+
+static uint64_t own_lead_ms(const struct member *member)
+{
+    int64_t seconds = 0;
+    if (member->kind == NULL || strcmp(member->kind->kind, "Stack") != 0) {
+        return member->kind != NULL ? tt_scaling_lead_ms(member->kind, member->view.root) : 0;
+    }
+    yyjson_val *samples = tt_json_get(member->view.root, "status.scaling.startSeconds");
+    return tt_json_to_i64(yyjson_arr_get_first(samples), &seconds) ? (uint64_t)seconds * 1000 : 0;
+}
+
+/* Computes a member's start time, and passes what it needs on to its dependencies. */
+static void plan_member(struct stack *stack, struct member *member)
+{
+    struct arbitration *rec = stack->rec;
+    uint64_t until_ms = rec->range.until_ms;
+    struct tt_str needed_by = member->needed_by;
+    member->lead_ms += own_lead_ms(member);
+    if (member->kind != NULL && until_ms > 0) {
+        /* A new measurement can shorten the lead, which must not stop the member again. */
+        member->is_due = rec->pass->now_ms + member->lead_ms >= until_ms ||
+                         (member->slot.stored.max > 0 && member->slot.stored.until_ms == until_ms);
+        bounds_requeue_at(rec->pass, member->is_due ? 0 : until_ms - member->lead_ms);
+    }
+    if (member->kind != NULL && (member->is_due || !is_in_phase(member, TT_SCALING_STOPPED))) {
+        needed_by = member->entry->name;
+    }
+    int64_t seconds = (int64_t)((member->lead_ms + 999) / 1000);
+    rec->start_s = seconds > rec->start_s ? seconds : rec->start_s;
+    yyjson_arr_iter needs = yyjson_arr_iter_with(member->entry->needs);
+    for (struct member *dependency; (dependency = next_dependency(stack, &needs)) != NULL;) {
+        dependency->needed_by = needed_by.len > 0 ? needed_by : dependency->needed_by;
+        dependency->lead_ms =
+            member->lead_ms > dependency->lead_ms ? member->lead_ms : dependency->lead_ms;
+    }
+}
+
+static void find_awaited(const struct stack *stack, struct member *member)
+{
+    yyjson_arr_iter needs = yyjson_arr_iter_with(member->entry->needs);
+    for (struct member *dependency; (dependency = next_dependency(stack, &needs)) != NULL;) {
+        struct tt_str name =
+            is_pending(dependency) ? dependency->entry->name : dependency->waiting_for;
+        member->waiting_for = name.len > 0 ? name : member->waiting_for;
+    }
+}
+
+/* Keeps a member stopped. The bound was authorized before, and may outlive its cause. */
+static int hold(const struct stack *stack, const struct member *member, struct tt_err *err)
+{
+    struct tt_pass *pass = stack->rec->pass;
+    struct tt_object object;
+    int r = tt_pass_edit(pass, &member->slot.view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    (void)tt_json_remove_path(object.root, "spec.until"); /* may be absent */
+    return tt_json_set_str(object.doc, object.root, "spec.reason",
+                           bounds_text(pass, "waiting for its dependency %.*s to start",
+                                       TT_STR_ARG(member->waiting_for)))
+               ? tt_pass_update(pass, &member->slot.view, &object, TT_PART_MAIN, err)
+               : TT_TOO_LARGE(err, "the pass");
+}
+
+static bool should_stop(const struct stack *stack, const struct member *member)
+{
+    return stack->rec->range.max == 0 && !member->is_due && member->needed_by.len == 0;
+}
+
+static struct tt_scaling_bound bound_of(const struct stack *stack, const struct member *member)
+{
+    const struct arbitration *rec = stack->rec;
+    struct tt_scaling_bound bound = {.source = stack->cause->source,
+                                     .reason = stack->cause->reason,
+                                     .max = TT_SCALING_UNBOUNDED};
+    if (should_stop(stack, member)) {
+        /* Without a planned end, a nested Stack leaves the time of its start to this one. */
+        bound.max = 0;
+        bound.until_ms = strcmp(member->kind->kind, "Stack") != 0 ? rec->range.until_ms : 0;
+    } else if (member->is_due) {
+        bound.reason = TT_STR("started early, to be ready when its Stack's stop ends");
+        bound.until_ms = rec->range.until_ms;
+    } else if (rec->range.max == 0) {
+        bound.reason = bounds_text(rec->pass, "kept running for its dependent %.*s",
+                                   TT_STR_ARG(member->needed_by));
+    } else if (tt_view_i64(&member->view, "spec.replicas", 1) > 0 &&
+               !tt_str_eq_c(tt_view_str(&member->view, "spec.powerState"), "Stopped")) {
+        bound.min = stack->cause->min; /* waking a Stack does not start what its spec stops */
+    }
+    return bound;
+}
+
+static bool may_bound(struct stack *stack, const struct member *member)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    struct tt_admission admission = stack->identity.admission;
+    if (stack->is_authorized && tt_authorize_scaling(&admission, member->kind, member->view.ref.ns,
+                                                     member->view.ref.name, &cause) == TT_OK) {
+        return true;
+    }
+    if (stack->rec->range.max == 0) {
+        tt_pass_event(stack->rec->pass, &stack->rec->target, TT_EVENT_WARNING, "FailedStop",
+                      "%.*s keeps running: the author of the ScalingBound %.*s may not stop it",
+                      TT_STR_ARG(member->entry->name), TT_STR_ARG(stack->cause->name));
+    }
+    return false;
+}
+
+static int write_bounds(struct stack *stack, struct tt_err *err)
+{
+    struct tt_pass *pass = stack->rec->pass;
+    struct tt_str *names = tt_arena_alloc(pass->arena, (stack->order_count + 1) * sizeof *names);
+    size_t count = 0;
+    int r = names != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
+    for (size_t i = stack->order_count; r == TT_OK && i-- > 0;) {
+        struct member *member = &stack->members[stack->order[i]];
+        find_awaited(stack, member);
+        if (member->kind == NULL) {
+            continue;
+        }
+        if (member->slot.stored.max == 0 && member->waiting_for.len > 0 &&
+            !should_stop(stack, member)) {
+            r = hold(stack, member, err);
+            names[count++] = member->slot.name;
+        } else if (stack->cause != NULL && may_bound(stack, member)) {
+            const struct tt_scaling_bound bound = bound_of(stack, member);
+            r = bounds_put(pass, &member->slot, &bound, err);
+            names[count++] = member->slot.name;
+        }
+    }
+    return r == TT_OK ? bounds_prune(pass, &stack->rec->target, names, count, err) : r;
+}
+
+static const char *phase_of(const struct stack *stack)
+{
+    bool is_any_due = false, is_any_pending = false, is_any_running = false;
+    for (size_t i = 0; i < stack->inventory.count; i++) {
+        const struct member *member = &stack->members[i];
+        is_any_due |= member->is_due;
+        is_any_pending |= is_pending(member);
+        is_any_running |= member->kind != NULL && !is_in_phase(member, TT_SCALING_STOPPED);
+    }
+    if (stack->rec->range.max > 0) {
+        return is_any_pending ? TT_SCALING_STARTING : TT_SCALING_RUNNING;
+    }
+    return is_any_due       ? TT_SCALING_STARTING
+           : is_any_running ? TT_SCALING_STOPPING
+                            : TT_SCALING_STOPPED;
+}
+
+int arbiter_stack(struct arbitration *rec, struct tt_err *err)
+{
+    struct stack stack = {.rec = rec};
+    int r = read_members(&stack, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = read_cause(&stack, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    sort_members(&stack);
+    for (size_t i = 0; i < stack.order_count; i++) {
+        plan_member(&stack, &stack.members[stack.order[i]]);
+    }
+    rec->phase = phase_of(&stack);
+    return write_bounds(&stack, err);
+}

@@ -1,0 +1,169 @@
+/* A bound's name is derived from its owner and its target, so each pair has at most one. */
+#include "reconciler/cost/bounds.h"
+
+#include "base/crc32c.h"
+#include "lib/json/build.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NAME_PART_SIZE_MAX = 63, TEXT_SIZE_MAX = 512 };
+
+struct tt_str bounds_text(struct tt_pass *pass, const char *fmt, ...)
+{
+    char text[TEXT_SIZE_MAX + 8];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args); /* may be truncated */
+    va_end(args);
+    struct tt_str head = tt_utf8_head(tt_str_c(text), TEXT_SIZE_MAX);
+    const char *copy = tt_arena_strndup(pass->arena, head.ptr, head.len);
+    return tt_str_c(copy != NULL ? copy : "");
+}
+
+struct tt_str bounds_time(struct tt_pass *pass, uint64_t ms)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    return bounds_text(pass, "%.*s", ms > 0 ? (int)tt_time_format(ms, text) : 0, text);
+}
+
+void bounds_requeue_at(struct tt_pass *pass, uint64_t at_ms)
+{
+    uint64_t wait_ms = at_ms > pass->now_ms ? at_ms - pass->now_ms : 0;
+    tt_pass_requeue_after(pass, wait_ms < BOUNDS_POLL_MS ? wait_ms : BOUNDS_POLL_MS);
+}
+
+static bool is_owned(const struct tt_view *bound, const struct tt_view *owner)
+{
+    struct tt_str kind, name, uid;
+    return tt_view_controller(bound, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(owner));
+}
+
+/* Shortens a name to a prefix that a dash may follow. */
+static struct tt_str name_part(struct tt_str name)
+{
+    name = tt_str_head(name, NAME_PART_SIZE_MAX);
+    name.len -= tt_str_ends(name, TT_STR(".")) ? 1 : 0;
+    return name;
+}
+
+int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
+               const struct tt_scaling_kind *kind, struct tt_str target,
+               struct bound_slot *ret_slot, struct tt_err *err)
+{
+    struct tt_str id = bounds_text(pass, "%.*s/%s/%.*s", TT_STR_ARG(tt_view_uid(owner)), kind->kind,
+                                   TT_STR_ARG(target));
+    struct tt_str name = bounds_text(pass, "%.*s-%.*s-%08x", TT_STR_ARG(name_part(owner->ref.name)),
+                                     TT_STR_ARG(name_part(target)), tt_crc32c(0, id.ptr, id.len));
+    const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                      owner->ref.ns, name};
+    *ret_slot = (struct bound_slot){.owner = owner, .kind = kind, .target = target, .name = name};
+    if (id.len == 0 || name.len == 0) {
+        return TT_TOO_LARGE(err, "the pass");
+    }
+    int r = tt_pass_get(pass, &ref, &ret_slot->view, err);
+    ret_slot->stored = tt_scaling_bound_read(yyjson_obj_get(ret_slot->view.root, "spec"));
+    return r;
+}
+
+yyjson_mut_val *bounds_with_limits(yyjson_mut_doc *doc, yyjson_mut_val *value,
+                                   const struct tt_scaling_bound *bound)
+{
+    bool has_max = bound->max != TT_SCALING_UNBOUNDED;
+    bool ok =
+        value != NULL && (!has_max || tt_json_put_i64(doc, value, TT_STR("max"), bound->max)) &&
+        ((has_max && bound->min == 0) || tt_json_put_i64(doc, value, TT_STR("min"), bound->min));
+    return ok ? value : NULL;
+}
+
+static yyjson_mut_val *build_spec(struct tt_pass *pass, yyjson_mut_doc *doc,
+                                  const struct bound_slot *slot,
+                                  const struct tt_scaling_bound *bound)
+{
+    return bounds_with_limits(
+        doc,
+        TT_JSON_BUILD(doc, "{targetRef: {kind: %, name: %}, source: %, reason: %?, until: %?}",
+                      TT_IN(slot->kind->kind), TT_IN(slot->target),
+                      TT_IN(tt_scaling_sources[bound->source]), TT_IN(bound->reason),
+                      TT_IN(bounds_time(pass, bound->until_ms))),
+        bound);
+}
+
+static int create_bound(struct tt_pass *pass, const struct bound_slot *slot,
+                        const struct tt_scaling_bound *bound, struct tt_err *err)
+{
+    const struct tt_kind *owner = tt_pass_kind(pass, &slot->owner->ref);
+    yyjson_mut_doc *doc = tt_json_new(pass->arena);
+    yyjson_mut_val *root = TT_JSON_BUILD(
+        doc,
+        "{metadata: {name: %, ownerReferences: [{apiVersion: %, kind: %, name: %, uid: %,"
+        " controller: true}]}, spec: %}",
+        TT_IN(slot->name), TT_IN(owner->api_version), TT_IN(owner->kind),
+        TT_IN(slot->owner->ref.name), TT_IN(tt_view_uid(slot->owner)),
+        TT_IN(build_spec(pass, doc, slot, bound)));
+    if (root == NULL) {
+        return TT_TOO_LARGE(err, "the pass");
+    }
+    yyjson_mut_doc_set_root(doc, root);
+    return tt_pass_create(
+        pass, tt_kinds_kind(pass->kinds, TT_STR(TT_COST_VERSION), TT_STR("ScalingBound")),
+        slot->owner->ref.ns, doc, err);
+}
+
+int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
+               const struct tt_scaling_bound *bound, struct tt_err *err)
+{
+    struct tt_object object;
+    if (slot->view.item == NULL) {
+        return create_bound(pass, slot, bound, err);
+    }
+    if (!is_owned(&slot->view, slot->owner)) {
+        return tt_pass_delete(pass, &slot->view, -1, err); /* the next pass creates it again */
+    }
+    int r = tt_pass_edit(pass, &slot->view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *spec = build_spec(pass, object.doc, slot, bound);
+    if (tt_json_equal(spec, yyjson_mut_obj_get(object.root, "spec"))) {
+        return TT_OK;
+    }
+    return tt_json_put(object.doc, object.root, TT_STR("spec"), spec)
+               ? tt_pass_update_admitted(pass, &slot->view, &object, err)
+               : TT_TOO_LARGE(err, "the pass");
+}
+
+struct prune {
+    struct tt_pass *pass;
+    const struct tt_view *owner;
+    const struct tt_str *names;
+    size_t count;
+};
+
+static int by_text(const void *a, const void *b)
+{
+    return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
+}
+
+static int prune_bound(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    const struct prune *prune = ctx;
+    bool is_listed = prune->count > 0 && bsearch(&view->ref.name, prune->names, prune->count,
+                                                 sizeof *prune->names, by_text) != NULL;
+    return is_listed || !is_owned(view, prune->owner) ? TT_OK
+                                                      : tt_pass_delete(prune->pass, view, -1, err);
+}
+
+int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,
+                 size_t count, struct tt_err *err)
+{
+    const struct tt_object_ref prefix = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                         owner->ref.ns, TT_STR("")};
+    struct prune prune = {pass, owner, names, count};
+    if (count > 1) {
+        qsort(names, count, sizeof *names, by_text);
+    }
+    const struct tt_pass_search search = {&prefix, tt_view_uid(owner), prune_bound, &prune};
+    return tt_pass_search(pass, &search, err);
+}

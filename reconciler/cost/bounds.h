@@ -1,0 +1,45 @@
+/* Writes the ScalingBounds that an object owns, such as those of a Schedule.
+ *
+ * Ownership: everything is in the pass's arena.
+ * Thread: the engine's loop.
+ * Errors: those of the pass. */
+#ifndef RECONCILER_COST_BOUNDS_H
+#define RECONCILER_COST_BOUNDS_H
+
+#include "model/cost/scaling.h"
+#include "reconciler/engine/pass.h"
+
+/* Timers use the monotonic clock, so a pass that waits for a wall time polls for clock steps. */
+enum { BOUNDS_POLL_MS = 5000 };
+
+/* The bound of one owner on one target, both in the same namespace. */
+struct bound_slot {
+    const struct tt_view *owner;
+    const struct tt_scaling_kind *kind;
+    struct tt_str target, name;
+    struct tt_view view;            /* item is NULL if the bound does not exist */
+    struct tt_scaling_bound stored; /* unbounded if it does not exist */
+};
+/* Reads the bound of `owner` on the object `target`. */
+int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
+               const struct tt_scaling_kind *kind, struct tt_str target,
+               struct bound_slot *ret_slot, struct tt_err *err) TT_MUST_USE;
+/* Creates or updates the slot's bound, as pass->deputy, unless it already equals `bound`. */
+int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
+               const struct tt_scaling_bound *bound, struct tt_err *err) TT_MUST_USE;
+/* Deletes the bounds of `owner` except those in `names`, which it sorts. */
+int bounds_prune(struct tt_pass *pass, const struct tt_view *owner, struct tt_str *names,
+                 size_t count, struct tt_err *err) TT_MUST_USE;
+
+/* Returns the formatted text, or "" if the arena is full. */
+struct tt_str bounds_text(struct tt_pass *pass, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Returns a wall time as RFC 3339 text, or "" for 0. */
+struct tt_str bounds_time(struct tt_pass *pass, uint64_t ms);
+/* Adds the bound's limits to the JSON object `value`, which may be NULL. Returns `value`, or NULL
+ * if the arena is full. */
+yyjson_mut_val *bounds_with_limits(yyjson_mut_doc *doc, yyjson_mut_val *value,
+                                   const struct tt_scaling_bound *bound);
+/* Requeues the pass no later than the wall time `at_ms`, unless that has passed. */
+void bounds_requeue_at(struct tt_pass *pass, uint64_t at_ms);
+
+#endif

@@ -1,0 +1,269 @@
+/* The Schedule controller keeps one ScalingBound on each selected object: max 0 while the object
+ * should be stopped, and no limit otherwise.
+ *
+ * Each pass derives the bounds from the current time, so a missed window boundary does not matter.
+ * A Schedule that cannot be evaluated, or whose identity has lost a permission, removes its bounds:
+ * missing information never stops anything. */
+#include "api/admission/cost/schedule_targets.h"
+#include "api/admission/scaling.h"
+#include "lib/json/build.h"
+#include "model/cost/schedule.h"
+#include "reconciler/cost/bounds.h"
+#include "reconciler/cost/cost.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/engine.h"
+
+enum { TARGETS_DELAY_MS = 100 };
+
+struct schedule_controller {
+    struct tt_controller base;
+    struct tt_rbac *rbac; /* referenced; may be NULL */
+    struct tt_price_cache prices;
+};
+
+struct schedule_pass {
+    struct tt_pass *pass;
+    const struct tt_view *view;
+    yyjson_val *spec;
+    struct tt_calendar calendar;
+    struct tt_window_state state;
+    char change[TT_LOCAL_TIME_SIZE]; /* state.change as local time; "": none */
+    struct tt_condition ready;
+    struct tt_schedule_targets targets;
+};
+
+/* Adds the holidays of spec.holidaysFrom. Without them the targets run on those days. */
+static int read_holidays(struct schedule_pass *rec, struct tt_err *err)
+{
+    struct tt_str key = tt_json_get_str(rec->spec, "holidaysFrom.key");
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("configmaps"), rec->view->ref.ns,
+                                      tt_json_get_str(rec->spec, "holidaysFrom.configMapName")};
+    struct tt_view map;
+    struct tt_err cause;
+    if (ref.name.len == 0) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(rec->pass, &ref, &map, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *file = yyjson_obj_getn(yyjson_obj_get(map.root, "data"), key.ptr, key.len);
+    tt_err_init(&cause);
+    if (file == NULL || tt_calendar_import(&rec->calendar, tt_json_str_of(file), &cause) != TT_OK) {
+        rec->ready = (struct tt_condition){
+            "Ready", "False", "InvalidHolidays",
+            bounds_text(rec->pass, "the holidays in key %.*s of ConfigMap %.*s are ignored: %s",
+                        TT_STR_ARG(key), TT_STR_ARG(ref.name),
+                        file != NULL ? tt_err_cause(&cause) : "not found")};
+    }
+    return TT_OK;
+}
+
+static struct tt_str describe(const struct schedule_pass *rec, bool is_open)
+{
+    return bounds_text(
+        rec->pass, "Schedule %.*s is %s%s%s%s%.*s", TT_STR_ARG(rec->view->ref.name),
+        is_open ? "open" : "closed", rec->change[0] != '\0' ? " until " : "", rec->change,
+        rec->change[0] != '\0' ? " " : "",
+        TT_STR_ARG(rec->change[0] != '\0' ? tt_json_get_str(rec->spec, "timeZone") : TT_STR("")));
+}
+
+/* Decides the bound on a target whose current bound is `stored`. */
+static struct tt_scaling_bound decide(const struct schedule_pass *rec,
+                                      const struct tt_schedule_target *target,
+                                      const struct tt_scaling_bound *stored)
+{
+    struct tt_str start = tt_json_get_str(rec->spec, "start");
+    struct tt_scaling_bound bound = {.source = TT_SOURCE_SCHEDULE,
+                                     .reason = describe(rec, rec->state.is_open),
+                                     .max = rec->state.is_open ? TT_SCALING_UNBOUNDED : 0};
+    if (!tt_str_eq_c(start, "OnSchedule")) {
+        bool is_requested = target->is_woken && tt_str_eq_c(start, "OnRequest");
+        if (!rec->state.is_open || (stored->max == 0 && !is_requested)) {
+            bound.max = 0;
+            bound.reason = bounds_text(
+                rec->pass, "Schedule %.*s has stopped it; start it with \"tuttictl wake\"",
+                TT_STR_ARG(rec->view->ref.name));
+        }
+        return bound;
+    }
+    bound.until_ms = (uint64_t)rec->state.change * 1000;
+    if (rec->state.is_open || bound.until_ms == 0) {
+        return bound;
+    }
+    /* A new measurement can shorten the lead, which must not stop the target again. */
+    if (rec->pass->now_ms + target->lead_ms >= bound.until_ms ||
+        (stored->max > 0 && stored->until_ms == bound.until_ms)) {
+        bound.max = TT_SCALING_UNBOUNDED;
+        bound.reason = bounds_text(rec->pass, "started early: Schedule %.*s opens on %s",
+                                   TT_STR_ARG(rec->view->ref.name), rec->change);
+    } else {
+        bounds_requeue_at(rec->pass, bound.until_ms - target->lead_ms);
+    }
+    return bound;
+}
+
+static int write_bounds(struct schedule_pass *rec, struct tt_err *err)
+{
+    size_t count = 0;
+    struct tt_str *names =
+        tt_arena_alloc(rec->pass->arena, (rec->targets.count + 1) * sizeof *names);
+    if (names == NULL) {
+        return TT_TOO_LARGE(err, "the list of targets");
+    }
+    for (size_t i = 0; i < rec->targets.count; i++) {
+        const struct tt_schedule_target *target = &rec->targets.items[i];
+        struct bound_slot slot;
+        if (target->is_covered) {
+            continue;
+        }
+        int r = bounds_get(rec->pass, rec->view, target->kind, target->name, &slot, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        const struct tt_scaling_bound bound = decide(rec, target, &slot.stored);
+        r = bounds_put(rec->pass, &slot, &bound, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        names[count++] = slot.name;
+    }
+    return bounds_prune(rec->pass, rec->view, names, count, err);
+}
+
+static int write_status(struct schedule_pass *rec, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(rec->pass, rec->view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_doc *doc = object.doc;
+    yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
+    bool ok = tt_json_put_i64(doc, status, TT_STR("observedGeneration"),
+                              tt_view_i64(rec->view, "metadata.generation", 0)) &&
+              tt_json_put_str(doc, status, TT_STR("state"),
+                              tt_str_c(rec->state.is_open ? "Open" : "Closed")) &&
+              tt_json_put_str(doc, status, TT_STR("nextChange"), tt_str_c(rec->change)) &&
+              tt_json_put_i64(doc, status, TT_STR("targets"), (int64_t)rec->targets.count) &&
+              tt_json_put(doc, status, TT_STR("expectedSaving"),
+                          tt_schedule_saving(doc, &rec->calendar, &rec->targets)) &&
+              tt_pass_set_condition(rec->pass, rec->view, &object, &rec->ready);
+    return ok ? tt_pass_update_status(rec->pass, rec->view, &object, err)
+              : TT_TOO_LARGE(err, "the status");
+}
+
+static bool open_item(const void *seal, const struct tt_item *item, struct tt_arena *arena,
+                      struct tt_str *ret_text)
+{
+    return tt_item_json(seal, item, arena, ret_text);
+}
+
+/* Reads the calendar, and the targets if the Schedule may act on them. */
+static int evaluate(struct schedule_controller *self, struct schedule_pass *rec, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    struct tt_identity identity;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    bool is_authorized =
+        tt_pass_identity(pass, &self->rbac, rec->view->ref.ns, rec->view->root, &identity,
+                         &cause) == TT_OK &&
+        tt_authorize_schedule(&identity.admission, rec->view->ref.ns, rec->spec, &cause) == TT_OK;
+    int r = is_authorized ? read_holidays(rec, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    rec->state = tt_calendar_state(&rec->calendar, (int64_t)(pass->now_ms / 1000));
+    if (rec->state.change > 0) {
+        (void)tt_schedule_format(rec->calendar.zone, rec->state.change, rec->change); /* in place */
+        bounds_requeue_at(pass, (uint64_t)rec->state.change * 1000);
+    }
+    if (!is_authorized) {
+        rec->ready = (struct tt_condition){"Ready", "False", TT_REASON_PAUSED,
+                                           tt_pass_pause(pass, &identity, &cause)};
+        return TT_OK;
+    }
+    pass->deputy = identity.deputy;
+    rec->ready.message =
+        rec->ready.message.len > 0 ? rec->ready.message : describe(rec, rec->state.is_open);
+    const struct tt_schedule_query query = {.version = pass->version,
+                                            .arena = pass->arena,
+                                            .ns = rec->view->ref.ns,
+                                            .spec = rec->spec,
+                                            .prices =
+                                                tt_price_cache_get(&self->prices, pass->version),
+                                            .now_ms = pass->now_ms,
+                                            .text = open_item,
+                                            .ctx = pass->seal};
+    return tt_schedule_find_targets(&query, &rec->targets, err);
+}
+
+static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass,
+                              const struct tt_view *view, struct tt_err *err)
+{
+    struct schedule_pass rec = {.pass = pass,
+                                .view = view,
+                                .spec = yyjson_obj_get(view->root, "spec"),
+                                .ready = {"Ready", "True", "Scheduled", TT_STR("")}};
+    struct tt_str name = tt_json_get_str(rec.spec, "timeZone");
+    struct tt_zone *zone = NULL;
+    bool has_zone = tt_zone_read(name, &zone, NULL) == TT_OK;
+    int r = tt_calendar_read(pass->arena, rec.spec, zone, &rec.calendar, err);
+    tt_pass_requeue_after(pass, BOUNDS_POLL_MS); /* also notices holidays and permissions */
+    if (r == TT_OK && has_zone) {
+        r = evaluate((struct schedule_controller *)base, &rec, err);
+    } else {
+        rec.ready = (struct tt_condition){
+            "Ready", "False", "UnknownTimeZone",
+            bounds_text(pass, "the leader's host lacks the time zone %.*s; install tzdata",
+                        TT_STR_ARG(name))};
+    }
+    tt_zone_free(zone);
+    rec.calendar.zone = NULL;
+    if (r != TT_OK) {
+        return r;
+    }
+    r = write_bounds(&rec, err);
+    return r == TT_OK ? write_status(&rec, err) : r;
+}
+
+/* Passes a change of a possible target's metadata, such as its labels. */
+static bool changes_selection(const struct tt_change *change, const struct tt_object_ref *ref,
+                              struct tt_observer *observer)
+{
+    return tt_scaling_resource(ref->group, ref->resource) != NULL &&
+           !tt_observe_same_metadata(observer, change->item, change->prev);
+}
+
+static void schedule_free(struct tt_controller *base)
+{
+    tt_rbac_unref(((struct schedule_controller *)base)->rbac);
+    tt_price_cache_fini(&((struct schedule_controller *)base)->prices);
+    tt_free(base);
+}
+
+static const struct tt_controller declaration = {
+    .name = "schedule",
+    .component = "schedule-controller",
+    .resource = {.group = TT_COST_GROUP, .plural = "schedules", .kind = "Schedule"},
+    .watches = {{.plural = TT_ANY_RESOURCE,
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = TARGETS_DELAY_MS,
+                 .predicate = changes_selection},
+                {.group = TT_COST_GROUP,
+                 .plural = TT_SCALING_BOUNDS,
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = TARGETS_DELAY_MS}},
+    .reconcile_object = reconcile_schedule,
+    .free = schedule_free,
+};
+
+struct tt_controller *tt_schedule_controller_new(void)
+{
+    struct schedule_controller *self = TT_NEW(struct schedule_controller);
+    tt_controller_init(&self->base, &declaration);
+    return &self->base;
+}

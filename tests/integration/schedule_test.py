@@ -1,0 +1,319 @@
+#!/usr/bin/env python3
+"""Tests Schedules, ScalingBounds, `tuttictl wake` and `tuttictl sleep` on a stepped wall clock.
+
+The cluster has no nodes, so the tests report the readiness of pods themselves.
+
+Usage: schedule_test.py [unittest arguments]
+"""
+import datetime
+import json
+import os
+import ssl
+import time
+import unittest
+from unittest import mock
+
+from clocks_test import FAKETIME, NO_CHECK_TIME
+from cluster import Cluster, run_tests, wait_for
+from ctl_test import Ctl
+
+COST = "cost.tutti.dev/v1"
+GROUPS = {"Deployment": "apps/v1", "StatefulSet": "apps/v1", "CronJob": "batch/v1",
+          "Job": "batch/v1", "Stack": "infra.tutti.dev/v1", "Schedule": COST, "ScalingBound": COST,
+          "Role": "rbac.authorization.k8s.io/v1", "RoleBinding": "rbac.authorization.k8s.io/v1"
+          }  # fmt: skip
+MERGE = {"Content-Type": "application/merge-patch+json"}
+
+
+def make(kind, name, **spec):
+    return {"apiVersion": GROUPS.get(kind, "v1"), "kind": kind, "metadata": {"name": name},
+            "spec": spec}  # fmt: skip
+
+
+def template(app, **more):
+    container = {"name": "c", "image": "none", "resources": {"requests": {"cpu": "1"}}}
+    return {"metadata": {"labels": {"app": app}}, "spec": {"containers": [container], **more}}
+
+
+def workload(name, kind="Deployment", replicas=1, **more):
+    return make(kind, name, replicas=replicas, selector={"matchLabels": {"app": name}},
+                template=template(name), **more)  # fmt: skip
+
+
+def schedule(name="office", opens="08:00", closes="18:00", **more):
+    windows = [{"start": opens, "end": closes}]
+    spec = {"timeZone": "UTC", "targets": [{"selector": {}}], "windows": windows, **more}
+    return make("Schedule", name, **spec)
+
+
+@unittest.skipUnless(FAKETIME, "the package faketime is not installed")
+class Schedules(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.cluster.issue("user", "ann")
+        cls.server = cls.cluster.servers["s1"]
+        cls.ctl = Ctl(cls.cluster, [cls.server])
+        cls.clock = f"{cls.cluster.dir}/clock"
+        cls.day = datetime.datetime.now(datetime.timezone.utc).date()
+        cls.set_offset(0)
+        cls.server.stop()
+        cls.enterClassContext(mock.patch.dict(  # for the server and tuttictl
+            os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
+            FAKETIME_TIMESTAMP_FILE=cls.clock, FAKETIME_DONT_FAKE_MONOTONIC="1"))  # fmt: skip
+        for user in ("admin", "ann"):
+            cls.cluster.context(user).verify_flags |= NO_CHECK_TIME
+        cls.server.start(wait=True)
+
+    @classmethod
+    def set_offset(cls, seconds):
+        with open(f"{cls.clock}.new", "w", encoding="ascii") as file:
+            file.write(f"{seconds:+d}")
+        os.replace(f"{cls.clock}.new", cls.clock)
+
+    def step(self, clock, days=0, nudge=()):
+        """Steps the server's clock. Changing the objects in `nudge` saves waiting for a poll."""
+        type(self).day += datetime.timedelta(days=days)
+        at = datetime.datetime.fromisoformat(f"{self.day}T{clock}+00:00")
+        self.set_offset(int(at.timestamp() - time.time()) + 1)
+        for kind, name in nudge:
+            self.call("PATCH", kind, name, {"metadata": {"annotations": {"at": str(at)}}})
+
+    def setUp(self):
+        self.ns = "-".join(self.id().split(".")[-1].split("_")[1:5])
+        self.step("12:00", days=1)
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.ns}},
+                          codes=(201,))  # fmt: skip
+
+    def send(self, method, kind, name="", body=None, user="admin"):
+        base = f"/apis/{GROUPS[kind]}" if kind in GROUPS else "/api/v1"
+        path = f"{base}/namespaces/{self.ns}/{kind.lower()}s/{name}".rstrip("/")
+
+        def done():
+            with self.cluster.client(user=user) as client:
+                response = client.call(method, path, body, MERGE if method == "PATCH" else None)
+            return response if response.code < 500 else None
+
+        return wait_for(f"{method} {path}", done)
+
+    def call(self, *request, **more):
+        response = self.send(*request, **more)
+        self.assertLess(response.code, 300, response.text)
+        return response.json
+
+    def create(self, *objects, user="admin"):
+        for item in objects:
+            self.call("POST", item["kind"], "", item, user=user)
+
+    def run_ctl(self, *args, code=0, **more):
+        """Runs tuttictl on a day on which the server's short-lived certificate is valid."""
+        with self.cluster.client() as client:
+            client.call("GET", "/version")
+            since = ssl.cert_time_to_seconds(client.connection.sock.getpeercert()["notBefore"])
+        with mock.patch.dict(os.environ, FAKETIME=f"{int(since - time.time()) + 60:+d}"):
+            done = self.ctl.run(*args, "-n", self.ns, **more)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout
+
+    def status(self, kind, name):
+        return self.call("GET", kind, name).get("status", {})
+
+    def wait_phase(self, kind, name, phase):
+        def is_reached():
+            return self.status(kind, name).get("scaling", {}).get("phase") == phase
+
+        wait_for(f"{name} is {phase}", is_reached)
+
+    def wait_reason(self, kind, name, text):
+        wait_for(f"{name}: {text}", lambda: text in json.dumps(self.status(kind, name)))
+
+    def pods(self, app):
+        return [p["metadata"]["name"] for p in self.call("GET", "Pod")["items"]
+                if p["metadata"]["labels"].get("app") == app]  # fmt: skip
+
+    def run_pods(self, app, count=1):
+        wait_for(f"{count} pods of {app}", lambda: len(self.pods(app)) == count)
+        ready = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+        for name in self.pods(app):
+            self.call("PATCH", "Pod", f"{name}/status", {"status": ready})
+
+    def test_invalid_schedules_name_the_field(self):
+        for field, change in [
+            ("spec.timeZone", {"timeZone": "Europe/Atlantis"}),
+            ("spec.timeZone", {"timeZone": "Europe"}),
+            ("spec.windows", {"windows": []}),
+            ("spec.windows[0].end", {"closes": "08:00"}),
+            ("spec.windows[0].start", {"opens": "8:00"}),
+            ("spec.windows[0].days", {"windows": [{"days": [], "start": "08:00", "end": "09:00"}]}),
+            ("spec.holidays[1]", {"holidays": ["2027-01-01", "2027-02-30"]}),
+            ("spec.targets", {"targets": []}),
+            ("spec.targets[0]", {"targets": [{}]}),
+        ]:
+            response = self.send("POST", "Schedule", "", schedule(**change))
+            self.assertEqual(response.code, 422, field)
+            self.assertIn(field, response.json["details"]["causes"][0]["field"])
+
+    def test_saving_is_shown_before_applying(self):
+        self.create(workload("web", replicas=2))
+        book = make("PriceBook", "p", currency="EUR", prices=[
+            {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 1},
+            {"provider": "cluster", "sku": "memory", "unit": "GiBHour", "price": 0}])  # fmt: skip
+        self.run_ctl("apply", "-f", "-", stdin=json.dumps({**book, "apiVersion": COST}))
+        days = ["Mon", "Tue", "Wed", "Thu", "Fri"]
+        text = json.dumps(schedule(windows=[{"days": days, "start": "08:00", "end": "18:00"}]))
+        saving = r"70.2% of the running time \(118 of 168 hours a week\).* 1025.48 EUR a month"
+        self.assertRegex(self.run_ctl("plan", "-f", "-", stdin=text, code=2), saving)
+        self.assertRegex(self.run_ctl("apply", "--dry-run=server", "-f", "-", stdin=text), saving)
+
+    def test_stack_stops_and_starts_in_order(self):
+        claims = [{"metadata": {"name": "data"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}}]
+        database = workload("db", "StatefulSet", serviceName="db", volumeClaimTemplates=claims,
+                            persistentVolumeClaimRetentionPolicy={"whenScaled": "Delete"})
+        self.create(make("Stack", "shop", resources=[
+            {"name": "db", "object": database},
+            {"name": "url", "dependsOn": ["db"],
+             "object": {"apiVersion": "v1", "kind": "ConfigMap"}},
+            {"name": "web", "dependsOn": ["url"], "object": workload("web")}]))  # fmt: skip
+        self.run_pods("db")
+        self.run_pods("web")
+        self.create(schedule())
+        claim = self.call("GET", "PersistentVolumeClaim", "data-db-0")
+        both = [("Schedule", "office"), ("Stack", "shop")]
+
+        # The database runs for as long as a pod of its dependent is shutting down.
+        pod = self.pods("web")[0]
+        self.call("PATCH", "Pod", pod, {"metadata": {"finalizers": ["example.com/slow"]}})
+        self.step("18:00")
+        self.wait_reason("StatefulSet", "db", "kept running for its dependent web")
+        self.assertEqual(self.pods("db"), ["db-0"])
+        self.call("PATCH", "Pod", pod, {"metadata": {"finalizers": None}})
+        self.wait_phase("Stack", "shop", "Stopped")
+        self.assertEqual(self.pods("db") + self.pods("web"), [])
+        self.assertEqual(self.call("GET", "PersistentVolumeClaim", "data-db-0")["metadata"],
+                         claim["metadata"])  # fmt: skip
+        self.wait_reason("Stack", "shop", "all resources are ready")
+        self.run_ctl("drift")
+        self.assertIn("stopped by", self.run_ctl("rollout", "status", "deploy/web"))
+
+        # After an outage across the start, the dependent still waits for the database.
+        self.server.stop()
+        self.step("09:00", days=1)
+        self.server.start(wait=True)
+        self.wait_reason("Deployment", "web", "waiting for its dependency db")
+        self.wait_phase("StatefulSet", "db", "Starting")
+        self.step("09:10")
+        self.run_pods("db")
+        self.run_pods("web")
+        self.wait_phase("Stack", "shop", "Running")
+
+        # The database took ten minutes, so it starts about twelve minutes early, and alone.
+        self.step("07:30", days=1, nudge=both)
+        self.wait_phase("Stack", "shop", "Stopped")
+        self.step("07:49", nudge=both)
+        self.run_pods("db")
+        self.wait_phase("StatefulSet", "db", "Running")
+        self.assertEqual(self.pods("web"), [])
+        self.step("07:59:59", nudge=both)
+        self.run_pods("web")
+        self.assertEqual(self.call("GET", "Deployment", "web")["metadata"]["generation"], 1)
+
+    def test_arbiter_names_the_winner(self):
+        self.create(workload("web", replicas=3), schedule("night", "22:00", "06:00"))
+        self.wait_phase("Deployment", "web", "Stopped")
+        self.call("PATCH", "Deployment", "web/scale", {"spec": {"replicas": 4}})  # an autoscaler
+        self.call("PATCH", "Deployment", "web/status", {"status": {"scaling": None}})
+        self.assertRegex(self.run_ctl("why", "deploy/web"), r"0 of the 4 .*\n +wins: +Schedule")
+        self.create(schedule())  # an open window beats a closed one
+        self.run_pods("web", 4)
+        target = {"kind": "Deployment", "name": "web"}
+        self.create(make("ScalingBound", "cap", targetRef=target, source="Budget", max=0))
+        self.wait_phase("Deployment", "web", "Stopped")
+        self.run_ctl("wake", "deploy/web", "--until", f"{self.day}T13:00:00Z")
+        self.run_pods("web", 4)
+        self.wait_phase("Deployment", "web", "Running")
+        self.assertRegex(self.run_ctl("why", "deploy/web"), r"wins: +Override.*\n +loses: Budget")
+        self.step("13:00", nudge=[("Deployment", "web")])
+        self.wait_phase("Deployment", "web", "Stopped")
+        self.assertEqual(self.send("GET", "ScalingBound", "override-deployment-web").code, 404)
+        self.call("DELETE", "ScalingBound", "cap")
+        self.run_ctl("wake", "deploy/web", "--until", "never")
+        self.run_pods("web", 4)
+        self.run_ctl("sleep", "deploy/web")
+        self.wait_phase("Deployment", "web", "Stopped")
+        self.run_ctl("sleep", "deploy/web", "--clear")
+        self.run_pods("web", 4)
+
+    def test_start_on_request_or_never(self):
+        def only(kind):
+            return [{"selector": {}, "kinds": [kind]}]
+
+        self.create(workload("web"), workload("db", "StatefulSet", serviceName="db"),
+                    schedule("a", start="OnRequest", targets=only("Deployment")),
+                    schedule("b", start="Never", targets=only("StatefulSet")))  # fmt: skip
+        both = [("Schedule", "a"), ("Schedule", "b")]
+        self.step("19:00", nudge=both)
+        self.wait_phase("Deployment", "web", "Stopped")
+        self.wait_phase("StatefulSet", "db", "Stopped")
+        self.step("09:00", days=1, nudge=both)
+        self.wait_reason("Schedule", "a", "is open")
+        self.assertEqual(self.pods("web") + self.pods("db"), [])
+        self.run_ctl("wake", "deploy/web", "sts/db", "--until", "never")
+        self.wait_reason("Deployment", "web", "Schedule a is open")
+        self.run_pods("db")
+        self.run_ctl("wake", "deploy/web", "sts/db", "--clear")
+        self.wait_phase("StatefulSet", "db", "Stopped")
+        self.assertEqual(len(self.pods("web")), 1)
+
+    def test_cron_job_skips_a_holiday(self):
+        job = {"spec": {"template": template("job", restartPolicy="Never")}}
+        event = f"BEGIN:VEVENT\nDTSTART;VALUE=DATE:{self.day:%Y%m%d}\nEND:VEVENT\nEND:VCALENDAR\n"
+        self.call("POST", "ConfigMap", "", {"metadata": {"name": "h"}, "data": {"ics": event}})
+        self.create(make("CronJob", "report", schedule="0 9,15 * * *", jobTemplate=job),
+                    schedule(holidaysFrom={"configMapName": "h", "key": "ics"}))  # fmt: skip
+        self.wait_phase("CronJob", "report", "Stopped")
+        self.step("08:30", days=1, nudge=[("Schedule", "office")])
+        self.wait_phase("CronJob", "report", "Running")
+        self.step("09:00", nudge=[("CronJob", "report")])
+        wait_for("a Job", lambda: self.status("CronJob", "report").get("lastScheduleTime", "")
+                 .endswith("T09:00:00Z"))  # fmt: skip
+        self.assertEqual(len(self.call("GET", "Job")["items"]), 1)
+
+    def test_permissions_are_those_of_a_manual_stop(self):
+        def grant(name, groups, resources):
+            rule = {"apiGroups": groups, "resources": resources, "verbs": ["*"]}
+            self.call("POST", "Role", "", {"metadata": {"name": name}, "rules": [rule]})
+            self.call("POST", "RoleBinding", "", {
+                "metadata": {"name": name}, "roleRef": {"kind": "Role", "name": name},
+                "subjects": [{"kind": "User", "name": "ann"}]})  # fmt: skip
+
+        def refused(item, text):
+            response = self.send("POST", item["kind"], "", item, user="ann")
+            self.assertEqual(response.code, 403, response.text)
+            self.assertIn(text, response.text)
+
+        def stop(kind, name, **more):
+            target = {"kind": kind, "name": name}
+            return make("ScalingBound", name, targetRef=target, max=0, **more)
+
+        grant("cost", ["cost.tutti.dev", "infra.tutti.dev"], ["*"])
+        refused(stop("Deployment", "web"), "scale or update deployments/web")
+        grant("scale", ["apps"], ["deployments/scale"])
+        refused(stop("Deployment", "web", source="Safety"), "cluster administrators")
+        refused(schedule(), "statefulsets")
+        self.create(workload("web"), make("Stack", "shop", resources=[
+            {"name": "db", "object": workload("db", "StatefulSet", serviceName="db")}]))
+        self.run_pods("db")
+        self.create(stop("Stack", "shop"), schedule(
+            "night", "22:00", "06:00", targets=[{"selector": {}, "kinds": ["Deployment"]}]
+        ), user="ann")  # fmt: skip
+        self.wait_phase("Deployment", "web", "Stopped")
+        wait_for("the Event", lambda: "db keeps running" in self.send("GET", "Event").text)
+        self.assertEqual(self.pods("db"), ["db-0"])
+        self.call("DELETE", "RoleBinding", "scale")
+        self.wait_reason("Schedule", "night", "Paused")
+        self.run_pods("web")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
