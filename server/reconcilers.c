@@ -1,6 +1,7 @@
 #include "server/reconcilers.h"
 
 #include "base/log.h"
+#include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/core/core.h"
 #include "reconciler/cost/cost.h"
@@ -12,8 +13,9 @@
 #include "reconciler/workflow/workflow.h"
 
 static const struct tt_domain *const domains[] = {
-    &tt_containers_domain, &tt_core_domain,     &tt_infrastructure_domain, &tt_provider_domain,
-    &tt_terraform_domain,  &tt_workflow_domain, &tt_sites_domain,          &tt_cost_domain,
+    &tt_containers_domain, &tt_core_domain,      &tt_infrastructure_domain,
+    &tt_provider_domain,   &tt_terraform_domain, &tt_workflow_domain,
+    &tt_sites_domain,      &tt_cost_domain,      &tt_autoscaling_domain,
 };
 enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 

@@ -58,6 +58,7 @@ struct tt_admission_plugin {
     X(admission_limits_plugin)                                                                     \
     X(admission_pod_security_plugin)                                                               \
     X(admission_job_plugin)                                                                        \
+    X(admission_autoscaler_plugin)                                                                 \
     X(admission_service_plugin)                                                                    \
     X(admission_ingress_plugin)                                                                    \
     X(admission_storage_protection_plugin)                                                         \

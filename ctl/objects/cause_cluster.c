@@ -4,6 +4,7 @@
 
 #include "ctl/common/selector.h"
 #include "model/kinds/storage/volume.h"
+#include "model/object/condition.h"
 #include "model/schema/quantity.h"
 
 enum { SELECTOR_SIZE_MAX = 16 << 10 };
@@ -270,6 +271,19 @@ static void find_in_budget(yyjson_val *budget, const struct ctl_lookup *lookup,
     }
 }
 
+static void find_in_autoscaler(yyjson_val *autoscaler, const struct ctl_lookup *lookup,
+                               struct ctl_cause *cause)
+{
+    yyjson_val *failed = tt_condition_with_status(autoscaler, "AbleToScale", "False");
+    (void)lookup;
+    failed =
+        failed != NULL ? failed : tt_condition_with_status(autoscaler, "ScalingActive", "False");
+    if (failed != NULL) {
+        tt_buf_printf(&cause->text, "is not scaling: %.*s",
+                      TT_STR_ARG(tt_json_get_str(failed, "message")));
+    }
+}
+
 static void find_in_quota(yyjson_val *quota, const struct ctl_lookup *lookup,
                           struct ctl_cause *cause)
 {
@@ -470,8 +484,7 @@ const struct finder finders_cluster[] = {
     {"", "Node", find_in_node, NULL},
     {"", "ResourceQuota", find_in_quota, NULL},
     {"policy", "PodDisruptionBudget", find_in_budget, NULL},
-    {"autoscaling", "HorizontalPodAutoscaler", NULL,
-     "no metrics are collected, and replicas are not scaled"},
+    {"autoscaling", "HorizontalPodAutoscaler", find_in_autoscaler, NULL},
     {RBAC, "RoleBinding", find_in_role_binding, NULL},
     {RBAC, "ClusterRoleBinding", find_in_role_binding, NULL},
     {"", "Secret", find_in_secret, NULL},

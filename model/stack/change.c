@@ -2,6 +2,7 @@
  * last-applied annotation is the same and the object contains all desired fields. Only otherwise is
  * the object copied and merged. */
 #include "model/stack/change.h"
+#include "model/object/autoscaled.h"
 
 #include "model/kinds/core/normalize.h"
 #include "model/object/ready.h"
@@ -193,6 +194,19 @@ static bool fold_unknown(const struct tt_object *desired)
     return ok;
 }
 
+/* Gives the ignored fields and a replica count that an autoscaler owns their stored values. */
+static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stack_change *change,
+                              struct tt_err *err)
+{
+    const struct tt_object *desired = &change->desired;
+    int r = tt_ignore_apply(change->resource, change->stored, desired, err);
+    return r != TT_OK || is_plain(world) ||
+                   tt_autoscaled_keep(change->resource->kind, world->arena, change->stored,
+                                      desired->doc, desired->root)
+               ? r
+               : TT_TOO_LARGE(err, "the stack");
+}
+
 /* Builds the desired object, including its last-applied annotation. */
 static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change,
                          struct tt_err *err)
@@ -219,7 +233,7 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
     }
     if (r == TT_OK) {
         yyjson_mut_doc_set_root(desired->doc, desired->root);
-        r = tt_ignore_apply(change->resource, change->stored, desired, err);
+        r = keep_stored_fields(world, change, err);
     }
     if (r == TT_OK && change->unknown_count > 0 && !tt_unknown_within(desired->root)) {
         change->unknown_count = 0; /* only ignored fields were unknown */

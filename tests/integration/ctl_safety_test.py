@@ -216,7 +216,6 @@ class Names(InNamespace):
 
 class Why(InNamespace):
     def test_unserved_objects_are_not_ready(self):
-        scale = {"scaleTargetRef": {"kind": "Deployment", "name": "a"}, "maxReplicas": 2}
         service = {"type": "LoadBalancer", "selector": {"app": "a"}, "ports": [{"port": 80}]}
         claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": "fast",
                  "resources": {"requests": {"storage": "1Gi"}}}  # fmt: skip
@@ -232,7 +231,6 @@ class Why(InNamespace):
             ("v1", "PersistentVolumeClaim", {"spec": claim}, "StorageClass fast: not found"),
             ("v1", "Pod", {"spec": pod}, "PersistentVolumeClaim.*StorageClass fast: not found"),
             ("networking.k8s.io/v1", "Ingress", {"spec": ingress}, "IngressClass nginx: not found"),
-            ("autoscaling/v2", "HorizontalPodAutoscaler", {"spec": scale}, "has no effect"),
             ("rbac.authorization.k8s.io/v1", "RoleBinding", {"roleRef": role}, "/b: not found"),
             ("infra.tutti.dev/v1", "Stack", {"spec": stack},
              "waiting for configmap/b.*/b: not found"),

@@ -142,7 +142,7 @@ CASES = [
     Case("PodDisruptionBudget", "typo", "no pod matches its selector app=typo",
          spec(maxUnavailable=1, selector={"matchLabels": {"app": "typo"}})),
     Case("PodDisruptionBudget", "blank", "has no selector", spec(minAvailable=1)),
-    Case("HorizontalPodAutoscaler", "web", NO_EFFECT,
+    Case("HorizontalPodAutoscaler", "web", "is not scaling: .*check apiVersion",
          spec(scaleTargetRef={"kind": "Deployment", "name": "web"}, maxReplicas=2)),
     Case("Namespace", "held", "example.com/hold", HELD, is_deleted=True),
     # Networking

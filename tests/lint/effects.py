@@ -58,7 +58,6 @@ FOR_CLIENTS = {
     "Event": "informational, for users",
     "APIService": "read by clients of aggregated APIs",
     "CertificateSigningRequest": "read by external signers",
-    "HorizontalPodAutoscaler": "a warning reports that nothing is scaled",
     "CustomResourceDefinition": "read generically by model/crd/",
     "Ingress": "read by an external ingress controller",
     "IngressClass": "likewise",

@@ -180,6 +180,8 @@ const struct cell_rendering kinds_cells_workloads[] = {
     {"#cronActive", cron_active},
     {"#cronLast", cron_last},
     {"#templateNodes", template_nodes},
+    {"#autoscalerReference", kinds_autoscaler_reference},
+    {"#autoscalerTargets", kinds_autoscaler_targets},
     {"#budgetLeast", budget_min_available},
     {"#budgetMost", budget_max_unavailable},
     {.name = NULL},

@@ -3,7 +3,6 @@
 
 #define NO_SPREAD                                                                                  \
     "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
-#define NO_SCALING "not supported yet: no metrics are collected and replicas are not scaled"
 
 static const struct tt_field_warning daemon_set_warnings[] = {
     {"spec.template.spec.affinity.podAffinity", NULL, NO_SPREAD},
@@ -23,17 +22,12 @@ static const struct tt_field_warning stateful_set_warnings[] = {
     {.path = NULL},
 };
 
-static const struct tt_field_warning horizontal_pod_autoscaler_warnings[] = {
-    {"spec.scaleTargetRef", NULL, NO_SCALING},
-    {.path = NULL},
-};
-
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("apps", "DaemonSet", "daemonsets"), .readiness.is_ready = kinds_daemonset_is_ready,
      .warnings = daemon_set_warnings},
     {TT_KIND("apps", "Deployment", "deployments"), .readiness.is_ready = kinds_deployment_is_ready},
     {TT_KIND("autoscaling", "HorizontalPodAutoscaler", "horizontalpodautoscalers"),
-     .warnings = horizontal_pod_autoscaler_warnings, .storage_alias = &kinds_autoscaler_v1},
+     .storage_alias = &kinds_autoscaler_v1},
     {TT_KIND("batch", "Job", "jobs"),
      .readiness = {.is_ready = kinds_job_is_ready, .find_failure = kinds_job_failure}},
     {TT_KIND("apps", "ReplicaSet", "replicasets"), .readiness.is_ready = kinds_replicaset_is_ready},
@@ -42,7 +36,7 @@ static const struct tt_kind_hooks kinds[] = {
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_workload, kinds_validate_batch,
-                                                   NULL};
+                                                   kinds_validate_autoscaler, NULL};
 
 const struct tt_area kinds_area_workloads = {
     .kinds = kinds,

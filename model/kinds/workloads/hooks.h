@@ -10,6 +10,7 @@
 
 extern const struct tt_rule kinds_validate_workload[];
 extern const struct tt_rule kinds_validate_batch[];
+extern const struct tt_rule kinds_validate_autoscaler[];
 extern const struct cell_rendering kinds_cells_workloads[];
 extern const struct tt_storage_alias kinds_autoscaler_v1;
 
@@ -33,5 +34,10 @@ bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE]);
 bool kinds_job_is_ready(yyjson_val *job, char missing[TT_MISSING_SIZE]);
 /* Returns the Job's Failed condition if its status is True, otherwise NULL. */
 yyjson_val *kinds_job_failure(yyjson_val *job);
+
+struct cell;
+/* Append the Reference and Targets cells of a HorizontalPodAutoscaler. */
+void kinds_autoscaler_reference(struct cell *cell);
+void kinds_autoscaler_targets(struct cell *cell);
 
 #endif

@@ -137,15 +137,17 @@ static int update_status(struct pool *pool, struct tt_err *err)
 {
     yyjson_mut_doc *doc = pool->object.doc;
     yyjson_mut_val *list = yyjson_mut_arr(doc), *root = pool->object.root;
-    int64_t serving = 0, outdated = 0,
+    int64_t replicas = 0, serving = 0, outdated = 0,
             generation = tt_view_i64(&pool->view, "metadata.generation", 0);
     bool ok = list != NULL;
     for (size_t i = 0; ok && i < pool->count; i++) {
         serving += pool->members[i].state.step == POOL_SERVING;
+        replicas += pool->members[i].state.step != POOL_LEAVING;
         outdated += pool->members[i].state.is_outdated && !pool_is_suspended(&pool->members[i]);
         ok = report_member(pool, &pool->members[i], list);
     }
     ok = ok && tt_json_set(doc, root, "status.members", list) &&
+         tt_json_set(doc, root, "status.replicas", yyjson_mut_sint(doc, replicas)) &&
          tt_json_set(doc, root, "status.serving", yyjson_mut_sint(doc, serving)) &&
          tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, generation)) &&
          set_ready(pool, serving, outdated);

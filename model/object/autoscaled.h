@@ -1,0 +1,26 @@
+/* Marks the objects whose replica count belongs to a HorizontalPodAutoscaler, so that Stacks and
+ * site agents leave it alone. The autoscaler sets the annotation when it scales the object, and
+ * removes it when it is deleted or retargeted. The value is "AUTOSCALER/UID". It contains the
+ * object's own uid because annotations are copied to ReplicaSets and to sites.
+ *
+ * Ownership: results borrow from the arguments or live in the arena.
+ * Thread: any.
+ * Errors: NULL if the arena is full. */
+#ifndef MODEL_OBJECT_AUTOSCALED_H
+#define MODEL_OBJECT_AUTOSCALED_H
+
+#include "lib/json/json.h"
+#include "model/schema/schema.h"
+
+#define TT_AUTOSCALER_ANNOTATION "tutti.dev/autoscaler"
+
+/* Returns the name of the autoscaler that owns the object's replica count, or "". */
+struct tt_str tt_autoscaler_of(yyjson_val *object);
+/* Returns the dotted path of the desired replica count of a kind with a scale subresource. */
+const char *tt_replicas_path(const struct tt_kind *kind, struct tt_arena *arena);
+/* Copies the replica count of `stored` to `desired`, a root in `doc`, if an autoscaler owns it.
+ * Returns false if the arena is full. */
+bool tt_autoscaled_keep(const struct tt_kind *kind, struct tt_arena *arena, yyjson_val *stored,
+                        yyjson_mut_doc *doc, yyjson_mut_val *desired) TT_MUST_USE;
+
+#endif

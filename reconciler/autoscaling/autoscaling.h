@@ -1,0 +1,15 @@
+/* The controllers that scale workloads with demand.
+ *
+ * Ownership: the caller owns a new controller, which borrows the services in `env`.
+ * Thread: constructors run on any thread, and controllers on their engine's loop.
+ * Errors: none. */
+#ifndef RECONCILER_AUTOSCALING_AUTOSCALING_H
+#define RECONCILER_AUTOSCALING_AUTOSCALING_H
+
+#include "reconciler/engine/domain.h"
+
+extern const struct tt_domain tt_autoscaling_domain; /* defined in domain.c */
+
+struct tt_controller *tt_hpa_controller_new(const struct tt_domain_env *env);
+
+#endif

@@ -1,0 +1,65 @@
+/* The state that the files of the HorizontalPodAutoscaler controller share.
+ *
+ * Ownership: the controller owns one struct hpa_memory per autoscaler; a struct hpa_pass borrows.
+ * Thread: the engine's loop.
+ * Errors: those of a pass (pass.h). An unknown metric is a result, not an error. */
+#ifndef RECONCILER_AUTOSCALING_HPA_H
+#define RECONCILER_AUTOSCALING_HPA_H
+
+#include "model/metrics/store.h"
+#include "reconciler/autoscaling/hpa_decide.h"
+#include "reconciler/engine/condition.h"
+
+/* A pod of the target, or a member of a ServerPool. Strings are in the memory's arena. */
+struct hpa_replica {
+    struct hpa_replica *next;
+    struct tt_metrics_target id;
+    bool is_pending, is_ready;
+    uint64_t start_ms, ready_change_ms; /* Unix times; 0: unknown */
+    int64_t requests[];                 /* per metric, in thousandths; negative: none */
+};
+
+/* What the leader has observed of one autoscaler. */
+struct hpa_memory {
+    uint64_t create_revision, target_revision; /* identify the autoscaler and its target */
+    struct hpa_history history;
+    int64_t seen, requested; /* the target's count in the last pass, and the one written; or -1 */
+    uint64_t status_ms;      /* monotonic time of the last status write */
+    /* The replicas are cached because a pass runs for every sample. */
+    struct tt_arena *arena; /* owned */
+    struct hpa_replica *replicas;
+    size_t replica_count, ready_count, metric_count;
+    bool has_selector;
+    const char *rival;  /* another autoscaler with the same target, or NULL */
+    uint64_t epoch;     /* of the namespace, when the replicas were listed */
+    uint64_t listed_ms; /* monotonic; 0: never */
+    int64_t generation; /* of the autoscaler, at that time */
+};
+
+struct hpa_pass {
+    struct tt_pass *pass;
+    struct tt_metric_store *store; /* NULL: no metrics are known */
+    struct hpa_memory *memory;
+    struct tt_view view, target;
+    const struct tt_kind *kind; /* of the target */
+    yyjson_val *spec, *metrics;
+    struct hpa_counts counts;
+    bool is_outdated;        /* pods have changed since the replicas were listed */
+    struct tt_object object; /* holds the new status */
+};
+
+/* Lists the target's replicas into run->memory. */
+int hpa_list_replicas(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
+
+/* The combined proposal of all metrics. Strings are in the pass's arena or static. */
+struct hpa_measurement {
+    int64_t replicas;          /* the largest proposal; -1: no metric is known */
+    const char *metric;        /* describes the metric with that proposal */
+    bool is_partial;           /* a ready replica has no sample */
+    struct hpa_reason failure; /* of the first unknown metric; reason NULL: none */
+    yyjson_mut_val *statuses;  /* status.currentMetrics */
+};
+int hpa_measure(struct hpa_pass *run, struct hpa_measurement *ret_measurement,
+                struct tt_err *err) TT_MUST_USE;
+
+#endif

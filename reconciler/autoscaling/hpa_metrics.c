@@ -1,0 +1,332 @@
+/* Reads each metric of an autoscaler from the leader's metric store and combines the proposals. A
+ * value that is missing, stale, negative or too large is unknown, never zero. */
+#include <ctype.h>
+
+#include "base/map.h"
+#include "lib/json/build.h"
+#include "model/object/selector.h"
+#include "model/schema/quantity.h"
+#include "reconciler/autoscaling/hpa.h"
+
+/* The defaults of Kubernetes for excluding the CPU usage of starting pods. */
+enum { INITIALIZATION_MS = 300000, READINESS_DELAY_MS = 30000 };
+enum { FRESH_MS = 2000 }; /* how late a sample may be, beyond two of its windows */
+
+struct reading {
+    struct hpa_pass *run;
+    size_t index;       /* in spec.metrics */
+    yyjson_val *source; /* the member that the metric's type selects */
+    struct tt_str name; /* of the resource or metric */
+    struct hpa_target target;
+    struct hpa_sample *samples; /* one per replica */
+    /* For application metrics. */
+    const struct tt_label_selector *selector; /* NULL: all series */
+    struct tt_str label, object;              /* the label that names the described object */
+    struct tt_map *by_pod;                    /* pod name to sample */
+    struct tt_arena *scratch;
+    struct hpa_sample total;
+};
+
+static struct hpa_proposal unknown(const char *problem)
+{
+    return (struct hpa_proposal){.problem = problem != NULL ? problem : "the metric is unknown"};
+}
+
+static enum hpa_sample_state state_without_value(const struct hpa_replica *replica)
+{
+    return replica->is_pending ? HPA_SAMPLE_UNREADY
+           : replica->is_ready ? HPA_SAMPLE_SILENT
+                               : HPA_SAMPLE_MISSING;
+}
+
+/* ---- resource metrics ---- */
+
+/* Reports whether a CPU sample may include the replica's start. */
+static bool is_starting(const struct hpa_replica *replica, const struct tt_metrics *metrics,
+                        uint64_t now_ms)
+{
+    if (replica->start_ms == 0 || replica->start_ms + INITIALIZATION_MS > now_ms) {
+        return !replica->is_ready ||
+               metrics->wall_ms < replica->ready_change_ms + metrics->window_ms;
+    }
+    return !replica->is_ready && replica->start_ms + READINESS_DELAY_MS > replica->ready_change_ms;
+}
+
+static struct hpa_sample sample_usage(const struct reading *reading,
+                                      const struct hpa_replica *replica)
+{
+    struct hpa_sample sample = {state_without_value(replica), 0, replica->requests[reading->index]};
+    struct tt_str container = tt_json_get_str(reading->source, "container");
+    struct tt_metrics metrics;
+    if (replica->is_pending ||
+        !tt_metric_store_get(reading->run->store, &replica->id, 0, &metrics)) {
+        return sample;
+    }
+    const struct tt_resource_usage *usage = container.len == 0 ? &metrics.usage : NULL;
+    for (size_t i = 0; usage == NULL && i < metrics.container_count; i++) {
+        usage = tt_str_eq_c(container, metrics.containers[i].name) ? &metrics.containers[i].usage
+                                                                   : NULL;
+    }
+    uint64_t fresh_ms = FRESH_MS + 2 * (uint64_t)metrics.window_ms;
+    if (usage == NULL || metrics.wall_ms + fresh_ms < reading->run->pass->now_ms) {
+        return sample;
+    }
+    bool is_cpu = tt_str_eq_c(reading->name, "cpu");
+    tt_i128 value = is_cpu ? ((tt_i128)usage->cpu_nanocores + 999999) / 1000000
+                           : (tt_i128)usage->memory_bytes * 1000;
+    if (is_cpu && is_starting(replica, &metrics, reading->run->pass->now_ms)) {
+        sample.state = HPA_SAMPLE_UNREADY;
+    } else if (value <= HPA_VALUE_MAX) {
+        sample.state = HPA_SAMPLE_KNOWN;
+        sample.value = (int64_t)value;
+    }
+    return sample;
+}
+
+/* Reports whether the resource lets the last replica stop. A running process always uses some CPU
+ * and memory, so CPU counts as idle below a tenth of its target, and memory defers to the other
+ * metrics. */
+static bool is_idle(const struct reading *reading, const struct hpa_proposal *proposal)
+{
+    const struct hpa_pass *run = reading->run;
+    if (tt_json_get_i64(run->spec, "minReplicas", 1) > 0 || proposal->replicas != 1) {
+        return false;
+    }
+    for (size_t i = 0; i < run->memory->replica_count; i++) {
+        if (reading->samples[i].state != HPA_SAMPLE_KNOWN) {
+            return false;
+        }
+    }
+    return tt_str_eq_c(reading->name, "cpu")
+               ? (tt_i128)proposal->utilization * 10 < reading->target.value
+               : yyjson_arr_size(run->metrics) > 1;
+}
+
+static struct hpa_proposal read_resource(struct reading *reading)
+{
+    struct hpa_pass *run = reading->run;
+    size_t count = 0;
+    if (!tt_str_eq_c(reading->name, "cpu") && !tt_str_eq_c(reading->name, "memory")) {
+        return unknown("only the resources cpu and memory are measured");
+    }
+    for (const struct hpa_replica *at = run->memory->replicas; at != NULL; at = at->next) {
+        struct hpa_sample sample = sample_usage(reading, at);
+        if (sample.request < 0 && reading->target.type == HPA_UTILIZATION && at->id.ns.len > 0) {
+            return unknown(tt_arena_printf(run->pass->arena,
+                                           "missing request for %.*s in a container of Pod %.*s",
+                                           TT_STR_ARG(reading->name), TT_STR_ARG(at->id.name)));
+        }
+        if (sample.request < 0) { /* a member without a Node is assumed to be like the last one */
+            sample.request = count > 0 ? reading->samples[count - 1].request : 0;
+        }
+        reading->samples[count++] = sample;
+    }
+    struct hpa_proposal proposal =
+        hpa_propose_per_replica(&reading->target, run->counts.current, reading->samples, count);
+    proposal.replicas = is_idle(reading, &proposal) ? 0 : proposal.replicas;
+    return proposal;
+}
+
+/* ---- application metrics ---- */
+
+/* Adds a series to the sample of its pod, or to the total. An absurd series makes it negative. */
+static void add_series(void *ctx, const struct tt_series *series)
+{
+    struct reading *reading = ctx;
+    yyjson_doc *doc = NULL;
+    tt_arena_reset(reading->scratch);
+    if (tt_json_read(reading->scratch, series->labels, &doc, NULL) != TT_OK) {
+        return;
+    }
+    yyjson_val *labels = yyjson_doc_get_root(doc);
+    struct tt_str object =
+        tt_json_str_of(yyjson_obj_getn(labels, reading->label.ptr, reading->label.len));
+    struct hpa_sample *sample =
+        reading->by_pod != NULL ? tt_map_get(reading->by_pod, object) : &reading->total;
+    if (sample == NULL || (reading->object.len > 0 && !tt_str_eq(object, reading->object)) ||
+        (reading->selector != NULL && !tt_label_selector_imatch(reading->selector, labels))) {
+        return;
+    }
+    double milli = series->value * 1000;
+    bool is_valid =
+        sample->value >= 0 && milli >= 0 && milli <= (double)(HPA_VALUE_MAX - sample->value);
+    /* A small positive value must not read as idle. */
+    sample->value =
+        is_valid ? sample->value + (int64_t)(milli > 0 && milli < 1 ? 1 : milli + 0.5) : -1;
+    sample->state = HPA_SAMPLE_KNOWN;
+}
+
+static bool read_series(struct reading *reading)
+{
+    struct hpa_pass *run = reading->run;
+    yyjson_val *selector = tt_json_get(reading->source, "metric.selector");
+    if (selector != NULL &&
+        tt_label_selector_ifrom(run->pass->arena, selector, &reading->selector, NULL) != TT_OK) {
+        return false;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, 1 << 20);
+    reading->scratch = scratch;
+    return tt_metric_store_each_series(run->store, run->view.ref.ns, reading->name, add_series,
+                                       reading) > 0;
+}
+
+static const char no_series[] = "no MetricSource in the namespace has a current value for it";
+
+static struct hpa_proposal read_pods(struct reading *reading)
+{
+    const struct hpa_memory *memory = reading->run->memory;
+    struct hpa_sample *sample = reading->samples;
+    bool ok = true;
+    reading->label = TT_STR("pod");
+    reading->by_pod = tt_map_new(memory->replica_count + 1, NULL);
+    for (const struct hpa_replica *at = memory->replicas; at != NULL; at = at->next, sample++) {
+        *sample = (struct hpa_sample){.state = state_without_value(at)};
+        ok = ok &&
+             (at->is_pending || tt_map_set(reading->by_pod, at->id.name, sample, NULL) == TT_OK);
+    }
+    ok = ok && read_series(reading);
+    tt_map_free(reading->by_pod);
+    for (size_t i = 0; i < memory->replica_count; i++) {
+        if (reading->samples[i].value < 0) {
+            reading->samples[i].state = HPA_SAMPLE_SILENT;
+        }
+    }
+    return ok ? hpa_propose_per_replica(&reading->target, reading->run->counts.current,
+                                        reading->samples, memory->replica_count)
+              : unknown(no_series);
+}
+
+static struct hpa_proposal read_external(struct reading *reading)
+{
+    reading->total.state = HPA_SAMPLE_MISSING;
+    return read_series(reading) && reading->total.state == HPA_SAMPLE_KNOWN
+               ? hpa_propose_total(&reading->target, &reading->run->counts, reading->total.value)
+               : unknown(no_series);
+}
+
+/* Reads the series whose label, named like the object's kind in lower case, names the object. */
+static struct hpa_proposal read_object(struct reading *reading)
+{
+    struct tt_str kind = tt_json_get_str(reading->source, "describedObject.kind");
+    char *label = tt_arena_printf(reading->run->pass->arena, "%.*s", TT_STR_ARG(kind));
+    for (char *c = label; c != NULL && *c != '\0'; c++) {
+        *c = (char)tolower((unsigned char)*c);
+    }
+    reading->label = tt_str_c(label);
+    reading->object = tt_json_get_str(reading->source, "describedObject.name");
+    return read_external(reading);
+}
+
+/* ---- all metrics ---- */
+
+static const struct metric_type {
+    const char *type, *member, *failure, *title;
+    bool is_per_replica;
+    struct hpa_proposal (*read)(struct reading *reading);
+} types[] = {
+    {"Resource", "resource", "FailedGetResourceMetric", "resource", true, read_resource},
+    {"ContainerResource", "containerResource", "FailedGetContainerResourceMetric",
+     "container resource", true, read_resource},
+    {"Pods", "pods", "FailedGetPodsMetric", "pods metric", true, read_pods},
+    {"Object", "object", "FailedGetObjectMetric", "object metric", false, read_object},
+    {"External", "external", "FailedGetExternalMetric", "external metric", false, read_external},
+};
+
+static yyjson_mut_val *build_status(const struct metric_type *type, const struct reading *reading,
+                                    const struct hpa_proposal *proposal)
+{
+    yyjson_mut_doc *doc = reading->run->object.doc;
+    const struct tt_quantity quantity = {(tt_i128)proposal->value * 1000000, TT_QUANTITY_DECIMAL};
+    char text[TT_QUANTITY_TEXT_SIZE];
+    struct tt_str value = tt_str(text, tt_quantity_format(&quantity, text));
+    yyjson_val *source = reading->source;
+    yyjson_mut_val *status = TT_JSON_BUILD(
+        doc, "{name: %?, metric: %?, container: %?, describedObject: %?}",
+        TT_IN(yyjson_obj_get(source, "name")), TT_IN(yyjson_obj_get(source, "metric")),
+        TT_IN(yyjson_obj_get(source, "container")),
+        TT_IN(yyjson_obj_get(source, "describedObject")));
+    yyjson_mut_val *entry = TT_JSON_BUILD(doc, "{type: %}", TT_IN(type->type));
+    const char *path = reading->target.type == HPA_VALUE ? "current.value" : "current.averageValue";
+    bool ok = status != NULL && entry != NULL && tt_json_set_str(doc, status, path, value) &&
+              (reading->target.type != HPA_UTILIZATION ||
+               tt_json_set(doc, status, "current.averageUtilization",
+                           yyjson_mut_sint(doc, proposal->utilization)));
+    return ok && tt_json_set(doc, entry, type->member, status) ? entry : NULL;
+}
+
+static struct hpa_proposal propose(const struct metric_type *type, struct reading *reading)
+{
+    struct hpa_pass *run = reading->run;
+    if (!hpa_target_read(run->spec, yyjson_obj_get(reading->source, "target"), &reading->target) ||
+        (reading->target.type == HPA_UTILIZATION && type->read != read_resource)) {
+        return unknown("the metric has no valid target");
+    }
+    if (type->is_per_replica && !run->memory->has_selector) {
+        return unknown("the target's scale has no valid selector");
+    }
+    return run->store != NULL ? type->read(reading) : unknown(NULL);
+}
+
+static const char *describe(const struct metric_type *type, const struct reading *reading)
+{
+    struct tt_arena *arena = reading->run->pass->arena;
+    struct tt_str name = tt_utf8_head(reading->name, 253);
+    if (type->read != read_resource) {
+        return tt_arena_printf(arena, "%s %.*s", type->title, TT_STR_ARG(name));
+    }
+    return tt_arena_printf(
+        arena, "%.*s %s%s", TT_STR_ARG(name), type->title,
+        reading->target.type == HPA_UTILIZATION ? " utilization (percentage of request)" : "");
+}
+
+static bool measure(struct reading *reading, yyjson_val *metric, struct hpa_measurement *all)
+{
+    const struct metric_type *type = types;
+    while (type + 1 < types + sizeof types / sizeof types[0] &&
+           !tt_str_eq_c(tt_json_get_str(metric, "type"), type->type)) {
+        type++;
+    }
+    reading->source = yyjson_obj_get(metric, type->member);
+    reading->name =
+        tt_json_get_str(reading->source, type->read == read_resource ? "name" : "metric.name");
+    struct hpa_proposal proposal = propose(type, reading);
+    const char *title = describe(type, reading);
+    if (title == NULL) {
+        return false;
+    }
+    if (proposal.problem == NULL) {
+        all->is_partial |= proposal.is_partial;
+        all->metric = proposal.replicas > all->replicas ? title : all->metric;
+        all->replicas = proposal.replicas > all->replicas ? proposal.replicas : all->replicas;
+        return yyjson_mut_arr_append(all->statuses, build_status(type, reading, &proposal));
+    }
+    /* A target without replicas has no per-replica usage, which is not a failure. */
+    if (all->failure.reason == NULL &&
+        !(type->is_per_replica && reading->run->counts.current == 0)) {
+        all->failure = (struct hpa_reason){
+            type->failure,
+            tt_arena_printf(reading->run->pass->arena,
+                            "the HPA was unable to compute the replica count: failed to get %s: %s",
+                            title, proposal.problem)};
+    }
+    return yyjson_mut_arr_append(
+        all->statuses, TT_JSON_BUILD(reading->run->object.doc, "{type: %}", TT_IN(type->type)));
+}
+
+int hpa_measure(struct hpa_pass *run, struct hpa_measurement *ret_measurement, struct tt_err *err)
+{
+    struct hpa_sample *samples =
+        tt_arena_alloc(run->pass->arena, (run->memory->replica_count + 1) * sizeof *samples);
+    *ret_measurement =
+        (struct hpa_measurement){.replicas = -1, .statuses = yyjson_mut_arr(run->object.doc)};
+    yyjson_val *metric;
+    size_t i, count;
+    yyjson_arr_foreach(run->metrics, i, count, metric)
+    {
+        struct reading reading = {.run = run, .index = i, .samples = samples};
+        if (samples == NULL || !measure(&reading, metric, ret_measurement)) {
+            return TT_TOO_LARGE(err, "the autoscaler's metrics");
+        }
+    }
+    return TT_OK;
+}

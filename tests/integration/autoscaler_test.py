@@ -1,0 +1,248 @@
+#!/usr/bin/env python3
+"""Tests HorizontalPodAutoscalers and MetricSources against a real server. The test reports the
+usage of pods in place of an agent.
+
+Usage: autoscaler_test.py [unittest arguments]
+"""
+import threading
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+
+HPAS = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+WIDGETS = "/apis/example.com/v1/namespaces/default/widgets"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+PODS = "/api/v1/namespaces/default/pods"
+INFRA = "/apis/infra.tutti.dev/v1/namespaces/default"
+RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+MERGE = {"Content-Type": "application/merge-patch+json"}
+LONG_AGO = "2020-01-01T00:00:00Z"
+AT_ONCE = {"scaleDown": {"stabilizationWindowSeconds": 0}}
+DEFINITION = {
+    "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+    "metadata": {"name": "widgets.example.com"},
+    "spec": {"group": "example.com", "scope": "Namespaced",
+             "names": {"kind": "Widget", "plural": "widgets"},
+             "versions": [{"name": "v1", "served": True, "storage": True,
+                           "schema": {"openAPIV3Schema": {
+                               "type": "object", "x-kubernetes-preserve-unknown-fields": True}},
+                           "subresources": {"scale": {"specReplicasPath": ".spec.size",
+                                                      "statusReplicasPath": ".status.size",
+                                                      "labelSelectorPath": ".status.selector"}}}]}}
+
+
+def cpu(percent):
+    return {"type": "Resource", "resource": {
+        "name": "cpu", "target": {"type": "Utilization", "averageUtilization": percent}}}
+
+
+def autoscaler(name, kind="Widget", api="example.com/v1", **spec):
+    return {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
+            "metadata": {"name": name},
+            "spec": {"scaleTargetRef": {"apiVersion": api, "kind": kind, "name": name},
+                     "maxReplicas": 10, **spec}}
+
+
+def deployment(name, replicas):
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+            "spec": {"replicas": replicas, "selector": {"matchLabels": {"app": name}},
+                     "template": {"metadata": {"labels": {"app": name}},
+                                  "spec": {"containers": [{"name": "main", "image": "web"}]}}}}
+
+
+class Widgets:
+    """Creates custom resources and their running pods in a tutti or Kubernetes cluster."""
+
+    def __init__(self, call):
+        self.call = call
+        self.uids = {}
+        call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION,
+             codes=(201,))
+        wait_for("the definition", lambda: "items" in self.try_list())
+
+    def try_list(self):
+        try:
+            return self.call("GET", WIDGETS)
+        except AssertionError:
+            return {}
+
+    def create(self, name, size):
+        self.call("POST", WIDGETS, {
+            "apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name},
+            "spec": {"size": size}, "status": {"size": size, "selector": f"app={name}"}},
+            codes=(201,))
+        for i in range(size):
+            self.add_pod(name, i)
+
+    def add_pod(self, name, index):
+        pod = self.call("POST", PODS, {
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": f"{name}-{index}", "labels": {"app": name}},
+            "spec": {"nodeName": "n1", "containers": [{
+                "name": "main", "image": "web",
+                "resources": {"requests": {"cpu": "100m", "memory": "100Mi"}}}]}}, codes=(201,))
+        self.uids[f"{name}-{index}"] = pod["metadata"]["uid"]
+        self.call("PATCH", f"{PODS}/{name}-{index}/status", {"status": {
+            "phase": "Running", "startTime": LONG_AGO, "conditions": [
+                {"type": "Ready", "status": "True", "lastTransitionTime": LONG_AGO}]}}, MERGE)
+
+    def size(self, name):
+        return self.call("GET", f"{WIDGETS}/{name}")["spec"]["size"]
+
+
+class Agent(threading.Thread):
+    """Reports `usage`, millicores by pod name, as the agent of the node n1."""
+
+    def __init__(self, cluster, widgets, interval_s=0.2):
+        super().__init__(daemon=True)
+        self.cluster, self.widgets, self.interval_s = cluster, widgets, interval_s
+        self.usage, self.count, self.stopped = {}, 0, threading.Event()
+        cluster.issue("agent", "n1")
+        cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
+        self.start()
+
+    def run(self):
+        with self.cluster.client(user="n1") as client:
+            while not self.stopped.wait(self.interval_s):
+                client.try_call("POST", "/tutti/v1/metrics/nodes/n1", [
+                    ["default", pod, self.widgets.uids[pod], 500, None, None,
+                     [["main", milli * 10**6, 50 << 20, 0]]]
+                    for pod, milli in dict(self.usage).items()])
+                self.count += 1
+
+    def stop(self):
+        self.stopped.set()
+        self.join()
+
+
+class AutoscalerTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(1))
+        cls.call = cls.cluster.call
+        cls.widgets = Widgets(cls.call)
+        cls.agent = Agent(cls.cluster, cls.widgets)
+        cls.addClassCleanup(cls.agent.stop)
+
+    def create(self, path, body, user=None):
+        return self.call("POST", path, body, {"Impersonate-User": user} if user else None, (201,))
+
+    def wait_reason(self, name, reason):
+        def find():
+            conditions = self.call("GET", f"{HPAS}/{name}")["status"].get("conditions", [])
+            return next((one for one in conditions if one["reason"] == reason), None)
+
+        return wait_for(f"the reason {reason} of {name}", find)["message"]
+
+    def wait_size(self, name, size):
+        wait_for(f"{size} replicas of {name}", lambda: self.widgets.size(name) == size)
+
+    def wait_replicas(self, path, count):
+        wait_for(f"{count} replicas of {path}", lambda: self.call(
+            "GET", path, codes=(200, 404)).get("spec", {}).get("replicas") == count)
+
+    def test_cpu_scales_out_and_in_only_with_every_metric(self):
+        self.widgets.create("web", 2)
+        self.create(HPAS, autoscaler("web", metrics=[cpu(50)], behavior=AT_ONCE))
+        self.wait_reason("web", "FailedGetResourceMetric")
+        self.assertEqual(self.widgets.size("web"), 2)
+        self.agent.usage = {"web-0": 100, "web-1": 100}
+        self.wait_size("web", 4)
+        self.widgets.add_pod("web", 2)
+        self.widgets.add_pod("web", 3)
+        self.agent.usage = {"web-0": 1, "web-1": 1, "web-2": 1}
+        self.wait_reason("web", "ScaleDownDeferred")
+        self.assertEqual(self.widgets.size("web"), 4)
+        self.agent.usage["web-3"] = 1
+        self.wait_size("web", 1)
+        wait_for("the Event", lambda: "New size: 4; reason: cpu resource utilization" in str(
+            self.call("GET", "/api/v1/namespaces/default/events")))
+
+    def test_samples_cause_no_writes_and_the_window_holds(self):
+        self.widgets.create("calm", 2)
+        self.agent.usage = {"calm-0": 1, "calm-1": 1}
+        self.create(HPAS, autoscaler("calm", metrics=[cpu(50)]))
+        self.wait_reason("calm", "ScaleDownStabilized")
+        versions = set()
+        for milli in range(2, 10):
+            self.agent.usage, count = {"calm-0": milli, "calm-1": milli}, self.agent.count
+            wait_for("a report", lambda: self.agent.count > count)
+            versions.add(self.call("GET", f"{HPAS}/calm")["metadata"]["resourceVersion"])
+        self.assertLess(len(versions), 4)
+        self.assertEqual(self.widgets.size("calm"), 2)
+
+    def test_idle_cpu_scales_to_zero(self):
+        self.widgets.create("nap", 1)
+        self.agent.usage = {"nap-0": 1}
+        self.create(HPAS, autoscaler("nap", minReplicas=0, metrics=[cpu(50)], behavior=AT_ONCE))
+        self.wait_size("nap", 0)
+
+    def test_acts_with_the_permissions_of_its_author(self):
+        def grant(name, group, *resources):
+            self.create(f"{RBAC}/roles", {"metadata": {"name": name}, "rules": [
+                {"apiGroups": [group], "resources": resources, "verbs": ["*"]}]})
+            self.create(f"{RBAC}/rolebindings", {
+                "metadata": {"name": name}, "roleRef": {"kind": "Role", "name": name},
+                "subjects": [{"kind": "User", "name": "ann"}]})
+
+        grant("hpa", "autoscaling", "*")
+        self.create(DEPLOYMENTS, deployment("guarded", 1))
+        self.create(HPAS.replace("v2", "v1"), {
+            **autoscaler("guarded", "Deployment", "apps/v1", minReplicas=2),
+            "apiVersion": "autoscaling/v1"}, "ann")
+        forged = self.call("PATCH", f"{HPAS}/guarded/status",
+                           {"status": {"author": {"groups": ["tutti:admins"]}}},
+                           {**MERGE, "Impersonate-User": "ann"})
+        self.assertNotIn("tutti:admins", str(forged["status"]["author"]))
+        self.assertIn("cannot update deployments/scale", self.wait_reason("guarded", "Paused"))
+        self.wait_replicas(f"{DEPLOYMENTS}/guarded", 1)
+        grant("scale", "apps", "deployments/scale")
+        self.wait_replicas(f"{DEPLOYMENTS}/guarded", 2)
+
+    def test_stack_keeps_the_count_until_the_autoscaler_is_deleted(self):
+        def resources(replicas, version):
+            manifest = deployment("stacked", replicas)
+            manifest["metadata"]["labels"] = {"version": version}
+            return {"resources": [{"name": "web", "object": manifest}]}
+
+        path = f"{DEPLOYMENTS}/stacked"
+        self.create(f"{INFRA}/stacks", {"metadata": {"name": "shop"}, "spec": resources(0, "a")})
+        self.wait_replicas(path, 0)
+        self.call("PATCH", f"{INFRA}/stacks/shop", {"spec": resources(1, "a")}, MERGE)
+        self.create(HPAS, autoscaler("stacked", "Deployment", "apps/v1", minReplicas=3))
+        self.wait_replicas(path, 3)
+        self.call("PATCH", f"{HPAS}/stacked", {"spec": {"minReplicas": 1}}, MERGE)
+        self.call("PATCH", f"{INFRA}/stacks/shop", {"spec": resources(1, "b")}, MERGE)
+        wait_for("the update",
+                 lambda: self.call("GET", path)["metadata"]["labels"]["version"] == "b")
+        self.assertEqual(self.call("GET", path)["spec"]["replicas"], 3)
+        self.call("DELETE", f"{HPAS}/stacked")
+        wait_for("the release", lambda: "tutti.dev/autoscaler" not in self.call(
+            "GET", path)["metadata"]["annotations"])
+
+    def test_server_pool_has_a_scale(self):
+        path = f"{INFRA}/serverpools/pool"
+        self.create(f"{INFRA}/serverpools", {"metadata": {"name": "pool"},
+                                             "spec": {"server": {"provider": "absent"}}})
+        self.call("PATCH", f"{path}/scale", {"spec": {"replicas": 3}}, MERGE)
+        self.wait_replicas(path, 3)
+        self.create(HPAS, autoscaler("pool", "ServerPool", "infra.tutti.dev/v1", maxReplicas=2))
+        self.wait_replicas(f"{path}/scale", 2)
+
+    def test_two_autoscalers_of_one_target_do_nothing(self):
+        self.widgets.create("both", 1)
+        self.create(HPAS, autoscaler("both"))
+        self.create(HPAS, {**autoscaler("both", minReplicas=2), "metadata": {"name": "second"}})
+        self.assertIn("HPA both", self.wait_reason("second", "AmbiguousSelector"))
+        self.assertEqual(self.widgets.size("both"), 1)
+
+    def test_invalid_specs_name_their_field(self):
+        for field, spec in {"spec.maxReplicas": {"minReplicas": 11},
+                            "spec.metrics[0].pods": {"metrics": [{"type": "Pods"}]},
+                            "spec.metrics[0].resource.target": {"metrics": [cpu(0)]}}.items():
+            status = self.call("POST", HPAS, autoscaler("bad", **spec), codes=(422,))
+            self.assertIn(field, status["message"])
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
