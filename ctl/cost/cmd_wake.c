@@ -19,6 +19,7 @@ struct override {
     bool wants_clear;       /* --clear */
     bool is_wake;
     char expires[TT_TIME_TEXT_SIZE]; /* "": never */
+    yyjson_val *object;              /* the current target; borrowed */
     struct ctl_session *session;     /* borrowed */
 };
 
@@ -75,6 +76,14 @@ static void write_bound(const struct override *override, const struct ctl_target
     tt_json_c(&w, "kind", "ScalingBound");
     tt_json_object(&w, "metadata");
     tt_json_c(&w, "name", name);
+    tt_json_array(&w, "ownerReferences"); /* a later object of the same name starts without it */
+    tt_json_object(&w, NULL);
+    tt_json_str(&w, "apiVersion", tt_json_get_str(override->object, "apiVersion"));
+    tt_json_str(&w, "kind", target->resource->kind);
+    tt_json_str(&w, "name", target->name);
+    tt_json_str(&w, "uid", tt_json_get_str(override->object, "metadata.uid"));
+    tt_json_object_end(&w);
+    tt_json_array_end(&w);
     tt_json_object_end(&w);
     tt_json_object(&w, "spec");
     tt_json_object(&w, "targetRef");
@@ -125,7 +134,7 @@ static int send_bound(const struct override *override, const struct ctl_target *
     return r;
 }
 
-static int override_one(const struct override *override, const struct ctl_target *target,
+static int override_one(struct override *override, const struct ctl_target *target,
                         struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -139,10 +148,11 @@ static int override_one(const struct override *override, const struct ctl_target
     tt_buf_init(&text, CTL_PATH_SIZE_MAX);
     ctl_resource_path(target->resource, ctl_session_namespace(override->session), target->name,
                       &text);
-    int r = ctl_get(override->session, tt_buf_view(&text), &object, err); /* catches a typo */
+    int r = ctl_get(override->session, tt_buf_view(&text), &object, err);
     if (r != TT_OK) {
         return r;
     }
+    override->object = yyjson_doc_get_root(object.doc);
     r = send_bound(override, target, err);
     if (r != TT_OK) {
         return r;

@@ -2,11 +2,10 @@
 #include "model/cost/scaling.h"
 
 #include "base/clock.h"
-#include "model/object/condition.h"
 
 #include <stdlib.h>
 
-enum { DEFAULT_START_MS = 120000, CREATION_MS_MAX = 900000, MARGIN_MS_MIN = 2000 };
+enum { DEFAULT_START_MS = 120000, MARGIN_MS_MIN = 2000 };
 
 const struct tt_scaling_kind tt_scaling_kinds[TT_SCALING_KIND_COUNT] = {
     {"Deployment", "apps", "deployments", true},
@@ -159,17 +158,6 @@ bool tt_scaling_is_stopped(yyjson_val *target)
     return tt_scaling_decide(target, 1).count == 0;
 }
 
-/* Returns the time from the target's creation until it became ready, if that is plausible. */
-static uint64_t first_start_ms(yyjson_val *target)
-{
-    yyjson_val *ready = tt_condition_with_status(target, "Available", "True");
-    ready = ready != NULL ? ready : tt_condition_with_status(target, "Ready", "True");
-    uint64_t created_ms = time_at(target, "metadata.creationTimestamp");
-    uint64_t ready_ms = time_at(ready, "lastTransitionTime");
-    return ready_ms > created_ms && ready_ms - created_ms <= CREATION_MS_MAX ? ready_ms - created_ms
-                                                                             : DEFAULT_START_MS;
-}
-
 uint64_t tt_scaling_lead_ms(const struct tt_scaling_kind *kind, yyjson_val *target)
 {
     if (strcmp(kind->kind, "CronJob") == 0 || strcmp(kind->kind, "Stack") == 0) {
@@ -190,7 +178,7 @@ uint64_t tt_scaling_lead_ms(const struct tt_scaling_kind *kind, yyjson_val *targ
     /* By nearest rank, the 95th percentile is the maximum of fewer than 20 samples. */
     count = yyjson_arr_size(samples);
     uint64_t start_ms = count == 0
-                            ? first_start_ms(target)
+                            ? DEFAULT_START_MS
                             : (uint64_t)(count < TT_SCALING_SAMPLES_MAX ? longest : second) * 1000;
     return start_ms + (start_ms / 5 > MARGIN_MS_MIN ? start_ms / 5 : MARGIN_MS_MIN);
 }

@@ -84,8 +84,8 @@ bool tt_scaling_is_stopped(yyjson_val *target);
 
 enum { TT_SCALING_SAMPLES_MAX = 20, TT_SCALING_START_S_MAX = 3600 };
 /* Returns how long before it is needed a target must start, in milliseconds: the 95th percentile of
- * its measured start times plus a margin. Without measurements, uses the time that it took to
- * become ready after its creation, or else two minutes. Returns 0 for CronJobs and Stacks. */
+ * its measured start times plus a margin. Without measurements, assumes two minutes. Returns 0 for
+ * CronJobs and Stacks. */
 uint64_t tt_scaling_lead_ms(const struct tt_scaling_kind *kind, yyjson_val *target);
 
 #endif

@@ -4,14 +4,32 @@
 #include "base/clock.h"
 
 #include <stdio.h>
+#include <time.h>
 
 enum { DAY_S = 86400, HORIZON_DAYS = 370, DATE_SIZE = 10, COMPACT_DATE_SIZE = 8 };
+enum { MARCH_0000_TO_1970_DAYS = 719468, YEARS_MAX = 1000 };
 
 static const char *const weekdays[] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
 
 static unsigned weekday_of(int64_t date)
 {
     return (unsigned)((date % 7 + 10) % 7); /* 1970-01-01 was a Thursday */
+}
+
+static struct tm civil_of(int64_t date)
+{
+    struct tm civil = {0};
+    time_t instant = date * DAY_S;
+    (void)gmtime_r(&instant, &civil); /* four-digit years are in range */
+    return civil;
+}
+
+/* Returns the date of the first day of a month, from 1 to 13. */
+static int64_t month_start(int64_t year, int64_t month)
+{
+    /* Years start in March here, so that a leap day is last. */
+    int64_t y = month > 2 ? year : year - 1, m = month > 2 ? month - 3 : month + 9;
+    return y * 365 + y / 4 - y / 100 + y / 400 + (m * 153 + 2) / 5 - MARCH_0000_TO_1970_DAYS;
 }
 
 bool tt_schedule_parse_clock(struct tt_str text, int64_t *ret_seconds)
@@ -122,7 +140,7 @@ int tt_calendar_read(struct tt_arena *arena, yyjson_val *spec, const struct tt_z
         int64_t date;
         if (i < TT_HOLIDAYS_MAX && tt_schedule_parse_date(tt_json_str_of(item), &date)) {
             calendar.holidays[calendar.holiday_count++] =
-                (struct tt_holiday){date, date + 1, false};
+                (struct tt_holiday){.first = date, .end = date + 1};
         }
     }
     *ret_calendar = calendar;
@@ -145,6 +163,7 @@ bool tt_schedule_selects_kind(yyjson_val *target, const char *kind)
 
 struct event {
     struct tt_holiday holiday; /* first is 0 unless it lasts all day */
+    struct tt_str rule;        /* the value of RRULE */
     bool is_cancelled;
     struct tt_str unsupported; /* a property that cannot be evaluated */
 };
@@ -173,20 +192,81 @@ static void read_property(struct event *event, struct tt_str line)
         event->holiday.end = compact_date(value);
     } else if (tt_str_eq_c(line, "STATUS:CANCELLED")) {
         event->is_cancelled = true;
-    } else if (tt_str_eq_c(line, "RRULE:FREQ=YEARLY") ||
-               tt_str_eq_c(line, "RRULE:FREQ=YEARLY;INTERVAL=1")) {
-        event->holiday.is_yearly = true;
-    } else if (tt_str_eq_c(name, "RRULE") || tt_str_eq_c(name, "RDATE") ||
-               tt_str_eq_c(name, "EXDATE") ||
+    } else if (tt_str_eq_c(name, "RRULE")) {
+        event->rule = value;
+    } else if (tt_str_eq_c(name, "RDATE") || tt_str_eq_c(name, "EXDATE") ||
                (tt_str_eq_c(name, "DURATION") && !tt_str_eq_c(value, "P1D"))) {
         event->unsupported = name;
     }
+}
+
+/* Reads a value of BYDAY such as "4TH" or "-1MO". */
+static bool read_nth_weekday(struct tt_holiday *holiday, struct tt_str value)
+{
+    size_t digits = value.len > 2 ? value.len - 2 : 0;
+    holiday->weekday = 0;
+    while (holiday->weekday < 7 &&
+           !tt_str_eq_nocase(tt_str_skip(value, digits), tt_str(weekdays[holiday->weekday], 2))) {
+        holiday->weekday++;
+    }
+    return holiday->weekday < 7 && tt_str_to_i64(tt_str_head(value, digits), &holiday->week) &&
+           holiday->week >= -4 && holiday->week <= 4 && holiday->week != 0;
+}
+
+static bool read_rule_part(struct tt_holiday *holiday, struct tt_str name, struct tt_str value)
+{
+    int64_t number = 0;
+    bool is_number = tt_str_to_i64(value, &number) && number > 0 && number <= YEARS_MAX;
+    if (tt_str_eq_c(name, "BYDAY")) {
+        return read_nth_weekday(holiday, value);
+    }
+    if (tt_str_eq_c(name, "UNTIL")) {
+        holiday->last = compact_date(tt_str_head(value, COMPACT_DATE_SIZE));
+        return holiday->last > 0;
+    }
+    if (!is_number) {
+        return tt_str_eq_c(name, "WKST") || tt_str_eq_c(value, "YEARLY");
+    }
+    if (tt_str_eq_c(name, "BYMONTH")) {
+        holiday->month = number;
+        return number <= 12;
+    }
+    if (tt_str_eq_c(name, "BYMONTHDAY")) {
+        holiday->day = number;
+        return true;
+    }
+    if (tt_str_eq_c(name, "COUNT")) {
+        holiday->last = month_start(civil_of(holiday->first).tm_year + 1900 + number, 1) - 1;
+        return true;
+    }
+    return tt_str_eq_c(name, "INTERVAL") && number == 1;
+}
+
+/* Reads a rule that yields one date a year. Returns false for any other rule. */
+static bool read_rule(struct tt_holiday *holiday, struct tt_str rule)
+{
+    struct tm first = civil_of(holiday->first);
+    struct tt_str part, name;
+    bool is_valid = tt_str_find_str(rule, TT_STR("FREQ=YEARLY")) >= 0;
+    holiday->last = INT64_MAX;
+    while (is_valid && rule.len > 0 && tt_str_cut(&rule, ';', &part)) {
+        is_valid =
+            part.len > 0 && tt_str_cut(&part, '=', &name) && read_rule_part(holiday, name, part);
+    }
+    is_valid = is_valid && (holiday->month > 0 ? holiday->day == 0 || holiday->week == 0
+                                               : holiday->day == 0 && holiday->week == 0);
+    holiday->month = holiday->month > 0 ? holiday->month : first.tm_mon + 1;
+    holiday->day = holiday->day > 0 ? holiday->day : first.tm_mday;
+    return is_valid;
 }
 
 static int add_event(struct tt_calendar *calendar, struct event event, struct tt_err *err)
 {
     if (event.holiday.first == 0 || event.is_cancelled) {
         return TT_OK;
+    }
+    if (event.rule.len > 0 && !read_rule(&event.holiday, event.rule)) {
+        event.unsupported = TT_STR("RRULE");
     }
     if (event.unsupported.len > 0) {
         return TT_FAIL(err, TT_EINVALID,
@@ -214,6 +294,9 @@ int tt_calendar_import(struct tt_calendar *calendar, struct tt_str text, struct 
     while (text.len > 0 && tt_str_cut(&text, '\n', &line)) {
         line.len -= tt_str_ends(line, TT_STR("\r")) ? 1 : 0;
         read_property(&event, line);
+        if (tt_str_starts(line, TT_STR("RRULE")) && tt_str_starts(text, TT_STR(" "))) {
+            event.unsupported = TT_STR("folded RRULE"); /* it would be read in part */
+        }
         if (tt_str_eq_c(line, "BEGIN:VEVENT")) {
             event = (struct event){0};
         }
@@ -228,28 +311,27 @@ int tt_calendar_import(struct tt_calendar *calendar, struct tt_str text, struct 
 
 /* ---- evaluation ---- */
 
-/* Returns the date of the holiday's last anniversary on or before `date`, or its first date. */
-static int64_t anniversary(int64_t first, int64_t date)
+/* Reports whether a recurring holiday's occurrence in `year` includes `date`. */
+static bool recurs_on(const struct tt_holiday *holiday, int64_t year, int64_t date)
 {
-    char start[TT_TIME_TEXT_SIZE], today[TT_TIME_TEXT_SIZE];
-    (void)tt_time_format((uint64_t)first * DAY_S * 1000, start); /* the length is fixed */
-    for (int64_t day = date; day > first && day >= date - 366; day -= 183) {
-        int64_t found;
-        (void)tt_time_format((uint64_t)day * DAY_S * 1000, today);
-        memcpy(start, today, 4);
-        if (tt_schedule_parse_date(tt_str(start, DATE_SIZE), &found) && found <= date) {
-            return found;
-        }
+    int64_t start = month_start(year, holiday->month), next = month_start(year, holiday->month + 1);
+    int64_t first = start + holiday->day - 1;
+    if (holiday->week != 0) {
+        first = holiday->week > 0 ? start + (holiday->week - 1) * 7 : next + holiday->week * 7;
+        first += (holiday->weekday + 7 - weekday_of(first)) % 7;
     }
-    return first;
+    return first < next && first >= holiday->first && first <= holiday->last && date >= first &&
+           date - first < holiday->end - holiday->first;
 }
 
 static bool is_holiday(const struct tt_calendar *calendar, int64_t date)
 {
+    int64_t year = civil_of(date).tm_year + 1900;
     for (size_t i = 0; i < calendar->holiday_count; i++) {
         const struct tt_holiday *holiday = &calendar->holidays[i];
-        int64_t first = holiday->is_yearly ? anniversary(holiday->first, date) : holiday->first;
-        if (date >= first && date - first < holiday->end - holiday->first) {
+        if ((date >= holiday->first && date < holiday->end) ||
+            (holiday->month > 0 &&
+             (recurs_on(holiday, year, date) || recurs_on(holiday, year - 1, date)))) {
             return true;
         }
     }

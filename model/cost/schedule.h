@@ -20,7 +20,9 @@ struct tt_window {
 };
 struct tt_holiday {
     int64_t first, end; /* dates; `end` is the first date after it */
-    bool is_yearly;
+    /* Unless `month` is 0, it recurs yearly until the date `last`: on `day` of the month or, if
+     * `week` is not 0, on that week's `weekday`. Weeks count from 1, or from -1 for the last. */
+    int64_t month, day, week, weekday, last;
 };
 struct tt_calendar {
     const struct tt_zone *zone; /* NULL: UTC */
@@ -42,7 +44,7 @@ int64_t tt_schedule_instant(const struct tt_zone *zone, int64_t local);
 int tt_calendar_read(struct tt_arena *arena, yyjson_val *spec, const struct tt_zone *zone,
                      struct tt_calendar *ret_calendar, struct tt_err *err) TT_MUST_USE;
 /* Adds the all-day events of an iCalendar file (RFC 5545) as holidays. Returns TT_EINVALID and adds
- * none if the file is malformed or an event recurs other than on the same date every year. */
+ * none if the file is malformed or an event recurs other than once a year. */
 int tt_calendar_import(struct tt_calendar *calendar, struct tt_str text,
                        struct tt_err *err) TT_MUST_USE;
 

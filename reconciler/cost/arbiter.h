@@ -19,6 +19,7 @@ struct arbitration {
     size_t count;
     struct tt_scaling_range range;
     const char *phase; /* the result */
+    uint64_t since_ms; /* when the phase began, if it is new */
     int64_t start_s;   /* a new measurement of the start time; 0: none */
 };
 

@@ -7,12 +7,14 @@
 #include "model/stack/inventory.h"
 #include "reconciler/cost/arbiter.h"
 #include "reconciler/cost/cost.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/index.h"
 
 #include <stdio.h>
 
 enum { KEY_SIZE = 400, INDEX_MAX = 1 << 20, RECORDED_MAX = 32, PODS_POLL_MS = 500 };
+enum { FIRST_START_MS_MAX = 900000 }; /* a longer one includes the time to fix a new object */
 
 struct arbiter {
     struct tt_controller base;
@@ -185,28 +187,45 @@ static uint64_t recorded_time(const struct arbitration *rec, const char *path)
     return tt_time_parse(tt_view_str(&rec->target, path), &ms) ? ms : 0;
 }
 
+/* Records a start from `from_ms` until `to_ms`, if that is plausible. */
+static void measure(struct arbitration *rec, uint64_t from_ms, uint64_t to_ms)
+{
+    bool is_first = recorded_time(rec, "status.scaling.lastStartTime") == 0;
+    if (to_ms >= from_ms && (!is_first || to_ms - from_ms <= FIRST_START_MS_MAX) &&
+        tt_scaling_replicas(rec->target.root) > 0) {
+        uint64_t seconds = (to_ms - from_ms) / 1000 + 1;
+        rec->start_s = seconds < TT_SCALING_START_S_MAX ? (int64_t)seconds : TT_SCALING_START_S_MAX;
+    }
+}
+
+/* Finds the phase. The start after the target's creation is its first measurement. */
 static void find_phase(struct arbitration *rec)
 {
     char missing[TT_MISSING_SIZE];
-    yyjson_val *root = rec->target.root;
-    bool was_stopped = tt_scaling_is_stopped(root);
+    const struct tt_view *target = &rec->target;
+    uint64_t created_ms = recorded_time(rec, "metadata.creationTimestamp"), ready_ms = 0;
+    bool was_stopped = tt_scaling_is_stopped(target->root);
+    bool is_new = tt_json_get(target->root, "status.scaling") == NULL;
+    bool is_ready =
+        tt_object_is_ready(target->ref.group, tt_str_c(rec->kind->kind), target->root, missing);
+    bool is_starting = is_new ? rec->pass->now_ms < created_ms + FIRST_START_MS_MAX
+                              : is_in_phase(rec, TT_SCALING_STARTING);
+    if (is_new && is_ready &&
+        (tt_view_condition_true(target, "Available", &ready_ms) ||
+         tt_view_condition_true(target, "Ready", &ready_ms))) {
+        measure(rec, created_ms, ready_ms);
+    }
     if (rec->range.max == 0) {
         /* The status describes the stop only once the target's controller has seen the bound. */
         rec->phase = was_stopped && has_stopped(rec) ? TT_SCALING_STOPPED : TT_SCALING_STOPPING;
-        return;
-    }
-    bool is_starting = is_in_phase(rec, TT_SCALING_STARTING);
-    if (was_stopped ||
-        (is_starting &&
-         !tt_object_is_ready(rec->target.ref.group, tt_str_c(rec->kind->kind), root, missing))) {
+    } else if (was_stopped || (is_starting && !is_ready)) {
         rec->phase = TT_SCALING_STARTING;
-        return;
+        rec->since_ms = is_new ? created_ms : rec->since_ms;
+    } else {
+        rec->phase = TT_SCALING_RUNNING;
     }
-    rec->phase = TT_SCALING_RUNNING;
-    uint64_t since_ms = recorded_time(rec, "status.scaling.since");
-    if (is_starting && tt_scaling_replicas(root) > 0 && rec->pass->now_ms >= since_ms) {
-        uint64_t seconds = (rec->pass->now_ms - since_ms) / 1000 + 1;
-        rec->start_s = seconds < TT_SCALING_START_S_MAX ? (int64_t)seconds : TT_SCALING_START_S_MAX;
+    if (is_in_phase(rec, TT_SCALING_STARTING) && strcmp(rec->phase, TT_SCALING_RUNNING) == 0) {
+        measure(rec, recorded_time(rec, "status.scaling.since"), rec->pass->now_ms);
     }
 }
 
@@ -215,7 +234,7 @@ static void find_phase(struct arbitration *rec)
 static yyjson_mut_val *build_bounds(const struct arbitration *rec, yyjson_mut_doc *doc)
 {
     yyjson_mut_val *list = yyjson_mut_arr(doc);
-    for (size_t i = 0; i < rec->count && i < RECORDED_MAX; i++) {
+    for (size_t i = 0; i < rec->count; i++) {
         const struct tt_scaling_bound *bound = &rec->bounds[i];
         yyjson_mut_val *entry = TT_JSON_BUILD(
             doc, "{name: %, owner: %?, source: %, reason: %?, until: %?, overruled: %?}",
@@ -283,7 +302,7 @@ static int write_record(struct arbitration *rec, struct tt_err *err)
         return r;
     }
     uint64_t since_ms =
-        is_in_phase(rec, rec->phase) ? recorded_time(rec, "status.scaling.since") : pass->now_ms;
+        is_in_phase(rec, rec->phase) ? recorded_time(rec, "status.scaling.since") : rec->since_ms;
     yyjson_mut_val *record = TT_JSON_BUILD(
         object.doc,
         "{phase: %, since: %, until: %?, lastStartTime: %?, bounds: %, startSeconds: %}",
@@ -307,6 +326,10 @@ static int arbitrate(struct arbitration *rec, struct tt_err *err)
         return TT_OK;
     }
     rec->range = tt_scaling_resolve(rec->bounds, rec->count);
+    if (rec->count > RECORDED_MAX) { /* only the strongest count */
+        rec->count = RECORDED_MAX;
+        rec->range = tt_scaling_resolve(rec->bounds, rec->count);
+    }
     if (strcmp(rec->kind->kind, "Stack") != 0) {
         find_phase(rec);
         return write_record(rec, err);
@@ -319,7 +342,7 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
                             struct tt_err *err)
 {
     struct arbiter *self = (struct arbiter *)base;
-    struct arbitration rec = {.pass = pass, .rbac = &self->rbac};
+    struct arbitration rec = {.pass = pass, .rbac = &self->rbac, .since_ms = pass->now_ms};
     struct collector collector = {.rec = &rec, .err = err};
     struct tt_str name = key, kind;
     if (!tt_str_cut(&name, '/', &collector.ns) || !tt_str_cut(&name, '/', &kind) ||

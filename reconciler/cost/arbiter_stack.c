@@ -168,7 +168,7 @@ static void plan_member(struct stack *stack, struct member *member)
     uint64_t until_ms = rec->range.until_ms;
     struct tt_str needed_by = member->needed_by;
     member->lead_ms += own_lead_ms(member);
-    if (member->kind != NULL && until_ms > 0) {
+    if (member->kind != NULL && until_ms > 0 && stack->cause->source == TT_SOURCE_SCHEDULE) {
         /* A new measurement can shorten the lead, which must not stop the member again. */
         member->is_due = rec->pass->now_ms + member->lead_ms >= until_ms ||
                          (member->slot.stored.max > 0 && member->slot.stored.until_ms == until_ms);

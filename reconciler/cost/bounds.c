@@ -111,12 +111,27 @@ static int create_bound(struct tt_pass *pass, const struct bound_slot *slot,
         slot->owner->ref.ns, doc, err);
 }
 
+/* Reports a rejected creation as an Event, so that it does not keep other targets stopped. */
+static int skip_rejected(struct tt_pass *pass, const struct bound_slot *slot, int r,
+                         struct tt_err *err)
+{
+    if (r != TT_EINVALID && r != TT_EFORBIDDEN && r != TT_ENOSPACE) {
+        return r;
+    }
+    tt_pass_event(pass, slot->owner, TT_EVENT_WARNING, "FailedCreate",
+                  "cannot create a ScalingBound for %s %.*s: %s", slot->kind->kind,
+                  TT_STR_ARG(slot->target), tt_err_cause(err));
+    tt_pass_requeue_after(pass, BOUNDS_POLL_MS);
+    tt_err_init(err);
+    return TT_OK;
+}
+
 int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                const struct tt_scaling_bound *bound, struct tt_err *err)
 {
     struct tt_object object;
     if (slot->view.item == NULL) {
-        return create_bound(pass, slot, bound, err);
+        return skip_rejected(pass, slot, create_bound(pass, slot, bound, err), err);
     }
     if (!is_owned(&slot->view, slot->owner)) {
         return tt_pass_delete(pass, &slot->view, -1, err); /* the next pass creates it again */

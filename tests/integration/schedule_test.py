@@ -218,6 +218,37 @@ class Schedules(unittest.TestCase):
         self.run_pods("web")
         self.assertEqual(self.call("GET", "Deployment", "web")["metadata"]["generation"], 1)
 
+    def test_sleep_and_wake_within_a_stack(self):
+        inner = make("Stack", "data", resources=[{"name": "db", "object": workload("db")}])
+        self.create(make("Stack", "shop", resources=[
+            {"name": "data", "object": inner},
+            {"name": "web", "dependsOn": ["data"], "object": workload("web")}]))  # fmt: skip
+        self.run_pods("db")
+        self.run_pods("web")
+        self.run_ctl("sleep", "stack/shop", "--until", f"{self.day}T13:00:00Z")
+        self.step("12:59:00")  # only a Schedule starts early
+        self.wait_phase("Stack", "shop", "Stopped")
+        self.assertEqual(self.pods("db"), [])
+        self.assertIn("put to sleep", self.send("GET", "Deployment", "db").headers["Warning"])
+        self.run_ctl("wake", "deploy/web", "--until", "never")
+        self.run_pods("db")
+        self.run_pods("web")
+        self.call("DELETE", "Stack", "shop")
+        wait_for("the bounds are deleted", lambda: not self.call("GET", "ScalingBound")["items"])
+
+    def test_many_targets_despite_a_rejected_bound(self):
+        count = 150  # more than one transaction holds
+        self.create(*(workload(f"w{i}", replicas=0) for i in range(count)), schedule())
+        wait_for("the bounds", lambda: len(self.call("GET", "ScalingBound")["items"]) == count)
+        hard = {"count/scalingbounds.cost.tutti.dev": str(count)}
+        self.create(make("ResourceQuota", "full", hard=hard))
+        wait_for("the quota is counted", lambda: self.status("ResourceQuota", "full").get("used"))
+        self.create(workload("a", replicas=0))
+        self.step("19:00", nudge=[("Schedule", "office")])
+        self.wait_phase("Deployment", "w99", "Stopped")
+        self.call("DELETE", "Schedule", "office")
+        self.wait_phase("Deployment", "w99", "Running")
+
     def test_arbiter_names_the_winner(self):
         self.create(workload("web", replicas=3), schedule("night", "22:00", "06:00"))
         self.wait_phase("Deployment", "web", "Stopped")

@@ -5,6 +5,7 @@
  * transaction that deletes the pod (api/admission/eviction.c). A listed pod does not count as
  * healthy until it is deleted or two minutes have passed. */
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
@@ -53,7 +54,7 @@ static int count_expected(struct budget_pass *rec, const struct tt_view *pod, st
     }
     if (owner.item != NULL && rec->owner_count < OWNERS_MAX) {
         rec->owners[rec->owner_count++] = copy_str(rec, uid);
-        rec->replicas += tt_view_i64(&owner, "spec.replicas", 1);
+        rec->replicas += tt_scaling_replicas(owner.root);
     } else {
         rec->replicas++;
     }

@@ -102,6 +102,36 @@ static void calendar_files_add_holidays(void **state)
                      seconds("2027-01-07T08:00:00Z"));
 }
 
+static void holidays_recur_yearly(void **state)
+{
+    static const struct {
+        const char *first, *rule, *noon;
+        bool is_holiday;
+    } cases[] = {
+        {"20201126", "BYMONTH=11;BYDAY=4TH", "2027-11-25T12:00:00Z", true},
+        {"20201126", "BYMONTH=11;BYDAY=4TH", "2027-11-26T12:00:00Z", false},
+        {"20200525", "BYDAY=-1MO;BYMONTH=5;WKST=SU", "2027-05-31T12:00:00Z", true},
+        {"20201225", "BYMONTH=12;BYMONTHDAY=25;COUNT=8", "2027-12-25T12:00:00Z", true},
+        {"20201225", "COUNT=7", "2027-12-25T12:00:00Z", false},
+        {"20201225", "UNTIL=20271224T000000Z", "2027-12-25T12:00:00Z", false},
+        {"20200229", "INTERVAL=1", "2027-03-01T12:00:00Z", false},
+        {"20200229", "INTERVAL=1", "2028-02-29T12:00:00Z", true},
+    };
+    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, 16 << 20);
+    yyjson_val *spec = json(arena, "{'windows':[{'start':'08:00','end':'18:00'}]}");
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct tt_calendar calendar;
+        const char *file = tt_arena_printf(
+            arena, "BEGIN:VEVENT\nDTSTART:%s\nRRULE:FREQ=YEARLY;%s\nEND:VEVENT\nEND:VCALENDAR",
+            cases[i].first, cases[i].rule);
+        assert_int_equal(tt_calendar_read(arena, spec, NULL, &calendar, NULL), TT_OK);
+        assert_int_equal(tt_calendar_import(&calendar, tt_str_c(file), NULL), TT_OK);
+        assert_int_equal(tt_calendar_state(&calendar, seconds(cases[i].noon)).is_open,
+                         !cases[i].is_holiday);
+    }
+}
+
 static void an_open_window_overrules_only_schedules(void **state)
 {
     struct tt_scaling_bound bounds[] = {
@@ -153,9 +183,6 @@ static void the_lead_follows_the_measurements(void **state)
         uint64_t lead_ms;
     } cases[] = {
         {"{}", 144000},
-        {"{'metadata':{'creationTimestamp':'2027-01-01T00:00:00Z'},'status':{'conditions':[{'type':"
-         "'Ready','status':'True','lastTransitionTime':'2027-01-01T00:01:00Z'}]}}",
-         72000},
         {"{'status':{'scaling':{'startSeconds':[3]}}}", 5000},
         {"{'status':{'scaling':{'startSeconds':[90,100,80]}}}", 120000},
         {"{'status':{'scaling':{'startSeconds':[1,1,1,1,1,1,1,1,50,900,1,1,1,1,1,1,1,1,1,1]}}}",
@@ -175,6 +202,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(windows_open_and_close),
         cmocka_unit_test(calendar_files_add_holidays),
+        cmocka_unit_test(holidays_recur_yearly),
         cmocka_unit_test(an_open_window_overrules_only_schedules),
         cmocka_unit_test(the_strongest_bound_holds_in_any_order),
         cmocka_unit_test(the_lead_follows_the_measurements),
