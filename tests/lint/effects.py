@@ -92,6 +92,7 @@ SATISFIED = {
     "Provider.spec.secrets.key": "the effector reads it in the stored spelling, as entry",
     "Stack.spec.attempt": "any change of the spec causes a retry",
     "Placement.spec.kinds": "compared with those of model/kinds/site/placed.c",
+    "Schedule.spec.targets.kinds": "compared with those of model/cost/scaling.c",
     "PodSpec.enableServiceLinks": "no Service variables are created",
     "PodSpec.containers.volumeMounts.recursiveReadOnly": "only Enabled needs an action",
     "PodSpec.dnsPolicy": "Default is the fallback",
