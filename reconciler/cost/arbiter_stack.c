@@ -20,6 +20,7 @@ struct member {
     uint64_t lead_ms;          /* for itself and its slowest chain of dependents */
     struct tt_str needed_by;   /* a dependent that runs or is due to */
     struct tt_str waiting_for; /* a dependency that has not started yet */
+    bool is_demanded;          /* a dependent is due or was woken, not merely still running */
     bool is_due;               /* it is time to start it, although the Stack is still stopped */
 };
 struct stack {
@@ -151,6 +152,21 @@ static bool is_pending(const struct member *member)
             (decision.count == 0 && tt_str_eq(decision.winner.name, member->slot.name)));
 }
 
+/* Reports whether a stronger bound overrules the Stack's bound on the member. */
+static bool is_woken(const struct member *member)
+{
+    yyjson_val *entries = tt_json_get(member->view.root, "status.scaling.bounds"), *entry;
+    size_t i, count;
+    yyjson_arr_foreach(entries, i, count, entry)
+    {
+        const struct tt_scaling_bound bound = tt_scaling_bound_read(entry);
+        if (bound.is_overruled && tt_str_eq(bound.name, member->slot.name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static uint64_t own_lead_ms(const struct member *member)
 {
     int64_t seconds = 0;
@@ -161,12 +177,11 @@ static uint64_t own_lead_ms(const struct member *member)
     return tt_json_to_i64(yyjson_arr_get_first(samples), &seconds) ? (uint64_t)seconds * 1000 : 0;
 }
 
-/* Computes a member's start time, and passes what it needs on to its dependencies. */
+/* Computes whether it is time to start a member, once its dependents are planned. */
 static void plan_member(struct stack *stack, struct member *member)
 {
     struct arbitration *rec = stack->rec;
     uint64_t until_ms = rec->range.until_ms;
-    struct tt_str needed_by = member->needed_by;
     member->lead_ms += own_lead_ms(member);
     if (member->kind != NULL && until_ms > 0 && stack->cause->source == TT_SOURCE_SCHEDULE) {
         /* A new measurement can shorten the lead, which must not stop the member again. */
@@ -174,13 +189,20 @@ static void plan_member(struct stack *stack, struct member *member)
                          (member->slot.stored.max > 0 && member->slot.stored.until_ms == until_ms);
         bounds_requeue_at(rec->pass, member->is_due ? 0 : until_ms - member->lead_ms);
     }
-    if (member->kind != NULL && (member->is_due || !is_in_phase(member, TT_SCALING_STOPPED))) {
-        needed_by = member->entry->name;
-    }
     int64_t seconds = (int64_t)((member->lead_ms + 999) / 1000);
     rec->start_s = seconds > rec->start_s ? seconds : rec->start_s;
+}
+
+/* Passes what a member and its dependents need on to its dependencies. */
+static void pass_on(const struct stack *stack, const struct member *member)
+{
+    bool runs =
+        member->kind != NULL && (member->is_due || !is_in_phase(member, TT_SCALING_STOPPED));
+    bool demands = member->is_demanded || member->is_due || is_woken(member);
+    struct tt_str needed_by = runs ? member->entry->name : member->needed_by;
     yyjson_arr_iter needs = yyjson_arr_iter_with(member->entry->needs);
     for (struct member *dependency; (dependency = next_dependency(stack, &needs)) != NULL;) {
+        dependency->is_demanded |= demands;
         dependency->needed_by = needed_by.len > 0 ? needed_by : dependency->needed_by;
         dependency->lead_ms =
             member->lead_ms > dependency->lead_ms ? member->lead_ms : dependency->lead_ms;
@@ -216,7 +238,10 @@ static int hold(const struct stack *stack, const struct member *member, struct t
 
 static bool should_stop(const struct stack *stack, const struct member *member)
 {
-    return stack->rec->range.max == 0 && !member->is_due && member->needed_by.len == 0;
+    /* A dependent that is added to a stopped Stack runs briefly, which must not start the rest. */
+    bool is_needed =
+        member->needed_by.len > 0 && (member->slot.stored.max > 0 || member->is_demanded);
+    return stack->rec->range.max == 0 && !member->is_due && !is_needed;
 }
 
 static struct tt_scaling_bound bound_of(const struct stack *stack, const struct member *member)
@@ -315,6 +340,7 @@ int arbiter_stack(struct arbitration *rec, struct tt_err *err)
     sort_members(&stack);
     for (size_t i = 0; i < stack.order_count; i++) {
         plan_member(&stack, &stack.members[stack.order[i]]);
+        pass_on(&stack, &stack.members[stack.order[i]]);
     }
     rec->phase = phase_of(&stack);
     return write_bounds(&stack, err);

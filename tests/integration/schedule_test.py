@@ -226,10 +226,16 @@ class Schedules(unittest.TestCase):
         self.run_pods("db")
         self.run_pods("web")
         self.run_ctl("sleep", "stack/shop", "--until", f"{self.day}T13:00:00Z")
-        self.step("12:59:00")  # only a Schedule starts early
         self.wait_phase("Stack", "shop", "Stopped")
         self.assertEqual(self.pods("db"), [])
         self.assertIn("put to sleep", self.send("GET", "Deployment", "db").headers["Warning"])
+        stopped = self.status("Stack", "data")["scaling"]
+        resources = self.call("GET", "Stack", "shop")["spec"]["resources"]
+        resources.append({"name": "new", "dependsOn": ["data"], "object": workload("new")})
+        self.call("PATCH", "Stack", "shop", {"spec": {"resources": resources}})
+        wait_for("the new resource", lambda: self.send("GET", "Deployment", "new").code == 200)
+        self.wait_phase("Deployment", "new", "Stopped")
+        self.assertEqual(self.status("Stack", "data")["scaling"], stopped)
         self.run_ctl("wake", "deploy/web", "--until", "never")
         self.run_pods("db")
         self.run_pods("web")

@@ -169,6 +169,7 @@ static const struct resource_row resource_rows[] = {
     {"infra.tutti.dev/s3buckets", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/s3buckets/status", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/serverpools", "", "glw", "glw", "", ""},
+    {"infra.tutti.dev/serverpools/scale", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/serverpools/status", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/servers", "", "glw", "glw", "", ""},
     {"infra.tutti.dev/servers/status", "", "glw", "glw", "", ""},
