@@ -54,7 +54,8 @@ void api_schedule_warn_stopped(struct api_request *rq, const struct tt_item *ite
 {
     yyjson_doc *doc;
     /* tuttictl, which understands bounds, accepts only JSON. */
-    if (!tt_str_eq_c(rq->kind->group, "apps") || tt_str_eq_c(rq->http->accept, "application/json") ||
+    if (!tt_str_eq_c(rq->kind->group, "apps") ||
+        tt_str_eq_c(rq->http->accept, "application/json") ||
         tt_str_find_str(item->value.bytes, TT_STR("\"scaling\":{")) < 0 ||
         tt_json_read(rq->arena, item->value.bytes, &doc, NULL) != TT_OK) {
         return;
