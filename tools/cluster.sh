@@ -22,16 +22,25 @@ cluster_usage() {
     cat >&2 <<'TEXT'
 usage: ./dev cluster start --dir DIR --servers N --agents M [--base-port P]
                    [--providers DIR] [--egress HOSTS] [--store-limit SIZE]
-                   [--provider-allow SOURCES] [--provider-mirror DIR]
+                   [--provider-allow SOURCES] [--provider-mirror DIR] [--clock FILE]
        ./dev cluster stop --dir DIR
 TEXT
     exit 2
 }
 
-# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT and PROVIDER_OPTIONS.
+# cluster_clock FILE: sets CLOCK to a command prefix that adds the offset in FILE, such as +3600, to
+# a program's wall clock. The program follows changes of the file.
+cluster_clock() {
+    local library=(/usr/lib/*/faketime/libfaketimeMT.so.1)
+    [ -e "${library[0]}" ] || die "--clock needs the package faketime"
+    CLOCK=(env "LD_PRELOAD=${library[0]}" "FAKETIME_TIMESTAMP_FILE=$(realpath "$1")"
+        FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1)
+}
+
+# Sets DIR, SERVERS, AGENTS, BASE_PORT, PROVIDERS, EGRESS, STORE_LIMIT, PROVIDER_OPTIONS and CLOCK.
 cluster_options() {
     DIR='' SERVERS=3 AGENTS=0 BASE_PORT=16440 PROVIDERS='' EGRESS='' STORE_LIMIT=''
-    PROVIDER_OPTIONS=()
+    PROVIDER_OPTIONS=() CLOCK=()
     while [ $# -gt 0 ]; do
         [ $# -ge 2 ] || cluster_usage
         case $1 in
@@ -43,6 +52,7 @@ cluster_options() {
         --provider-allow) PROVIDER_OPTIONS+=("$1" "$2") ;;
         --provider-mirror) PROVIDER_OPTIONS+=("$1" "$(realpath "$2")") ;;
         --egress) EGRESS=$2 ;;
+        --clock) cluster_clock "$2" ;;
         --store-limit) STORE_LIMIT=$2 ;;
         *) cluster_usage ;;
         esac
@@ -132,7 +142,7 @@ cluster_write_servers() {
         list+="${list:+,}s$i=127.0.0.1:$((BASE_PORT + 100 + i))"
     done
     for ((i = 1; i <= SERVERS; i++)); do
-        cluster_program "s$i" "$PROGRAMS/tuttid" server --name "s$i" \
+        cluster_program "s$i" "${CLOCK[@]}" "$PROGRAMS/tuttid" server --name "s$i" \
             --data-dir "$DIR/s$i/data" --api-listen "127.0.0.1:$((BASE_PORT + i))" \
             --workflow-listen "127.0.0.1:$((BASE_PORT + 50 + i))" \
             --peer-listen "127.0.0.1:$((BASE_PORT + 100 + i))" --cert "$pki/s$i.crt" \
@@ -162,7 +172,7 @@ cluster_start_runtime() {
 cluster_write_agents() {
     local i
     for ((i = 1; i <= AGENTS; i++)); do
-        cluster_program "n$i" "$DIR/n$i/enter" "$PROGRAMS/tuttid" agent --name "n$i" \
+        cluster_program "n$i" "$DIR/n$i/enter" "${CLOCK[@]}" "$PROGRAMS/tuttid" agent --name "n$i" \
             --server "$(cluster_server_urls)" --cert "$DIR/pki/n$i.crt" \
             --key "$DIR/pki/n$i.key" --ca "$DIR/pki/ca.crt" --data-dir "$DIR/n$i/data" \
             --runtime-endpoint "$DIR/n$i/containerd/n$i/c.sock" \

@@ -53,6 +53,9 @@ packages_of() {
     ansible)
         echo ansible-core python3-yaml openssh-client
         ;;
+    clocks)
+        echo faketime python3 tzdata
+        ;;
     monitoring)
         echo prometheus
         ;;

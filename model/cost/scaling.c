@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-enum { DEFAULT_START_MS = 120000, MARGIN_MS_MIN = 2000 };
+enum { DEFAULT_START_MS = 120000, MARGIN_MS_MIN = 15000 };
 
 const struct tt_scaling_kind tt_scaling_kinds[TT_SCALING_KIND_COUNT] = {
     {"Deployment", "apps", "deployments", true},

@@ -156,7 +156,8 @@ bool tt_schedule_selects_kind(yyjson_val *target, const char *kind)
     {
         is_listed |= tt_str_eq_c(tt_json_str_of(item), kind);
     }
-    return is_listed && yyjson_obj_get(target, "selector") != NULL;
+    return is_listed && yyjson_obj_get(target, "selector") != NULL &&
+           yyjson_obj_get(target, "providerField") == NULL;
 }
 
 /* ---- iCalendar ---- */

@@ -14,6 +14,7 @@
 #include "model/patch/three_way.h"
 #include "reconciler/engine/cost/ledger.h"
 #include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/cost/scheduled_field.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 
@@ -118,6 +119,17 @@ static void read_node(struct entry *entry)
 static void read_provider_kind(struct entry *entry)
 {
     entry->state.running = tt_json_get(entry->view.root, "status.attributes") != NULL;
+    struct tt_scheduled_field field;
+    if (entry->state.running > 0 &&
+        tt_pass_scheduled_field(entry->pass, &entry->view, &field, NULL) == TT_OK &&
+        field.is_stop) {
+        const char *owner =
+            tt_arena_printf(entry->pass->arena, "Schedule/%.*s", TT_STR_ARG(field.schedule));
+        entry->state.running = !field.is_reached;
+        entry->desired = 1;
+        entry->decision =
+            (struct tt_scaling_decision){.is_bounded = true, .winner.owner = tt_str_c(owner)};
+    }
 }
 
 /* A machine is billed while it starts and stops, too. */

@@ -10,6 +10,7 @@
 #include "model/cost/schedule.h"
 #include "reconciler/cost/bounds.h"
 #include "reconciler/cost/cost.h"
+#include "reconciler/cost/instances.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/deputy.h"
@@ -32,6 +33,8 @@ struct schedule_pass {
     char change[TT_LOCAL_TIME_SIZE]; /* state.change as local time; "": none */
     struct tt_condition ready;
     struct tt_schedule_targets targets;
+    struct tt_identity identity;
+    struct instances_input instances;
 };
 
 /* Adds the holidays of spec.holidaysFrom. Without them the targets run on those days. */
@@ -151,8 +154,20 @@ static int write_status(struct schedule_pass *rec, struct tt_err *err)
               tt_json_put(doc, status, TT_STR("expectedSaving"),
                           tt_schedule_saving(doc, &rec->calendar, &rec->targets)) &&
               tt_pass_set_condition(rec->pass, rec->view, &object, &rec->ready);
-    return ok ? tt_pass_update_status(rec->pass, rec->view, &object, err)
-              : TT_TOO_LARGE(err, "the status");
+    if (!ok) {
+        return TT_TOO_LARGE(err, "the status");
+    }
+    size_t write_count = rec->pass->write_count;
+    r = instances_sync(&rec->instances, &object, err);
+    if (r == TT_OK) {
+        r = tt_pass_update_status(rec->pass, rec->view, &object, err);
+    }
+    if (r != TT_OK) {
+        tt_pass_truncate(rec->pass,
+                         write_count); /* a new request would replace an unsaved result */
+        return r;
+    }
+    return instances_record(&rec->instances, &object, err);
 }
 
 static bool open_item(const void *seal, const struct tt_item *item, struct tt_arena *arena,
@@ -165,13 +180,13 @@ static bool open_item(const void *seal, const struct tt_item *item, struct tt_ar
 static int evaluate(struct schedule_controller *self, struct schedule_pass *rec, struct tt_err *err)
 {
     struct tt_pass *pass = rec->pass;
-    struct tt_identity identity;
+    struct tt_identity *identity = &rec->identity;
     struct tt_err cause;
     tt_err_init(&cause);
     bool is_authorized =
-        tt_pass_identity(pass, &self->rbac, rec->view->ref.ns, rec->view->root, &identity,
-                         &cause) == TT_OK &&
-        tt_authorize_schedule(&identity.admission, rec->view->ref.ns, rec->spec, &cause) == TT_OK;
+        tt_pass_identity(pass, &self->rbac, rec->view->ref.ns, rec->view->root, identity, &cause) ==
+            TT_OK &&
+        tt_authorize_schedule(&identity->admission, rec->view->ref.ns, rec->spec, &cause) == TT_OK;
     int r = is_authorized ? read_holidays(rec, err) : TT_OK;
     if (r != TT_OK) {
         return r;
@@ -183,18 +198,21 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
     }
     if (!is_authorized) {
         rec->ready = (struct tt_condition){"Ready", "False", TT_REASON_PAUSED,
-                                           tt_pass_pause(pass, &identity, &cause)};
+                                           tt_pass_pause(pass, identity, &cause)};
         return TT_OK;
     }
-    pass->deputy = identity.deputy;
+    pass->deputy = identity->deputy;
+    rec->instances.identity = identity;
+    rec->instances.prices = tt_price_cache_get(&self->prices, pass->version);
+    rec->instances.is_open = rec->state.is_open;
+    rec->instances.change_ms = (uint64_t)rec->state.change * 1000;
     rec->ready.message =
         rec->ready.message.len > 0 ? rec->ready.message : describe(rec, rec->state.is_open);
     const struct tt_schedule_query query = {.version = pass->version,
                                             .arena = pass->arena,
                                             .ns = rec->view->ref.ns,
                                             .spec = rec->spec,
-                                            .prices =
-                                                tt_price_cache_get(&self->prices, pass->version),
+                                            .prices = rec->instances.prices,
                                             .now_ms = pass->now_ms,
                                             .text = open_item,
                                             .ctx = pass->seal};
@@ -207,6 +225,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass,
     struct schedule_pass rec = {.pass = pass,
                                 .view = view,
                                 .spec = yyjson_obj_get(view->root, "spec"),
+                                .instances = {.pass = pass, .schedule = view},
                                 .ready = {"Ready", "True", "Scheduled", TT_STR("")}};
     struct tt_str name = tt_json_get_str(rec.spec, "timeZone");
     struct tt_zone *zone = NULL;

@@ -8,6 +8,7 @@
 #ifndef RECONCILER_TERRAFORM_RESOURCE_H
 #define RECONCILER_TERRAFORM_RESOURCE_H
 
+#include "reconciler/engine/cost/scheduled_field.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/effects/effector.h"
 #include "reconciler/terraform/resource_decide.h"
@@ -17,14 +18,15 @@
 struct resource_pass {
     struct tt_pass *pass; /* borrowed; NULL in a preview */
     struct tt_view view;
-    struct tt_object object;      /* mutable copy; its document also holds requests */
-    struct tt_view provider;      /* its Provider */
-    struct tt_effect_row run;     /* latest run */
-    yyjson_mut_val *request;      /* the next request, without `do` */
-    struct tt_str tf_state;       /* encrypted; empty if the resource does not exist */
-    struct tt_str lost_state;     /* the state before a refresh found nothing */
-    struct tt_str taint;          /* error of a partial create; see taint_of */
-    struct tt_str secret_problem; /* why the connection Secret cannot be written, or "" */
+    struct tt_object object;             /* mutable copy; its document also holds requests */
+    struct tt_view provider;             /* its Provider */
+    struct tt_effect_row run;            /* latest run */
+    yyjson_mut_val *request;             /* the next request, without `do` */
+    struct tt_scheduled_field scheduled; /* the argument that a Schedule sets, if any */
+    struct tt_str tf_state;              /* encrypted; empty if the resource does not exist */
+    struct tt_str lost_state;            /* the state before a refresh found nothing */
+    struct tt_str taint;                 /* error of a partial create; see taint_of */
+    struct tt_str secret_problem;        /* why the connection Secret cannot be written, or "" */
     struct resource_state state;
     int64_t applies; /* of this spec since the last refresh that found no difference */
     bool is_waiting; /* waiting for a repair slot */

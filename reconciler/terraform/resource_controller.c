@@ -139,7 +139,16 @@ static struct tt_str taint_of(const struct resource_pass *res)
  * count as drift. */
 static yyjson_val *configuration_of(const struct resource_pass *res)
 {
-    return tt_json_get(res->provider.root, "spec.configuration");
+    yyjson_val *configuration = tt_json_get(res->provider.root, "spec.configuration");
+    if (res->scheduled.value == NULL) {
+        return configuration;
+    }
+    /* A scheduled value is part of the desired state, so its change is not drift. */
+    yyjson_mut_doc *doc = tt_json_new(res->pass->arena);
+    yyjson_mut_val *both =
+        TT_JSON_BUILD(doc, "{configuration: %?, path: %, value: %}", TT_IN(configuration),
+                      TT_IN(res->scheduled.path), TT_IN(res->scheduled.value));
+    return both != NULL ? yyjson_doc_get_root(yyjson_mut_val_imut_copy(both, &doc->alc)) : NULL;
 }
 
 /* Returns the previous state after a refresh found nothing, which may be transient. The next
@@ -192,7 +201,9 @@ static void evaluate(struct resource_pass *res)
         .has_import =
             resource_import(res, "spec.import").len > 0 || resource_import_secret(res).len > 0,
         .may_repeat = field_equals(res, "spec.unconfirmedCreatePolicy", "Create"),
-        .may_replace = field_equals(res, "spec.replace", "WhenNeeded"),
+        /* Stopping must never lose data. */
+        .may_replace = field_equals(res, "spec.replace", "WhenNeeded") && !res->scheduled.is_stop &&
+                       (res->scheduled.value == NULL || res->scheduled.is_reached),
         .has_stack = resource_has_stack(res),
         .is_repeating = res->applies >= APPLIES_MAX,
         .last = last_run(res),
@@ -619,6 +630,9 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
                                            .resource = TT_STR("providers"),
                                            .name = resource_provider_name(&res)};
     r = r == TT_OK ? tt_pass_get(pass, &provider, &res.provider, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_scheduled_field(pass, &res.view, &res.scheduled, err);
+    }
     return r == TT_OK ? sync_resource(&res, err) : r;
 }
 
@@ -634,6 +648,28 @@ static void enqueue(void *ctx, struct tt_str key)
     tt_observe_add(ctx, key, 0);
 }
 
+/* Enqueues the resources that a version of a Schedule lists. */
+static void observe_schedule(struct tt_observer *observer, const struct tt_item *item)
+{
+    struct tt_view view;
+    yyjson_val *entry;
+    size_t i, count;
+    if (!tt_observe_view(observer, item, &view)) {
+        return;
+    }
+    yyjson_arr_foreach(tt_json_get(view.root, "status.instances"), i, count, entry)
+    {
+        TT_AUTO_BUF struct tt_buf key;
+        tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+        tt_buf_printf(&key, "%.*s/%.*s/%.*s", TT_STR_ARG(view.ref.ns),
+                      TT_STR_ARG(tt_json_get_str(entry, "resource")),
+                      TT_STR_ARG(tt_json_get_str(entry, "name")));
+        if (yyjson_obj_get(entry, "resource") != NULL) {
+            tt_observe_add(observer, tt_buf_view(&key), 0);
+        }
+    }
+}
+
 static void resource_observe(struct tt_controller *base, const struct tt_change *change,
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -641,6 +677,10 @@ static void resource_observe(struct tt_controller *base, const struct tt_change 
     TT_AUTO_BUF struct tt_buf key = {.ptr = NULL};
     if (tt_str_eq_c(ref->group, "infra.tutti.dev") && tt_str_eq_c(ref->resource, "providers")) {
         tt_index_each(keys, TT_STR(ALL_KEYS), enqueue, observer);
+    } else if (tt_str_eq_c(ref->group, "cost.tutti.dev") &&
+               tt_str_eq_c(ref->resource, "schedules")) {
+        observe_schedule(observer, change->prev);
+        observe_schedule(observer, change->item);
     } else if (tt_str_eq_c(ref->group, TF_GROUP)) {
         tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
         tt_buf_printf(&key, "%.*s/%.*s/%.*s", TT_STR_ARG(ref->ns), TT_STR_ARG(ref->resource),

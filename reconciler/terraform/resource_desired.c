@@ -77,6 +77,12 @@ yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val
         TT_IN(provider), TT_IN(res->view.ref.ns), TT_IN(yyjson_obj_get(spec, "type")),
         TT_IN(yyjson_obj_get(spec, "arguments")), TT_IN(yyjson_obj_get(spec, "argumentSecrets")),
         TT_IN(resource_import(res, "spec.import")), TT_IN(resource_import_secret(res)));
+    yyjson_mut_val *arguments = yyjson_mut_obj_get(request, "arguments");
+    if (res->scheduled.value != NULL && arguments != NULL &&
+        !tt_json_set(res->object.doc, arguments, res->scheduled.path,
+                     yyjson_val_mut_copy(res->object.doc, res->scheduled.value))) {
+        return NULL;
+    }
     tt_renames_convert_spec(TF_GROUP "/v1", "", request, TT_SPELLING_STORED);
     return request;
 }

@@ -73,6 +73,7 @@ tt_integration_test(volumes 40)
 
 # Infrastructure
 tt_integration_test(aws 60 NEEDS moto)
+tt_integration_test(aws_schedule 45 NEEDS moto)
 tt_integration_test(aws_services 60 NEEDS moto)
 tt_integration_test(idle 30 NEEDS moto)
 tt_integration_test(aws_three_tier 300 FULL ISOLATED NEEDS moto)
@@ -82,6 +83,7 @@ tt_integration_test(dns 25 ISOLATED NEEDS bind)
 tt_integration_test(effects 40 NEEDS bind)
 tt_integration_test(infrastructure_examples 60 ISOLATED NEEDS bind haproxy redis sshd)
 tt_integration_test(libvirt 60 NEEDS libvirt)
+tt_integration_test(office_hours_example 130 FULL ISOLATED)
 tt_integration_test(openstack 30 FULL NEEDS terraform openstack) # its provider builds for minutes
 tt_integration_test(pool 70 ISOLATED NEEDS bind haproxy sshd)
 tt_integration_test(sandbox 10)

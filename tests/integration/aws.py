@@ -4,6 +4,7 @@
         aws.lose("RunInstances")            drops the next response, after the effect
         aws.blind("DescribeInstances", 2)   the next two are empty (eventual consistency)
         aws.slow("RunInstances")            throttles the next request
+        aws.exhaust("StartInstances")       rejects the next request for lack of capacity
         aws.ec2("DescribeInstances")        queries moto directly; returns an ElementTree
 
 The proxy uses TLS, as AWS does; moto does not.
@@ -33,6 +34,8 @@ TOOL = (
 DAY = time.strftime("%Y%m%d", time.gmtime())
 THROTTLED = b"""<?xml version="1.0"?><Response><Errors><Error><Code>RequestLimitExceeded</Code>
 <Message>Request limit exceeded.</Message></Error></Errors></Response>"""
+NO_CAPACITY = b"""<Response><Errors><Error><Code>InsufficientInstanceCapacity</Code>
+<Message>Insufficient capacity.</Message></Error></Errors></Response>"""
 BAD_HASH = b"<Error><Code>XAmzContentSHA256Mismatch</Code><Message>Bad hash</Message></Error>"
 
 
@@ -64,6 +67,9 @@ class Proxy(BaseHTTPRequestHandler):
             return
         if fault == "slow":
             self.reply(503, "text/xml", THROTTLED)
+            return
+        if fault == "exhaust":
+            self.reply(500, "text/xml", NO_CAPACITY)
             return
         if fault == "blind":
             body = urllib.parse.urlencode(
@@ -162,6 +168,9 @@ class Aws:
     def slow(self, action, times=1):
         self.inject("slow", action, times)
 
+    def exhaust(self, action, times=1):
+        self.inject("exhaust", action, times)
+
     def request(self, service, method="POST", path="/", body=b""):
         """Sends a request directly to moto, which checks the service but not the signature."""
         scope = f"AKIA/{DAY}/eu-central-1/{service}/aws4_request"
@@ -172,7 +181,8 @@ class Aws:
             "Host": f"{service}.eu-central-1.amazonaws.com", "Content-Type": kind})  # fmt: skip
 
     def query(self, service, action, **fields):
-        version = {"ec2": "2016-11-15", "monitoring": "2010-08-01"}.get(service, "2015-12-01")
+        versions = {"ec2": "2016-11-15", "monitoring": "2010-08-01", "rds": "2014-10-31"}
+        version = versions.get(service, "2015-12-01")
         fields = {name.replace("_", "."): value for name, value in fields.items()}
         body = urllib.parse.urlencode({"Action": action, "Version": version, **fields}).encode()
         response = self.request(service, body=body)

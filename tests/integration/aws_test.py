@@ -175,6 +175,18 @@ class Servers(AwsTest):
         self.remove(POOLS, "web")
         self.assertEqual(self.call("GET", SERVERS)["items"], [])
 
+    def test_stopped_server_keeps_its_instance(self):
+        uid = self.create(SERVERS, self.server("night"))
+        machine = self.wait_ready(SERVERS, "night")["machine"]
+        self.change(SERVERS, "night", powerState="Stopped")
+        wait_for("it is stopped", lambda: self.ready(SERVERS, "night")[1] == "Stopped")
+        self.assertEqual(self.aws.instances(uid), [(machine, "stopped")])
+        self.assertNotIn("drift", self.get(SERVERS, "night")["status"])
+        self.change(SERVERS, "night", powerState="Running")
+        self.wait_ready(SERVERS, "night")
+        self.assertEqual(self.aws.instances(uid), [(machine, "running")])
+        self.remove(SERVERS, "night")
+
     def test_status_reports_errors(self):
         wrong = (
             ("no-subnet", {"subnetId": "subnet-0"}, "InvalidSubnetID"),

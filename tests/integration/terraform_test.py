@@ -4,12 +4,13 @@ provider or the server fails.
 
 Usage: terraform_test.py [--seed N] [--long N] [unittest arguments]
 """
+import datetime
 import json
 import os
 import tempfile
 
 from cluster import wait_for
-from terraform import SECRET, TOKEN, ProvidersTest, processes, run
+from terraform import GROUP, SECRET, TOKEN, ProvidersTest, processes, run
 
 
 class Providers(ProvidersTest):
@@ -87,6 +88,46 @@ class Providers(ProvidersTest):
         self.remove(data)
         self.remove(path)
         self.assertIsNone(self.read("other"))
+
+    def test_a_schedule_sets_an_argument_without_changing_the_spec(self):
+        schedules = "/apis/cost.tutti.dev/v1/namespaces/default/schedules"
+        later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=6)
+        path = self.make("FixtureFile", "night", {"name": "night", "content": "on"},
+                         driftPolicy="Report", replace="WhenNeeded")  # fmt: skip
+        self.wait_ready(path)
+
+        def schedule(name, argument, window):
+            field = {"kind": "FixtureFile", "path": argument, "running": "on", "stopped": "off"}
+            self.cluster.call("POST", schedules, {
+                "apiVersion": "cost.tutti.dev/v1", "kind": "Schedule", "metadata": {"name": name},
+                "spec": {"timeZone": "UTC", "windows": [window], "targets": [
+                    {"providerField": field, "selector": {"matchLabels": {"night": "off"}}}]},
+            }, codes=(201,))  # fmt: skip
+
+        def state():
+            found = self.cluster.call("GET", f"{schedules}/closed")["status"].get("instances", [])
+            return [(each["name"], each["state"]) for each in found]
+
+        self.cluster.call("PATCH", f"{GROUP}/{path}", {"metadata": {"labels": {"night": "off"}}},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        closed = {"start": f"{later:%H}:00", "end": f"{later:%H}:30"}
+        schedule("closed", "content", closed)
+        wait_for("it is stopped", lambda: state() == [("night", "Stopped")])
+        self.assertEqual(self.read("night"), "off")
+        self.assertEqual(self.call("GET", path)["spec"]["arguments"]["content"], "on")
+        self.wait_ready(path)
+        schedule("open", "content", {"start": "00:00", "end": "24:00"})
+        wait_for("the open window wins", lambda: self.read("night") == "on")
+        self.cluster.call("DELETE", f"{schedules}/open")
+        wait_for("it is stopped again", lambda: self.read("night") == "off")
+        self.cluster.call("DELETE", f"{schedules}/closed")
+        wait_for("the spec applies again", lambda: self.read("night") == "on")
+        schedule("closed", "name", closed)  # a stop that would replace it
+        self.wait_ready(path, ("False", "NeedsReplacement"))
+        self.assertEqual((self.read("night"), self.read("off")), ("on", None))
+        self.cluster.call("DELETE", f"{schedules}/closed")
+        self.wait_ready(path)
+        self.remove(path)
 
     def test_a_plan_reports_replacements(self):
         path = self.make("FixtureFile", "planned", {"name": "planned", "content": "one"})

@@ -38,6 +38,31 @@ int tt_authorize_scaling(struct tt_admission *admission, const struct tt_scaling
                    TT_STR_ARG(name), TT_STR_ARG(ns));
 }
 
+/* Authorizes an `aws` or a `providerField` target. A kind that does not exist yet selects nothing;
+ * the controller repeats this check in every pass. */
+static int authorize_instances(struct tt_admission *admission, struct tt_str ns, yyjson_val *target,
+                               struct tt_err *err)
+{
+    const struct tt_object_ref secret = {TT_STR(""), TT_STR("secrets"), ns,
+                                         tt_json_get_str(target, "aws.credentialsSecretRef.name")};
+    const struct tt_kind *kind = tt_kinds_kind(admission->kinds, TT_STR("terraform.tutti.dev/v1"),
+                                               tt_json_get_str(target, "providerField.kind"));
+    if (admission->subject == NULL) {
+        return TT_OK;
+    }
+    if (secret.name.len > 0 && !admission_allows_verb(admission, "get", &secret)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "aws requires permission to get secrets/%.*s",
+                       TT_STR_ARG(secret.name));
+    }
+    return kind == NULL || may_write(admission, (struct tt_rbac_request){.group = kind->group,
+                                                                         .resource = kind->plural,
+                                                                         .ns = ns})
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "providerField requires permission to update %.*s in %.*s",
+                         TT_STR_ARG(kind->plural), TT_STR_ARG(ns));
+}
+
 int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                           struct tt_err *err)
 {
@@ -53,10 +78,14 @@ int tt_authorize_schedule(struct tt_admission *admission, struct tt_str ns, yyjs
     }
     yyjson_arr_foreach(targets, i, count, target)
     {
+        int r = authorize_instances(admission, ns, target, err);
+        if (r != TT_OK) {
+            return TT_WRAP(err, r, "spec.targets[%zu]", i);
+        }
         for (size_t k = 0; k < TT_SCALING_KIND_COUNT; k++) {
-            int r = tt_schedule_selects_kind(target, tt_scaling_kinds[k].kind)
-                        ? tt_authorize_scaling(admission, &tt_scaling_kinds[k], ns, TT_STR(""), err)
-                        : TT_OK;
+            r = tt_schedule_selects_kind(target, tt_scaling_kinds[k].kind)
+                    ? tt_authorize_scaling(admission, &tt_scaling_kinds[k], ns, TT_STR(""), err)
+                    : TT_OK;
             if (r != TT_OK) {
                 return TT_WRAP(err, r, "spec.targets[%zu].kinds", i);
             }

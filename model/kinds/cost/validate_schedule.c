@@ -3,7 +3,7 @@
 #include "model/cost/schedule.h"
 #include "model/kinds/cost/hooks.h"
 
-enum { TARGETS_MAX = 32, REASON_SIZE_MAX = 512 };
+enum { TARGETS_MAX = 32, TAGS_MAX = 16, FIELD_SIZE_MAX = 128, REASON_SIZE_MAX = 512 };
 
 static void validate_bound(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
@@ -69,10 +69,45 @@ static void validate_window(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
+/* Bounds what the status repeats for every selected resource. */
+static void validate_field(struct rule_check *ctx, yyjson_mut_val *field,
+                           const struct tt_field_path *path)
+{
+    yyjson_mut_val *running = yyjson_mut_obj_get(field, "running");
+    yyjson_mut_val *stopped = yyjson_mut_obj_get(field, "stopped");
+    yyjson_mut_val *values[] = {yyjson_mut_obj_get(field, "path"), running, stopped};
+    static const char *const names[] = {"providerField.path", "providerField.running",
+                                        "providerField.stopped"};
+    for (size_t i = 0; i < 3; i++) {
+        if (yyjson_mut_is_ctn(values[i]) || tt_json_mut_str_of(values[i]).len > FIELD_SIZE_MAX) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
+                       "Invalid value: must be a scalar of at most %d bytes", FIELD_SIZE_MAX);
+        }
+    }
+    if (running != NULL && stopped != NULL && tt_json_equal(running, stopped)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, names[2],
+                   "Invalid value: must differ from running");
+    }
+}
+
 static void validate_target(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
-    if (yyjson_mut_obj_get(val, "selector") == NULL) {
+    yyjson_mut_val *aws = yyjson_mut_obj_get(val, "aws");
+    yyjson_mut_val *field = yyjson_mut_obj_get(val, "providerField");
+    size_t tag_count = yyjson_mut_obj_size(yyjson_mut_obj_get(aws, "tags"));
+    if (aws != NULL && yyjson_mut_obj_size(val) > 1) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "aws",
+                   "Forbidden: may not be set together with other fields; add another target");
+    } else if (aws != NULL && (tag_count == 0 || tag_count > TAGS_MAX)) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "aws.tags", "Required value: 1 to %d tags",
+                   TAGS_MAX);
+    } else if (field != NULL && yyjson_mut_obj_get(val, "kinds") != NULL) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "kinds",
+                   "Forbidden: may not be set together with providerField");
+    } else if (field != NULL) {
+        validate_field(ctx, field, path);
+    } else if (aws == NULL && yyjson_mut_obj_get(val, "selector") == NULL) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "selector",
                    "Required value: {} selects all objects of the namespace");
     }

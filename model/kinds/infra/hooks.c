@@ -34,6 +34,8 @@ static int check_terraform_state(const struct tt_object *state, struct tt_err *e
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("infra.tutti.dev", "Quarantine", "quarantines"), .readiness.has_no_condition = true},
     {TT_KIND("infra.tutti.dev", "Server", "servers"), .readiness.is_ready = infra_server_is_ready},
+    {TT_KIND("infra.tutti.dev", "ServerPool", "serverpools"),
+     .readiness.is_ready = infra_pool_is_ready},
     {TT_KIND("infra.tutti.dev", "Stack", "stacks"), .strategy.is_encrypted = true},
     {TT_KIND("infra.tutti.dev", "StackRevision", "stackrevisions"), .strategy.is_encrypted = true,
      .readiness.has_no_condition = true},

@@ -16,5 +16,8 @@ bool tt_server_is_stopped(yyjson_val *root);
 /* Implements tt_object_is_ready for Servers. A Server that is stopped on request is in its desired
  * state, so nothing waits for it. */
 bool infra_server_is_ready(yyjson_val *root, char missing[TT_MISSING_SIZE]);
+/* Implements tt_object_is_ready for ServerPools. A change of its bounds does not change a pool's
+ * generation, so the Ready condition alone may describe the previous count. */
+bool infra_pool_is_ready(yyjson_val *root, char missing[TT_MISSING_SIZE]);
 
 #endif

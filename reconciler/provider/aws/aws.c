@@ -242,6 +242,9 @@ static void send_request(struct aws_work *work);
 
 static bool is_expected(const struct aws_work *work, struct tt_str error)
 {
+    if (strcmp(work->expected, AWS_ANY_REJECTION) == 0) {
+        return !is_one_of(error, CREDENTIAL_ERRORS);
+    }
     bool is_any = strcmp(work->expected, AWS_ANY_ERROR) == 0;
     return is_any ? !is_one_of(error, CREDENTIAL_ERRORS) && !is_one_of(error, PERMISSION_ERRORS)
                   : is_one_of(error, work->expected);
@@ -410,6 +413,7 @@ static void begin(struct aws_work *work, const char *service, const char *method
 void aws_query(struct aws_work *work, const char *service, const char *action)
 {
     const char *version = strcmp(service, "ec2") == 0          ? "2016-11-15"
+                          : strcmp(service, "rds") == 0        ? "2014-10-31"
                           : strcmp(service, "monitoring") == 0 ? "2010-08-01"
                                                                : "2015-12-01";
     begin(work, service, "POST", action);
@@ -526,7 +530,7 @@ static const struct {
     {"remove records", aws_records},     {"watch targets", aws_targets},
     {"write targets", aws_targets},      {"find waste", aws_waste_find},
     {"stop waste", aws_waste_stop},      {"delete waste", aws_waste_delete},
-    {"stop server", aws_server_stop},
+    {"stop server", aws_server_stop},    {"power instances", aws_power},
 };
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)

@@ -39,7 +39,8 @@ void **aws_state(struct aws_work *work);
  * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
-#define AWS_ANY_ERROR "*" /* for `expected`: all but credential and permission errors */
+#define AWS_ANY_ERROR     "*"  /* for `expected`: all but credential and permission errors */
+#define AWS_ANY_REJECTION "**" /* also permission errors, which may concern one resource */
 
 /* Begins an AWS Query API request for `action` of `service`. Add parameters with aws_put and send
  * it with aws_send. Both strings are borrowed until the response is handled. */
@@ -88,6 +89,7 @@ void aws_server_apply(struct aws_work *work);
 void aws_server_refresh(struct aws_work *work);
 void aws_server_stop(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
+void aws_power(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
 void aws_bucket_refresh(struct aws_work *work);
 void aws_bucket_delete(struct aws_work *work);

@@ -183,10 +183,10 @@ static void the_lead_follows_the_measurements(void **state)
         uint64_t lead_ms;
     } cases[] = {
         {"{}", 144000},
-        {"{'status':{'scaling':{'startSeconds':[3]}}}", 5000},
+        {"{'status':{'scaling':{'startSeconds':[3]}}}", 18000},
         {"{'status':{'scaling':{'startSeconds':[90,100,80]}}}", 120000},
         {"{'status':{'scaling':{'startSeconds':[1,1,1,1,1,1,1,1,50,900,1,1,1,1,1,1,1,1,1,1]}}}",
-         60000},
+         65000},
     };
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 20, 16 << 20);
     (void)state;

@@ -1,0 +1,23 @@
+/* The argument that a Schedule's `providerField` target sets on a provider's resource. It is read
+ * from the Schedules' status, so it ends with the Schedule and never changes the resource's spec.
+ *
+ * Ownership: results borrow from the pass.
+ * Thread: the pass's.
+ * Errors: those of a pass. */
+#ifndef RECONCILER_ENGINE_COST_SCHEDULED_FIELD_H
+#define RECONCILER_ENGINE_COST_SCHEDULED_FIELD_H
+
+#include "reconciler/engine/pass.h"
+
+struct tt_scheduled_field {
+    const char *path;       /* dotted, below spec.arguments */
+    yyjson_val *value;      /* NULL: no Schedule selects the resource */
+    bool is_stop;           /* the value stops the resource */
+    struct tt_str schedule; /* the name of the deciding Schedule */
+    bool is_reached;        /* the provider reports the value */
+};
+/* Finds the scheduled argument of `resource`. If Schedules disagree, one that runs it wins. */
+int tt_pass_scheduled_field(struct tt_pass *pass, const struct tt_view *resource,
+                            struct tt_scheduled_field *ret_field, struct tt_err *err) TT_MUST_USE;
+
+#endif
