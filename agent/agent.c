@@ -12,6 +12,7 @@
 
 #include "agent/events.h"
 #include "agent/identity.h"
+#include "agent/metrics/sampler.h"
 #include "agent/network/network.h"
 #include "agent/node.h"
 #include "agent/pod/pod_cache.h"
@@ -53,6 +54,7 @@ struct agent {
     struct node *node;                 /* closed after the log server */
     struct log_server *logs;           /* closed after the port */
     struct sessions *sessions;         /* closed after the port */
+    struct sampler *sampler;           /* stopped first; freed after the loop exits */
     struct port *port;                 /* closed after the pod informer */
     struct tt_informer *volumes;       /* PersistentVolumes; closed first */
     struct tt_informer *pods;          /* pods bound to this node; closed second */
@@ -331,10 +333,15 @@ static int open_port(struct agent *agent, struct tt_err *err)
                                  .clock = tt_clock_real(),
                                  .host = o->listen_host,
                                  .port = o->listen_port};
+    const struct sampler_config sampler = {agent->loop, agent->sync, agent->client, tt_clock_real(),
+                                           o->name};
+    agent->sampler = sampler_new(&sampler);
     agent->logs = log_server_new(&logs);
     agent->sessions = sessions_new(&sessions);
     size_t count = sessions_services(agent->sessions, config.services);
-    TT_ASSERT(count < PORT_SERVICES_MAX);
+    TT_ASSERT(count + 3 <= PORT_SERVICES_MAX);
+    config.services[count++] = sampler_service(agent->sampler, false);
+    config.services[count++] = sampler_service(agent->sampler, true);
     config.services[count] = log_server_service(agent->logs);
     return port_new(&config, &agent->port, err);
 }
@@ -584,6 +591,7 @@ static void loop_stopping(void *ctx)
         uv_close((uv_handle_t *)&agent->signals[i], NULL);
     }
     tt_timer_close(&agent->tick, NULL);
+    sampler_stop(agent->sampler);
     if (agent->volumes != NULL) {
         tt_informer_close(agent->volumes, volumes_closed, agent);
     } else {
@@ -639,6 +647,7 @@ void agent_free(struct agent *agent)
     if (agent == NULL) {
         return;
     }
+    sampler_free(agent->sampler);
     tokens_free(agent->tokens);
     claims_free(agent->claims);
     network_free(agent->network);

@@ -107,6 +107,12 @@ struct sync_running {
  * running. */
 int sync_find_running(const struct sync *sync, const struct sync_target *target,
                       struct sync_running *ret_running, struct tt_err *err) TT_MUST_USE;
+/* Calls `each` for every pod whose newest sandbox is ready. Its arguments are valid only during the
+ * call. */
+void sync_each_running(const struct sync *sync,
+                       void (*each)(void *ctx, const struct pod *pod,
+                                    const struct rt_pod *observed),
+                       void *ctx);
 size_t sync_pod_count(const struct sync *sync);
 
 #endif

@@ -96,3 +96,19 @@ int sync_find_running(const struct sync *sync, const struct sync_target *target,
     }
     return r;
 }
+
+void sync_each_running(const struct sync *sync,
+                       void (*each)(void *ctx, const struct pod *pod,
+                                    const struct rt_pod *observed),
+                       void *ctx)
+{
+    struct tt_str uid;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *sp = value;
+        const struct rt_pod observed = sync_observed(sync, sp);
+        if (sp->pod != NULL && observed.sandbox_count > 0 && observed.sandboxes[0].ready) {
+            each(ctx, sp->pod, &observed);
+        }
+    }
+}

@@ -1,4 +1,4 @@
-/* The agent's HTTPS server, through which the API servers access logs and streaming sessions.
+/* The agent's HTTPS server, through which the API servers access logs, sessions and metrics.
  *
  * Clients must present a certificate with the server role; all others get 403. Each service handles
  * the paths under its prefix and holds an exchange until it has responded or `cancelled` is called.

@@ -30,14 +30,10 @@ static bool node_address(yyjson_val *node, char out[TT_AGENT_HOST_SIZE])
     return false;
 }
 
-int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
-                           struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
+int tt_agent_endpoint_of(struct tt_version *version, struct tt_arena *arena,
+                         struct tt_str node_name, struct tt_agent_endpoint *ret_endpoint,
+                         struct tt_err *err)
 {
-    struct tt_str node_name = tt_json_get_str(pod, "spec.nodeName");
-    if (node_name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s does not have a host assigned",
-                       TT_STR_ARG(tt_json_get_str(pod, "metadata.name")));
-    }
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), node_name};
@@ -56,6 +52,17 @@ int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, y
     }
     ret_endpoint->port = (uint16_t)port;
     return TT_OK;
+}
+
+int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
+                           struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
+{
+    struct tt_str node_name = tt_json_get_str(pod, "spec.nodeName");
+    if (node_name.len == 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s does not have a host assigned",
+                       TT_STR_ARG(tt_json_get_str(pod, "metadata.name")));
+    }
+    return tt_agent_endpoint_of(version, arena, node_name, ret_endpoint, err);
 }
 
 int tt_agent_endpoint_identity(const char *cluster, const struct tt_agent_endpoint *endpoint,

@@ -22,6 +22,10 @@ struct tt_agent_endpoint {
  * `arena`. */
 int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
                            struct tt_agent_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
+/* Finds the agent of the node `node_name` in the same way. */
+int tt_agent_endpoint_of(struct tt_version *version, struct tt_arena *arena,
+                         struct tt_str node_name, struct tt_agent_endpoint *ret_endpoint,
+                         struct tt_err *err) TT_MUST_USE;
 /* Writes to `uri` the identity URI that the agent's certificate must have, so that no other machine
  * can respond. `cluster` is the trust domain. */
 int tt_agent_endpoint_identity(const char *cluster, const struct tt_agent_endpoint *endpoint,

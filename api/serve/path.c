@@ -120,16 +120,21 @@ static int parse_group(const struct api_routing *routing, struct tt_arena *arena
                         : find_route(routing, method, text, path, err);
 }
 
-/* Splits REST off /api/v1/namespaces/NS/{pods,services}/NAME/proxy/REST, or off a site's proxy
- * path. */
+/* Splits REST off /api/v1/namespaces/NS/{pods,services}/NAME/proxy/REST, or off the proxy path of
+ * a site or node. */
 static bool cut_proxy(struct tt_str *text, struct tt_str *ret_rest)
 {
-    enum { POD_PROXY_AT = 7, SITE_PROXY_AT = 6 }; /* index of "proxy"; segment 0 is empty */
+    enum {
+        POD_PROXY_AT = 7,
+        SITE_PROXY_AT = 6,
+        NODE_PROXY_AT = 5
+    }; /* index of "proxy"; segment 0 is empty */
     bool is_site = tt_str_starts(*text, TT_STR("/apis/site.tutti.dev/v1/sites/"));
-    size_t proxy_at = is_site ? SITE_PROXY_AT : POD_PROXY_AT;
+    bool is_node = tt_str_starts(*text, TT_STR("/api/v1/nodes/"));
+    size_t proxy_at = is_site ? SITE_PROXY_AT : is_node ? NODE_PROXY_AT : POD_PROXY_AT;
     struct tt_str rest = *text;
     struct tt_str segment = TT_STR("");
-    if (!is_site && !tt_str_starts(*text, TT_STR("/api/v1/namespaces/"))) {
+    if (!is_site && !is_node && !tt_str_starts(*text, TT_STR("/api/v1/namespaces/"))) {
         return false;
     }
     for (size_t at = 0; at <= proxy_at; at++) {

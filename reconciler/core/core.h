@@ -31,6 +31,9 @@ struct tt_controller *tt_event_controller_new(void);
 struct tt_controller *tt_quota_controller_new(void);
 /* Creates the controller that rewrites stored objects which clients cannot decode. */
 struct tt_controller *tt_repair_controller_new(void);
+/* Creates the controller that stores and expires the hourly usage summaries. Borrows `metrics`,
+ * which may be NULL. */
+struct tt_controller *tt_usage_controller_new(struct tt_metric_store *metrics);
 /* The CA bundle that verifies the servers' certificates. */
 enum { TT_CA_BUNDLE_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
 struct tt_ca_bundle {

@@ -13,6 +13,11 @@ static struct tt_controller *create_account(const struct tt_domain_env *env)
     return tt_account_controller_new(env->ca_bundle);
 }
 
+static struct tt_controller *create_usage(const struct tt_domain_env *env)
+{
+    return tt_usage_controller_new(env->metrics);
+}
+
 static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_namespace_controller_new},
     {TT_ENGINE_MAIN, .create = create_gc},
@@ -20,6 +25,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_quota_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_account},
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},
+    {TT_ENGINE_MAIN, .create_with_env = create_usage},
     {TT_ENGINE_MAIN, .create = tt_repair_controller_new},
     {TT_ENGINE_MAIN, .create = tt_quarantine_controller_new},
 };

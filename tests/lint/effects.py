@@ -71,6 +71,8 @@ FOR_CLIENTS = {
     "EndpointSlice.endpoints.nodeName": "informational, for users",
     "EndpointSlice.endpoints.targetRef": "informational, for users",
     "EndpointSlice.endpoints.zone": "for topology-aware proxies",
+    "NodeMetrics": "computed on request, not stored",
+    "PodMetrics": "likewise",
     "Lease": "coordination between its clients",
     "PriceBook.spec.prices.source": "informational, for users",
     "SelfSubjectAccessReview": "a review request, not stored",

@@ -9,6 +9,7 @@
  * sandbox policy denies them that origin's privileges. Failure: a Status before the response
  * starts; afterwards the stream is aborted. */
 #include "api/routes/features.h"
+#include "api/routes/metrics/relay.h"
 #include "api/routes/pods/connect.h"
 #include "api/routes/pods/proxy_links.h"
 #include "api/routes/pods/proxy_target.h"
@@ -411,6 +412,9 @@ static int add_slash(struct api_request *rq, struct tt_err *err)
 
 static int handle_proxy(struct api_request *rq, struct tt_err *err)
 {
+    if (tt_str_eq_c(rq->path.resource, "nodes")) {
+        return api_relay_to_node(rq, err);
+    }
     if (!rq->worker->api->config.client_tls) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "this server has no client certificate for connecting to agents");

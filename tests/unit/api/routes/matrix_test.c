@@ -51,6 +51,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/certificates/revoked", TT_HTTP_GET, "rAsa"},
     {"/tutti/v1/certificates/revoked", TT_HTTP_POST, "A"},
     {"/tutti/v1/cost", TT_HTTP_GET, "nrAsa"},
+    {"/tutti/v1/metrics/nodes/*", TT_HTTP_POST, "nrAsa"}, /* the handler admits only the node */
     {"/tutti/v1/plan", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/terraform/state/*", TT_HTTP_GET, "nrAsa"},
     {"/tutti/v1/terraform/state/*", TT_HTTP_POST, "nrAsa"},
@@ -90,6 +91,9 @@ static const struct resource_row resource_rows[] = {
     {"/namespaces/finalize", "", "", "", "", ""},
     {"/namespaces/status", "", "glw", "glw", "", ""},
     {"/nodes", "", "glw", "glw", "glwcup", "glwc"},
+    {"/nodes/proxy", "", "g", "", "", ""},
+    {"metrics.k8s.io/nodes", "", "glw", "glw", "", ""},
+    {"metrics.k8s.io/pods", "", "glw", "glw", "", ""},
     {"/nodes/status", "", "glw", "glw", "glwup", "glw"},
     {"/persistentvolumeclaims", "", "glw", "glw", "", ""},
     {"/persistentvolumeclaims/status", "", "glw", "glw", "", ""},

@@ -1,0 +1,231 @@
+/* Reads and parses counter files. A file that is missing, as after a container's exit, or that
+ * lacks a required line makes the whole reading fail. */
+#include "agent/metrics/counters.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/runtime/pids_limit.h"
+#include "base/buf.h"
+#include "base/intmath.h"
+#include "base/mem.h"
+
+#define MOUNT "/sys/fs/cgroup"
+
+enum { PATH_SIZE = 1024, TEXT_SIZE = 8192, TABLE_SIZE_MAX = 1 << 20, SEARCH_DEPTH_MAX = 5 };
+
+struct text {
+    char bytes[TEXT_SIZE];
+};
+
+/* Returns the start of the file with the formatted path, or "" if it cannot be read. */
+TT_PRINTF(2, 3)
+static struct tt_str read_text(struct text *text, const char *fmt, ...)
+{
+    char path[PATH_SIZE];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(path, sizeof path, fmt, args); /* a truncated path does not exist */
+    va_end(args);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return TT_STR("");
+    }
+    ssize_t size = read(fd, text->bytes, sizeof text->bytes);
+    (void)close(fd); /* read-only */
+    return tt_str(text->bytes, size > 0 ? (size_t)size : 0);
+}
+
+/* Reads a whole table of /proc, which the kernel returns one page at a time. */
+static void read_table(const char *root, const char *process, const char *name, struct tt_buf *out)
+{
+    char path[PATH_SIZE];
+    (void)snprintf(path, sizeof path, "%s/proc/%s/net/%s", root, process, name);
+    tt_buf_init(out, TABLE_SIZE_MAX);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    struct text text;
+    for (ssize_t size; tt_buf_ok(out) && (size = read(fd, text.bytes, sizeof text.bytes)) > 0;) {
+        tt_buf_append(out, text.bytes, (size_t)size);
+    }
+    (void)close(fd); /* read-only */
+}
+
+static struct tt_str next_word(struct tt_str *line)
+{
+    struct tt_str rest = tt_str_trim(*line);
+    size_t size = 0;
+    while (size < rest.len && (unsigned char)rest.ptr[size] > ' ') {
+        size++;
+    }
+    *line = tt_str_skip(rest, size);
+    return tt_str_head(rest, size);
+}
+
+/* Reads the number in the line that starts with the word `key`. */
+static bool find_number(struct tt_str text, const char *key, uint64_t *ret)
+{
+    struct tt_str line;
+    while (tt_str_cut(&text, '\n', &line)) {
+        if (tt_str_eq_c(next_word(&line), key)) {
+            return tt_str_to_u64(next_word(&line), ret);
+        }
+    }
+    return false;
+}
+
+static bool first_number(struct tt_str text, uint64_t *ret)
+{
+    return tt_str_to_u64(next_word(&text), ret);
+}
+
+struct counters_host counters_host(const char *root)
+{
+    struct text text;
+    return (struct counters_host){root,
+                                  read_text(&text, "%s" MOUNT "/cgroup.controllers", root).len > 0};
+}
+
+static const char *hierarchy(const struct counters_host *host, const char *controller_v1)
+{
+    return host->is_unified ? "" : controller_v1;
+}
+
+/* Searches for a cgroup that another runtime or the systemd driver has named after `id`. */
+static char *search_cgroup(const char *base, const char *id)
+{
+    char *cgroup = NULL;
+    for (int depth = 0; depth < SEARCH_DEPTH_MAX && cgroup == NULL; depth++) {
+        char pattern[2 * PATH_SIZE];
+        glob_t found = {0};
+        (void)snprintf(pattern, sizeof pattern, "%s%.*s/*%s*", base, 2 * depth, "/*/*/*/*", id);
+        (void)glob(pattern, GLOB_ONLYDIR, NULL, &found); /* no match is fine */
+        for (size_t i = 0; i < found.gl_pathc && cgroup == NULL; i++) {
+            const char *path = found.gl_pathv[i] + strlen(base);
+            /* CRI-O's monitor process has a cgroup with the same ID. */
+            cgroup = strstr(path, "crio-conmon-") == NULL ? tt_xstrdup(path) : NULL;
+        }
+        globfree(&found);
+    }
+    return cgroup;
+}
+
+char *counters_find_cgroup(const struct counters_host *host, const char *ns, const char *id)
+{
+    char base[PATH_SIZE], parent[PIDS_CGROUP_SIZE];
+    (void)snprintf(base, sizeof base, "%s" MOUNT "%s", host->root, hierarchy(host, "/memory"));
+    pids_limit_cgroup(ns, parent);
+    TT_AUTO_FREE char *path = tt_xasprintf("%s%s/%s", base, parent, id);
+    return access(path, F_OK) == 0 ? tt_xstrdup(path + strlen(base)) : search_cgroup(base, id);
+}
+
+static bool read_cpu(const struct counters_host *host, const char *cgroup, struct counters *out)
+{
+    struct text text;
+    struct tt_str stat =
+        read_text(&text, "%s" MOUNT "%s%s/cpu.stat", host->root, hierarchy(host, "/cpu"), cgroup);
+    (void)find_number(stat, "nr_periods", &out->periods); /* absent without the cpu controller */
+    (void)find_number(stat, "nr_throttled", &out->throttled);
+    if (!host->is_unified) {
+        return first_number(
+            read_text(&text, "%s" MOUNT "/cpuacct%s/cpuacct.usage", host->root, cgroup),
+            &out->cpu_ns);
+    }
+    bool is_known = find_number(stat, "usage_usec", &out->cpu_ns);
+    out->cpu_ns *= 1000;
+    return is_known;
+}
+
+bool counters_read_cgroup(const struct counters_host *host, const char *cgroup,
+                          struct counters *ret_counters)
+{
+    struct text text;
+    const char *memory = hierarchy(host, "/memory");
+    uint64_t usage = 0, inactive = 0;
+    *ret_counters = (struct counters){0};
+    bool is_known =
+        read_cpu(host, cgroup, ret_counters) &&
+        first_number(read_text(&text, "%s" MOUNT "%s%s/memory.%s", host->root, memory, cgroup,
+                               host->is_unified ? "current" : "usage_in_bytes"),
+                     &usage) &&
+        find_number(read_text(&text, "%s" MOUNT "%s%s/memory.stat", host->root, memory, cgroup),
+                    host->is_unified ? "inactive_file" : "total_inactive_file", &inactive);
+    ret_counters->memory_bytes = usage - tt_u64_min(usage, inactive);
+    return is_known;
+}
+
+/* Sums the interface `only` or, if that is empty, all except loopback. */
+static struct traffic read_traffic(const char *root, const char *process, struct tt_str only)
+{
+    TT_AUTO_BUF struct tt_buf table;
+    read_table(root, process, "dev", &table);
+    struct traffic total = {0};
+    struct tt_str line, name;
+    for (struct tt_str rest = tt_buf_view(&table); tt_str_cut(&rest, '\n', &line);) {
+        uint64_t rx = 0, tx = 0;
+        (void)tt_str_cut(&line, ':', &name); /* the header lines leave no numbers */
+        name = tt_str_trim(name);
+        bool has_rx = tt_str_to_u64(next_word(&line), &rx);
+        for (int column = 1; column < 8; column++) {
+            (void)next_word(&line);
+        }
+        bool is_selected = only.len > 0 ? tt_str_eq(name, only) : !tt_str_eq_c(name, "lo");
+        if (has_rx && first_number(line, &tx) && is_selected) {
+            total = (struct traffic){true, total.rx_bytes + rx, total.tx_bytes + tx};
+        }
+    }
+    return total;
+}
+
+struct traffic counters_read_pod_traffic(const struct counters_host *host, const char *cgroup)
+{
+    struct text text;
+    uint64_t pid = 0;
+    char process[TT_U64_DIGITS_MAX + 1];
+    if (!first_number(read_text(&text, "%s" MOUNT "%s%s/cgroup.procs", host->root,
+                                hierarchy(host, "/memory"), cgroup),
+                      &pid)) {
+        return (struct traffic){0};
+    }
+    process[tt_u64_digits(pid, process)] = '\0';
+    return read_traffic(host->root, process, TT_STR(""));
+}
+
+struct traffic counters_read_node_traffic(const struct counters_host *host)
+{
+    TT_AUTO_BUF struct tt_buf table;
+    read_table(host->root, "self", "route", &table);
+    struct tt_str line;
+    for (struct tt_str rest = tt_buf_view(&table); tt_str_cut(&rest, '\n', &line);) {
+        struct tt_str interface = next_word(&line);
+        if (tt_str_eq_c(next_word(&line), "00000000")) {
+            return read_traffic(host->root, "self", interface);
+        }
+    }
+    return (struct traffic){0};
+}
+
+bool counters_read_node(const struct counters_host *host, struct counters *ret_counters)
+{
+    enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, COLUMNS };
+    struct text text;
+    struct tt_str stat = read_text(&text, "%s/proc/stat", host->root);
+    uint64_t ticks[COLUMNS] = {0}, total = 0, available = 0;
+    bool is_known = tt_str_eq_c(next_word(&stat), "cpu");
+    for (size_t i = 0; i < COLUMNS; i++) {
+        is_known = is_known && tt_str_to_u64(next_word(&stat), &ticks[i]);
+    }
+    struct tt_str memory = read_text(&text, "%s/proc/meminfo", host->root);
+    is_known = is_known && find_number(memory, "MemTotal:", &total) &&
+               find_number(memory, "MemAvailable:", &available) && available <= total;
+    uint64_t busy = ticks[USER] + ticks[NICE] + ticks[SYSTEM] + ticks[IRQ] + ticks[SOFTIRQ];
+    *ret_counters =
+        (struct counters){.cpu_ns = busy * (1000000000 / (uint64_t)sysconf(_SC_CLK_TCK)),
+                          .memory_bytes = (total - available) * 1024};
+    return is_known;
+}

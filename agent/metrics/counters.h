@@ -1,0 +1,40 @@
+/* Reads the kernel's usage counters: those of containers from cgroup v1 or v2, those of the node
+ * from /proc. Sources: the kernel's admin-guide/cgroup-v1, cgroup-v2.rst and proc(5).
+ *
+ * Ownership: plain values; `root` is borrowed. It prefixes every path, and is "" except in tests.
+ * Thread: any.
+ * Errors: false if a counter cannot be read, which makes it unknown. */
+#ifndef AGENT_METRICS_COUNTERS_H
+#define AGENT_METRICS_COUNTERS_H
+
+#include "base/str.h"
+
+struct counters {
+    uint64_t cpu_ns;
+    uint64_t memory_bytes;       /* the working set: usage without inactive file pages */
+    uint64_t periods, throttled; /* CFS periods; 0 without a CPU limit */
+};
+struct traffic {
+    bool is_known;
+    uint64_t rx_bytes, tx_bytes;
+};
+
+struct counters_host {
+    const char *root;
+    bool is_unified; /* cgroup v2 */
+};
+struct counters_host counters_host(const char *root);
+
+/* Returns the cgroup of the container or sandbox `id` of the namespace `ns`, relative to the root
+ * of its hierarchy, or NULL if there is none. The caller frees it with tt_free. */
+char *counters_find_cgroup(const struct counters_host *host, const char *ns, const char *id);
+bool counters_read_cgroup(const struct counters_host *host, const char *cgroup,
+                          struct counters *ret_counters);
+/* Returns the traffic of all interfaces except loopback in the network namespace of the cgroup's
+ * first process. */
+struct traffic counters_read_pod_traffic(const struct counters_host *host, const char *cgroup);
+bool counters_read_node(const struct counters_host *host, struct counters *ret_counters);
+/* Returns the traffic of the interface that has the default route. */
+struct traffic counters_read_node_traffic(const struct counters_host *host);
+
+#endif
