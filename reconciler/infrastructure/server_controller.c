@@ -16,6 +16,7 @@
  * run, so that it is deleted before the object. A Server whose provider never ran, because it is
  * not installed, is deleted immediately. */
 #include "lib/json/build.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -25,18 +26,20 @@
 
 enum {
     REFRESH_MS = 30000,
+    SPOT_REFRESH_MS = 10000, /* an interruption notice gives as little as two minutes */
     RETRY_MS = 10000,
     TIMEOUT_S = 600,            /* provisioning is slow */
     REFRESH_TIMEOUT_MS = 60000, /* short: a hung refresh hides the machine's state */
 };
-#define GROUP       "infra.tutti.dev"
-#define FINALIZER   "infra.tutti.dev/server"
-#define RUN         "run"
-#define PROVISIONED "status.provisioned"
-#define REFRESHES   "refreshes"
-#define STOPS       "stops"
-#define POWER       "status.powerState"
-#define MACHINE     "machine" /* drift field of a machine that is not running */
+#define GROUP        "infra.tutti.dev"
+#define FINALIZER    "infra.tutti.dev/server"
+#define RUN          "run"
+#define PROVISIONED  "status.provisioned"
+#define INTERRUPTION "status.interruptionTime"
+#define REFRESHES    "refreshes"
+#define STOPS        "stops"
+#define POWER        "status.powerState"
+#define MACHINE      "machine" /* drift field of a machine that is not running */
 
 struct server_pass {
     struct tt_pass *pass; /* borrowed */
@@ -91,10 +94,12 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
     yyjson_mut_doc *doc = server->object.doc;
     yyjson_mut_val *input = TT_JSON_BUILD(
         doc,
-        "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?}",
+        "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?,"
+        " purchaseOption: %?}",
         TT_IN(tt_view_uid(&server->view)), TT_IN(server->view.ref.ns), TT_IN(server->view.ref.name),
         TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
-        TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")));
+        TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")),
+        TT_IN(yyjson_obj_get(spec, "purchaseOption")));
     bool is_refresh = strcmp(verb, "look") == 0;
     bool has_rules =
         is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;
@@ -164,8 +169,10 @@ static int run(struct server_pass *server, const char *verb, struct tt_err *err)
 static uint64_t left_ms(const struct server_pass *server)
 {
     uint64_t now = server->pass->now_ms;
+    uint64_t period_ms =
+        tt_server_is_spot(tt_json_get(server->view.root, "spec")) ? SPOT_REFRESH_MS : REFRESH_MS;
     uint64_t keep_ms =
-        server->run.code == TT_OK ? REFRESH_MS : tt_effect_backoff_ms(&server->run, RETRY_MS);
+        server->run.code == TT_OK ? period_ms : tt_effect_backoff_ms(&server->run, RETRY_MS);
     uint64_t age_ms = now >= server->run.ended_ms ? now - server->run.ended_ms : keep_ms;
     return server->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
@@ -220,6 +227,10 @@ static bool evaluate_drift(struct server_pass *server)
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
     }
     state->drift = tt_drift_policy_of(server->view.root);
+    if (state->drift == TT_DRIFT_REPAIR && tt_view_str(&server->view, INTERRUPTION).len > 0 &&
+        yyjson_obj_get(tt_json_get(server->view.root, "metadata.labels"), GROUP "/pool") != NULL) {
+        state->drift = TT_DRIFT_REPORT; /* its pool replaces the reclaimed machine */
+    }
     state->is_down = server->down.len > 0 || was_down(server);
     state->needs_repair = server->rules.needs_repair ||
                           (server->drift.differences != NULL && state->drift == TT_DRIFT_REPAIR);
@@ -270,6 +281,23 @@ static bool set_machine(struct server_pass *server)
     struct tt_str machine = tt_json_get_str(server->run.result, "machine");
     return machine.len == 0 ||
            tt_json_set_str(server->object.doc, server->object.root, "status.machine", machine);
+}
+
+/* Records the provider's interruption notice, or that the running machine has none. */
+static bool set_interruption(struct server_pass *server)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    uint64_t at_ms;
+    if (!tt_time_parse(tt_json_get_str(server->run.result, "interruptionTime"), &at_ms)) {
+        (void)tt_json_remove_path(server->object.root, INTERRUPTION); /* may be absent */
+        return true;
+    }
+    struct tt_str when = tt_str(text, tt_time_format(at_ms, text));
+    if (tt_view_str(&server->view, INTERRUPTION).len == 0) {
+        tt_pass_event(server->pass, &server->view, TT_EVENT_WARNING, "Interrupted",
+                      "the provider will reclaim the machine at %.*s", TT_STR_ARG(when));
+    }
+    return tt_json_set_str(server->object.doc, server->object.root, INTERRUPTION, when);
 }
 
 static bool set_host_keys(struct server_pass *server)
@@ -324,7 +352,8 @@ static struct tt_condition running_condition(const struct server_pass *server)
 static bool set_identity(struct server_pass *server)
 {
     struct tt_str address = tt_json_get_str(server->run.result, "address");
-    return report_created(server, address) && set_machine(server) && set_host_keys(server) &&
+    return report_created(server, address) && set_machine(server) && set_interruption(server) &&
+           set_host_keys(server) &&
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }
 

@@ -71,6 +71,9 @@ class Proxy(BaseHTTPRequestHandler):
         if fault == "exhaust":
             self.reply(500, "text/xml", NO_CAPACITY)
             return
+        if isinstance(fault, bytes):  # a response that moto cannot produce
+            self.reply(200, "text/xml", fault)
+            return
         if fault == "blind":
             body = urllib.parse.urlencode(
                 {"Action": action, "Version": "2016-11-15", "Filter.1.Name": "tag:none",

@@ -27,6 +27,11 @@ if not os.path.exists(power):
 print("{}" if sys.argv[1] == "delete" else '{"address": "192.0.2.7"}')
 """
 
+SPOT_NOTICE = b"""<DescribeSpotInstanceRequestsResponse><spotInstanceRequestSet><item>
+<state>active</state><status><code>marked-for-termination</code>
+<updateTime>2030-01-01T00:00:00.000Z</updateTime></status></item></spotInstanceRequestSet>
+</DescribeSpotInstanceRequestsResponse>"""
+
 
 class Servers(AwsTest):
     @classmethod
@@ -186,6 +191,21 @@ class Servers(AwsTest):
         self.wait_ready(SERVERS, "night")
         self.assertEqual(self.aws.instances(uid), [(machine, "running")])
         self.remove(SERVERS, "night")
+
+    def test_spot_instance_reports_its_interruption(self):
+        server = self.server("spot")
+        server["spec"]["purchaseOption"] = "Spot"
+        self.create(SERVERS, server)
+        status = self.wait_ready(SERVERS, "spot")
+        self.assertNotIn("interruptionTime", status)
+        root = self.aws.ec2("DescribeInstances", InstanceId_1=status["machine"])
+        self.assertEqual(root.findtext(".//instanceLifecycle"), "spot")
+        self.aws.inject(SPOT_NOTICE, "DescribeSpotInstanceRequests", 100)
+        self.create(RULES, self.rule("spot", [80]))  # triggers a run
+        wait_for("the notice is reported", lambda: self.get(SERVERS, "spot")["status"].get(
+            "interruptionTime") == "2030-01-01T00:02:00Z", 60)  # fmt: skip
+        self.remove(RULES, "spot")
+        self.remove(SERVERS, "spot")
 
     def test_status_reports_errors(self):
         wrong = (

@@ -25,6 +25,7 @@ READERS = {
          "reconciler/terraform", "reconciler/workflow", "model/execution", "api/admission",
          "api/auth", "api/routes", "api/serve",
          "model/kinds/core/pod_account", "model/kinds/core/quota_usage",
+         "model/kinds/infra/node_pool",
          "model/kinds/storage/volume", "model/cost", "reconciler/cost",
          "model/kinds/workflow/workflow", "model/stack", "api/stepfunctions"],
 }  # fmt: skip
@@ -34,6 +35,7 @@ ACCESSORS = {
     "pod_apparmor(": "securityContext",
     "->spec": "containers",
     "->taints": "taints",
+    "pool->settings": "nodeAutoscaling",
     "].spec": "containers",
     "collect_source(": "volumes",
     "resource_field(": "resourceFieldRef",

@@ -2,6 +2,7 @@
 #include "model/schema/validation.h"
 
 #include "model/kinds/infra/hooks.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/kinds/infra/provider_source.h"
 
 static bool has(yyjson_mut_val *val, const char *name)
@@ -31,6 +32,44 @@ static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
                    "Forbidden: applies only to external providers; use the fields of aws");
     }
+}
+
+static void validate_node_templates(struct rule_check *ctx, yyjson_mut_val *val,
+                                    const struct tt_field_path *path)
+{
+    size_t i, count, last = yyjson_mut_arr_size(yyjson_mut_obj_get(val, "additionalLocations"));
+    yyjson_mut_val *item;
+    if (last >= TT_POOL_AUTOSCALED_LOCATIONS_MAX) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "additionalLocations",
+                   "Invalid value: may have at most 15 items together with nodeAutoscaling");
+    }
+    yyjson_mut_arr_foreach(tt_json_mut_get(val, "nodeAutoscaling.templates"), i, count, item)
+    {
+        if (tt_json_mut_get_i64(item, "location", 0) > (int64_t)last) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "nodeAutoscaling.templates",
+                       "Invalid value: location must be the index of one of the pool's locations");
+            return;
+        }
+    }
+}
+
+static void validate_server_pool(struct rule_check *ctx, yyjson_mut_val *val,
+                                 const struct tt_field_path *path)
+{
+    if (tt_str_eq_c(tt_json_mut_get_str(val, "server.purchaseOption"), "Spot")) {
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "server.purchaseOption",
+                   "Forbidden: one member stays on-demand; add spot capacity in "
+                   "additionalLocations");
+    }
+    if (!has(val, "nodeAutoscaling")) {
+        return;
+    }
+    if (!yyjson_mut_is_true(tt_json_mut_get(val, "healthCheck.agent"))) {
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, "healthCheck.agent",
+                   "Required value: must be true, because nodeAutoscaling needs servers that join "
+                   "as nodes");
+    }
+    validate_node_templates(ctx, val, path);
 }
 
 static void validate_load_balancer(struct rule_check *ctx, yyjson_mut_val *val,
@@ -124,6 +163,7 @@ const struct tt_rule kinds_validate_cloud[] = {
     {"workloadIdentity", NULL, validate_workload_identity, NULL},
     {"provider", NULL, validate_provider, NULL},
     {"healthCheck", NULL, validate_health_check, NULL},
+    {"serverPool", NULL, validate_server_pool, NULL},
     {"server", NULL, validate_server, NULL},
     {"loadBalancer", NULL, validate_load_balancer, NULL},
     {.name = NULL},

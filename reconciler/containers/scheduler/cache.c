@@ -213,14 +213,13 @@ static void drop_unused(struct sched_cache *cache, struct node_info *node)
     }
 }
 
-static bool read_node(struct node_info *node, struct tt_observer *observer,
+static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
                       const struct tt_item *item)
 {
     struct tt_str text;
     yyjson_doc *doc;
     struct tt_arena *arena = tt_arena_new(4 << 10, NODE_SIZE_MAX);
-    if (!tt_item_json(observer->change_cache->seal, item, arena, &text) ||
-        tt_json_read(arena, text, &doc, NULL) != TT_OK) {
+    if (!tt_item_json(seal, item, arena, &text) || tt_json_read(arena, text, &doc, NULL) != TT_OK) {
         tt_arena_free(arena);
         return false;
     }
@@ -254,7 +253,7 @@ bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *obse
         return false;
     }
     struct node_info fresh = *node;
-    bool exists = read_node(&fresh, observer, change->item);
+    bool exists = read_node(&fresh, observer->change_cache->seal, change->item);
     bool differs = !exists || node->arena == NULL || node_differs(node, &fresh);
     clear_node(cache, node);
     if (exists) {
@@ -266,6 +265,7 @@ bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *obse
         drop_unused(cache, node);
     }
     if (differs) {
+        cache->are_scores_current = false;
         retry_all(cache);
     }
     return has_work(cache);
@@ -602,4 +602,45 @@ void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
 void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod)
 {
     tt_list_push_back(cache->active.next, &pod->link); /* at the front */
+}
+
+/* ---- simulation ---- */
+
+struct node_info *sched_cache_add_simulated(struct sched_cache *cache, struct tt_str name,
+                                            struct tt_str text)
+{
+    const struct tt_item item = {.value = {.codec = TT_CODEC_JSON, .bytes = text}};
+    struct node_info *node =
+        tt_map_get(cache->nodes_by_name, name) == NULL ? node_of(cache, name) : NULL;
+    if (node == NULL) {
+        return NULL;
+    }
+    if (!read_node(node, NULL, &item)) {
+        drop_unused(cache, node);
+        return NULL;
+    }
+    node->is_ready = true;
+    node->index = cache->node_count++;
+    cache->nodes = tt_xrealloc(cache->nodes, cache->node_count * sizeof *cache->nodes);
+    cache->nodes[node->index] = node;
+    return node;
+}
+
+void sched_cache_remove_simulated(struct sched_cache *cache, struct node_info *node)
+{
+    while (!tt_list_empty(&node->pods)) {
+        release(cache, TT_CONTAINER_OF(node->pods.next, struct pod_info, on_node));
+    }
+    clear_node(cache, node);
+    drop_unused(cache, node);
+}
+
+void sched_cache_move(struct sched_cache *cache, struct pod_info *pod, struct node_info *node)
+{
+    if (pod->node != NULL) {
+        release(cache, pod);
+    }
+    if (node != NULL) {
+        charge(node, pod);
+    }
 }

@@ -37,6 +37,7 @@ struct node_info {
     bool is_cordoned;        /* spec.unschedulable */
     yyjson_val *taints;      /* NULL: none */
     struct tt_str dedicated; /* the only namespace that it accepts; "": all */
+    double price_score;      /* higher for a cheaper node (price_score.h) */
     struct resources allocatable;
     struct resources requested; /* by its unfinished bound and assumed pods */
     size_t index;               /* in `nodes`, while the Node exists */
@@ -80,6 +81,7 @@ struct sched_cache {
     size_t backlog;          /* queued pods at the last promotion; 0 once the queues are empty */
     size_t failures;         /* pods parked since the queues were empty or a deferral ended */
     size_t deferral;         /* attempts left before waiting pods may be queued again */
+    bool are_scores_current; /* no node has changed since price_score_update */
     bool has_deferred_retry; /* a change during the deferral may have unblocked them */
 };
 
@@ -139,5 +141,16 @@ void sched_cache_park(struct sched_cache *cache, struct pod_info *pod);
 /* Puts a pod at the front of the queue after a failure that earlier pods of the pass may have
  * caused. */
 void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod);
+
+/* ---- simulation: the caller undoes these changes before its pass ends ---- */
+
+/* Adds a ready node with the JSON text `text`. Returns NULL if the cache has that name or is
+ * full. */
+struct node_info *sched_cache_add_simulated(struct sched_cache *cache, struct tt_str name,
+                                            struct tt_str text);
+/* Removes the node that was added last, and moves its pods to no node. */
+void sched_cache_remove_simulated(struct sched_cache *cache, struct node_info *node);
+/* Charges the pod to `node` instead of its current node. Either may be NULL. */
+void sched_cache_move(struct sched_cache *cache, struct pod_info *pod, struct node_info *node);
 
 #endif

@@ -192,7 +192,8 @@ static void rank_nodes(struct ranking *ranking, const struct sched_cache *cache,
             count_rejection(ranking, node, result);
             continue;
         }
-        double preference = NODE_AFFINITY_SCORE * affinity_score(&affinity, node->view.root);
+        double preference =
+            NODE_AFFINITY_SCORE * affinity_score(&affinity, node->view.root) + node->price_score;
         ranking->heap[ranking->count++] =
             (struct ranked){.node = node,
                             .score = score(&ranking->requests, node) + preference,

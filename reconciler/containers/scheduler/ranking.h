@@ -1,5 +1,5 @@
 /* Filters and scores nodes. A pod gets the feasible node with the most free resources and the
- * fewest pods.
+ * fewest pods, weighed against its price (price_score.h).
  *
  * The queue may hold thousands of pods with the same requirements, so nodes are evaluated once per
  * pass for all of them. Within a pass free resources only shrink and scores only fall, so the top
@@ -48,7 +48,7 @@ struct demand {
 struct ranked {
     struct node_info *node; /* borrowed */
     double score;           /* when last evaluated; may be lower now */
-    double preference;      /* the node affinity part of `score` */
+    double preference;      /* the node affinity and price part of `score` */
 };
 /* The ranked nodes for pods with the same requirements. */
 struct ranking {

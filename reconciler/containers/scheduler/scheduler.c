@@ -18,17 +18,21 @@
 #include "base/crash.h"
 #include "base/log.h"
 #include "model/object/selector.h"
+#include "reconciler/containers/autoscaler/autoscaler.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/containers/scheduler/preempt.h"
+#include "reconciler/containers/scheduler/price_score.h"
 #include "reconciler/containers/scheduler/ranking.h"
+#include "reconciler/engine/cost/prices.h"
 
 enum {
     BIND_MAX = 100,
     WORK_MAX = 100000, /* node evaluations per pass: a few milliseconds */
     POD_WORK = 100,    /* cost of reading a pod, in node evaluations */
     CONTINUE_MS = 1,
+    DAY_MS = 86400000,
 };
 
 static const char *const filter_messages[FILTER_RESULTS] = {
@@ -59,6 +63,10 @@ struct scheduler {
     struct tt_controller base; /* first member */
     struct sched_cache *cache; /* owned */
     struct rankings *rankings; /* owned; valid for one pass */
+    struct tt_price_cache prices;
+    uint64_t scored_day; /* on which the nodes were priced; prices start at midnight UTC */
+    bool has_prices;     /* a PriceBook was seen */
+    bool has_pools;      /* an autoscaled ServerPool was seen */
 };
 struct schedule_pass {
     struct sched_cache *cache;     /* borrowed */
@@ -463,10 +471,26 @@ static void drop_pod(struct schedule_pass *rec, const struct pod_info *waiting,
     }
 }
 
+static void update_price_scores(struct scheduler *self, const struct tt_pass *pass)
+{
+    uint64_t day = pass->now_ms / DAY_MS;
+    if (self->has_prices && (!self->cache->are_scores_current || self->scored_day != day)) {
+        price_score_update(self->cache, tt_price_cache_get(&self->prices, pass->version),
+                           pass->now_ms);
+        self->cache->are_scores_current = true;
+        self->scored_day = day;
+    }
+}
+
 static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                               struct tt_err *err)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
+    if (key.len > 1) {
+        const struct autoscaler scaler = {pass, self->cache,
+                                          tt_price_cache_get(&self->prices, pass->version)};
+        return autoscaler_reconcile(&scaler, key, err);
+    }
     struct schedule_pass rec = {
         .cache = self->cache, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
     struct pod_info *pod;
@@ -474,6 +498,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     size_t attempted = 0;
     sched_cache_begin(self->cache, rec.run);
     rankings_begin(self->rankings);
+    update_price_scores(self, pass);
     while ((pod = sched_cache_pop(self->cache)) != NULL) {
         tt_err_init(&cause);
         int r = schedule_one(&rec, pod, &cause);
@@ -503,9 +528,14 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     bool has_work = false;
     bool is_class = tt_str_eq_c(ref->resource, "storageclasses");
+    autoscaler_observe(&self->has_pools, change, ref, observer);
     if (is_class || tt_str_eq_c(ref->resource, "persistentvolumeclaims")) {
         has_work = sched_cache_update_claim(self->cache);
     } else if (ref->group.len > 0) {
+        if (tt_str_eq(ref->resource, TT_STR("pricebooks"))) {
+            self->has_prices = true;
+            self->cache->are_scores_current = false;
+        }
         return;
     } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
         has_work = sched_cache_update_pod(self->cache, observer, change);
@@ -532,6 +562,7 @@ static void free_schedule(struct tt_controller *base)
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     sched_cache_free(self->cache);
     rankings_free(self->rankings);
+    tt_price_cache_fini(&self->prices);
     tt_free(self);
 }
 

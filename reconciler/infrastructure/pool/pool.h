@@ -6,6 +6,7 @@
 #ifndef RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 #define RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 
+#include "model/cost/price.h"
 #include "reconciler/engine/pass.h"
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
@@ -27,30 +28,33 @@ struct member {
     struct tt_view software; /* item is NULL if there is no Software */
     struct tt_view backend;  /* item is NULL if there is no LoadBalancerBackend */
     struct tt_str name;
-    struct tt_str address;     /* "" until known */
-    struct tt_str message;     /* progress or error; may be empty */
-    struct tt_str since;       /* start of the current step, as text */
-    struct tt_str health;      /* last port check: Healthy, Unhealthy or empty */
-    struct tt_str failure;     /* why its health check fails; may be empty */
-    bool is_healthy;           /* passes its health checks, if any */
-    bool is_health_known;      /* is_healthy is certain */
-    bool is_new_step;          /* the step changed in this pass */
-    uint64_t unpublished_ms;   /* Unix time of its removal from DNS; 0: not yet */
-    int64_t location;          /* index of its template, or POOL_NO_LOCATION */
-    struct member_check check; /* the pool's; an outdated member keeps its old one */
-    struct pool_member state;  /* input of pool_decide */
+    struct tt_str address;      /* "" until known */
+    struct tt_str message;      /* progress or error; may be empty */
+    struct tt_str since;        /* start of the current step, as text */
+    struct tt_str health;       /* last port check: Healthy, Unhealthy or empty */
+    struct tt_str failure;      /* why its health check fails; may be empty */
+    struct tt_str interruption; /* when its machine will be reclaimed; may be empty */
+    bool has_undrained_node;    /* its pods must be evicted before it is deleted */
+    bool is_healthy;            /* passes its health checks, if any */
+    bool is_health_known;       /* is_healthy is certain */
+    bool is_new_step;           /* the step changed in this pass */
+    uint64_t unpublished_ms;    /* Unix time of its removal from DNS; 0: not yet */
+    int64_t location;           /* index of its template, or POOL_NO_LOCATION */
+    struct member_check check;  /* the pool's; an outdated member keeps its old one */
+    struct pool_member state;   /* input of pool_decide */
 };
 struct pool {
-    struct tt_pass *pass;    /* borrowed */
-    struct tt_view view;     /* the ServerPool */
-    struct tt_object object; /* mutable copy, for status and finalizers */
-    yyjson_val *spec;        /* borrowed from view */
-    struct tt_view records;  /* the DNSRecordSet; item is NULL if there is none */
-    bool are_records_stale;  /* this pass changed them, or failed to */
-    yyjson_val *checked;     /* new health check results, or NULL */
-    size_t replicas;         /* members that should serve: spec.replicas within its bounds */
-    size_t size;             /* members to keep, including stopped ones; at least `replicas` */
-    struct member *members;  /* sorted by name */
+    struct tt_pass *pass;           /* borrowed */
+    const struct tt_prices *prices; /* borrowed */
+    struct tt_view view;            /* the ServerPool */
+    struct tt_object object;        /* mutable copy, for status and finalizers */
+    yyjson_val *spec;               /* borrowed from view */
+    struct tt_view records;         /* the DNSRecordSet; item is NULL if there is none */
+    bool are_records_stale;         /* this pass changed them, or failed to */
+    yyjson_val *checked;            /* new health check results, or NULL */
+    size_t replicas;                /* members that should serve: spec.replicas within its bounds */
+    size_t size;            /* members to keep, including stopped ones; at least `replicas` */
+    struct member *members; /* sorted by name */
     size_t count;
 };
 enum { POOL_NO_LOCATION = -1 };
@@ -80,10 +84,11 @@ void pool_requeue(const struct pool *pool, uint64_t after_ms);
 /* Returns the pool's Server template at `index`: spec.server for 0, then the entries of
  * spec.additionalLocations. Returns NULL past the last one. */
 yyjson_val *pool_location(const struct pool *pool, size_t index);
-/* Returns the Server template (see pool_location) with the fewest members, for the next Server. A
- * failed member counts twice, and one that is being removed does not count. Skips templates with a
- * member whose machine cannot be created (is_stuck); returns NULL if all have one. */
+/* Returns the Server template (see pool_location) that pool_choose_location selects for the next
+ * Server, or NULL if none is usable. */
 yyjson_val *pool_best_location(const struct pool *pool);
+/* Sets each member's state.rate and state.is_last_on_demand, which order removals. */
+void pool_rank_members(struct pool *pool);
 
 /* Sets pool->replicas and pool->size. Both are 0 if the pool is being deleted. */
 void pool_load_replicas(struct pool *pool);

@@ -5,6 +5,7 @@
  *
  * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
+#include "model/kinds/infra/node_pool.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -43,13 +44,27 @@ static void load_result(const struct pool *pool, struct member *member, yyjson_v
     member->failure = tt_json_get_str(source, "failure");
 }
 
-static int check_agent(struct pool *pool, const struct member *member, bool *ret_is_good,
-                       struct tt_err *err)
+/* Reports whether the member has been leaving for longer than its node may take to drain. */
+static bool is_drain_overdue(const struct pool *pool, yyjson_val *known)
+{
+    uint64_t since_ms;
+    return tt_str_eq_c(tt_json_get_str(known, "step"), pool_step_names[POOL_LEAVING]) &&
+           tt_time_parse(tt_json_get_str(known, "since"), &since_ms) &&
+           since_ms + tt_pool_drain_timeout_ms(pool->view.root) <= pool->pass->now_ms;
+}
+
+/* Reads the member's Node. The node autoscaler drains only the Nodes that it has annotated. */
+static int check_agent(struct pool *pool, struct member *member, yyjson_val *known,
+                       bool *ret_is_good, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), member->name};
     struct tt_view node;
     int r = tt_pass_get(pool->pass, &ref, &node, err);
     *ret_is_good = r == TT_OK && node.item != NULL && tt_view_condition_true(&node, "Ready", NULL);
+    member->has_undrained_node =
+        *ret_is_good && tt_node_annotation(node.root, TT_NODE_SERVER_ANNOTATION).len > 0 &&
+        !tt_str_eq_c(tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION), TT_NODE_DRAINED) &&
+        !is_drain_overdue(pool, known);
     pool_requeue(pool, (uint64_t)tt_json_get_i64(check_spec(pool), "periodSeconds", 1) * 1000);
     return r;
 }
@@ -84,7 +99,7 @@ int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known
         return TT_OK;
     }
     bool has_port = member->check.port > 0, is_good = true;
-    int r = member->check.has_agent ? check_agent(pool, member, &is_good, err) : TT_OK;
+    int r = member->check.has_agent ? check_agent(pool, member, known, &is_good, err) : TT_OK;
     if (has_port) {
         load_result(pool, member, known);
     }

@@ -13,11 +13,17 @@
 #include "lib/json/build.h"
 #include "model/object/deletion.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/prices.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 enum { REJECTED_RETRY_MS = 5000 };
 #define FINALIZER "infra.tutti.dev/serverpool"
+
+struct pool_controller {
+    struct tt_controller base; /* first member */
+    struct tt_price_cache prices;
+};
 
 /* ---- removing members ---- */
 
@@ -28,11 +34,15 @@ static int delete_object(struct pool *pool, const struct tt_view *view, struct t
                : tt_pass_delete(pool->pass, view, -1, err);
 }
 
-/* Drains the member by deleting its backend, then deletes its Software and Server. */
+/* Drains the member by deleting its backend and waits for its node to be drained. Then deletes its
+ * Software and Server. */
 static int remove_member(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     if (member->backend.item != NULL) {
         return delete_object(pool, &member->backend, err);
+    }
+    if (member->has_undrained_node) {
+        return TT_OK; /* the agent check requeues the pool */
     }
     int r = delete_object(pool, &member->software, err);
     return r == TT_OK ? delete_object(pool, &member->server, err) : r;
@@ -41,12 +51,13 @@ static int remove_member(struct pool *pool, const struct member *member, struct 
 static struct pool_decision choose(const struct pool *pool)
 {
     struct pool_member members[POOL_MEMBERS_MAX];
-    const struct pool_desired desired = {
+    struct pool_desired desired = {
         .replicas = pool->replicas,
         .max_replacements = (size_t)tt_json_get_i64(pool->spec, "maxConcurrentReplacements", 1),
         .has_other_location = pool_best_location(pool) != NULL};
     for (size_t i = 0; i < pool->count; i++) {
         members[i] = pool->members[i].state;
+        desired.max_replacements += pool->members[i].interruption.len > 0; /* they cannot wait */
     }
     return pool_decide(&desired, members, pool->count);
 }
@@ -67,13 +78,15 @@ static bool report_member(struct pool *pool, const struct member *member, yyjson
         TT_JSON_BUILD(pool->object.doc,
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
                       " failedTime: %?, dnsRemovalTime: %?, health: %?, failure: %?,"
-                      " checkPort: %?, checkPath: %?, checkAgent: %?}",
+                      " checkPort: %?, checkPath: %?, checkAgent: %?, location: %?, stuck: %?,"
+                      " interruptionTime: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
                       TT_IN(member->since), TT_IN(member->message), TT_IN(member->state.has_served),
                       TT_IN(pool_time(pool, member->state.failed_ms)),
                       TT_IN(pool_time(pool, member->unpublished_ms)), TT_IN(member->health),
                       TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
-                      TT_IN(member->check.has_agent)));
+                      TT_IN(member->check.has_agent), TT_IN(member->location),
+                      TT_IN(member->state.is_stuck), TT_IN(member->interruption)));
 }
 
 /* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
@@ -186,12 +199,17 @@ static void start_leaving(struct pool *pool, int64_t leaving)
  * it cannot commit. */
 static int add_member(struct pool *pool, struct tt_err *err)
 {
+    int64_t location = 0;
+    yyjson_val *best = pool_best_location(pool);
+    while (pool_location(pool, (size_t)location) != best) {
+        location++;
+    }
     int r = pool_create_server(pool, err);
     if (r == TT_OK) {
         pool->members[pool->count++] = (struct member){.name = tt_pass_written_name(pool->pass),
                                                        .since = pool_time(pool, pool->pass->now_ms),
                                                        .is_new_step = true,
-                                                       .location = POOL_NO_LOCATION,
+                                                       .location = location,
                                                        .state = {.step = POOL_CREATING}};
     }
     return r;
@@ -214,6 +232,7 @@ static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
 
 static int reconcile_members(struct pool *pool, struct tt_err *err)
 {
+    pool_rank_members(pool);
     struct pool_decision choice = choose(pool);
     pool_resume(pool, &choice);
     size_t write_count = pool->pass->write_count;
@@ -227,7 +246,8 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
                                                : pool_advance(pool, member, err);
         r = handle_rejection(pool, r, err);
     }
-    if (r == TT_OK && choice.needs_new && pool->count < POOL_MEMBERS_MAX) {
+    if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL &&
+        pool->count < POOL_MEMBERS_MAX) {
         r = handle_rejection(pool, add_member(pool, err), err);
     }
     if (r == TT_OK) {
@@ -260,7 +280,8 @@ static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
     struct pool pool = {.pass = pass, .view = *view};
     const struct tt_object_ref records = {TT_STR("dns.tutti.dev"), TT_STR("dnsrecordsets"),
                                           view->ref.ns, view->ref.name};
-    (void)self; /* the controller has no state */
+    pool.prices = tt_price_cache_get(&TT_CONTAINER_OF(self, struct pool_controller, base)->prices,
+                                     pass->version);
     pool.spec = yyjson_obj_get(pool.view.root, "spec");
     int r = tt_pass_edit(pass, &pool.view, &pool.object, err);
     if (r == TT_OK) {
@@ -288,6 +309,13 @@ static void pool_observe(struct tt_controller *self, const struct tt_change *cha
     }
 }
 
+static void free_controller(struct tt_controller *base)
+{
+    struct pool_controller *self = TT_CONTAINER_OF(base, struct pool_controller, base);
+    tt_price_cache_fini(&self->prices);
+    tt_free(self);
+}
+
 static const struct tt_controller declaration = {
     .name = "serverpool",
     .is_pausable = true,
@@ -296,9 +324,12 @@ static const struct tt_controller declaration = {
     .observe = pool_observe,
     .reconcile_object = reconcile_pool,
     .finalizer = FINALIZER,
+    .free = free_controller,
 };
 
 struct tt_controller *tt_pool_controller_new(void)
 {
-    return tt_controller_new(&declaration);
+    struct pool_controller *self = TT_NEW(struct pool_controller);
+    tt_controller_init(&self->base, &declaration);
+    return &self->base;
 }

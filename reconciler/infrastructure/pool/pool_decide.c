@@ -90,7 +90,8 @@ static bool can_remove(const struct pool_desired *desired, const struct pool_mem
     if (member->is_stuck && !is_obsolete) {
         return counts->serving >= desired->replicas;
     }
-    if (!is_obsolete && counts->good <= desired->replicas) {
+    if (!is_obsolete && (counts->good <= desired->replicas ||
+                         (member->is_last_on_demand && desired->replicas > 0))) {
         return false;
     }
     if (!member->has_served) {
@@ -100,11 +101,12 @@ static bool can_remove(const struct pool_desired *desired, const struct pool_mem
                                        : counts->serving - serves(member) >= desired->replicas;
 }
 
-/* Reports whether `a` is removed before `b`. Ties go to the latest failure, then to the last
- * name. */
+/* Reports whether `a` is removed before `b`. Ties go to the highest price, then to the latest
+ * failure, then to the last name. */
 static bool is_removed_first(const struct pool_member *a, const struct pool_member *b)
 {
     return removal_rank(a) != removal_rank(b) ? removal_rank(a) > removal_rank(b)
+           : a->rate != b->rate               ? a->rate > b->rate
                                               : a->failed_ms >= b->failed_ms;
 }
 
@@ -125,4 +127,38 @@ struct pool_decision pool_decide(const struct pool_desired *desired,
         }
     }
     return choice;
+}
+
+/* Reports whether `a` is strictly preferable. Spot capacity is assumed to be cheaper at equal or
+ * unknown prices. */
+static bool is_preferred(const struct pool_policy *policy, const struct pool_place *a,
+                         const struct pool_place *b)
+{
+    if (a->is_interrupted != b->is_interrupted) {
+        return b->is_interrupted;
+    }
+    if (!policy->prefers_price && a->load != b->load) {
+        return a->load < b->load;
+    }
+    if (a->is_requested != b->is_requested) {
+        return a->is_requested;
+    }
+    if (a->rate != b->rate) {
+        return a->rate < b->rate;
+    }
+    return a->is_spot != b->is_spot ? a->is_spot : a->load < b->load;
+}
+
+int64_t pool_choose_location(const struct pool_policy *policy, const struct pool_place *places,
+                             size_t count)
+{
+    int64_t best = -1;
+    for (size_t i = 0; i < count; i++) {
+        const struct pool_place *place = &places[i];
+        if (!place->is_stuck && !(place->is_spot && policy->needs_on_demand) &&
+            (best < 0 || is_preferred(policy, place, &places[best]))) {
+            best = (int64_t)i;
+        }
+    }
+    return best;
 }

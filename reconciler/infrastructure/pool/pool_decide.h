@@ -48,11 +48,13 @@ enum pool_step pool_step(const struct pool_observation *state);
 
 struct pool_member {
     enum pool_step step;
-    bool is_outdated;   /* created from an older template */
-    bool has_served;    /* at least once */
-    bool is_unknown;    /* unknown whether it serves */
-    bool is_stuck;      /* creation keeps failing; other locations exist */
-    uint64_t failed_ms; /* Unix time at which its latest failure began; 0: never */
+    bool is_outdated;       /* created from an older template */
+    bool has_served;        /* at least once */
+    bool is_unknown;        /* unknown whether it serves */
+    bool is_stuck;          /* creation keeps failing; other locations exist */
+    bool is_last_on_demand; /* the only dependable member besides spot members */
+    int64_t rate;           /* its price or POOL_UNPRICED; 0 if the pool ignores prices */
+    uint64_t failed_ms;     /* Unix time at which its latest failure began; 0: never */
 };
 struct pool_desired {
     size_t replicas;         /* members that should serve */
@@ -69,5 +71,23 @@ struct pool_decision {
  * members, failed ones come first, then outdated or stuck ones, then surplus ones. */
 struct pool_decision pool_decide(const struct pool_desired *desired,
                                  const struct pool_member *members, size_t count);
+
+#define POOL_UNPRICED INT64_MAX
+/* One of a pool's locations. */
+struct pool_place {
+    int64_t rate; /* of one member, or POOL_UNPRICED */
+    size_t load;  /* its members; a failed one counts twice, and a leaving one not at all */
+    bool is_spot;
+    bool is_stuck;       /* a member's machine cannot be created */
+    bool is_interrupted; /* a member has an interruption notice */
+    bool is_requested;   /* by the node autoscaler, for pods that fit there */
+};
+struct pool_policy {
+    bool prefers_price;   /* over an even spread */
+    bool needs_on_demand; /* the pool has no dependable on-demand member */
+};
+/* Returns the index of the location for the next member, or -1 if none is usable. */
+int64_t pool_choose_location(const struct pool_policy *policy, const struct pool_place *places,
+                             size_t count);
 
 #endif

@@ -77,36 +77,6 @@ static bool matches_template(yyjson_val *template, yyjson_val *spec, size_t more
     return count_fields(template) + more == count_fields(spec);
 }
 
-yyjson_val *pool_location(const struct pool *pool, size_t index)
-{
-    return index == 0
-               ? yyjson_obj_get(pool->spec, "server")
-               : yyjson_arr_get(yyjson_obj_get(pool->spec, "additionalLocations"), index - 1);
-}
-
-/* Failed members count twice, and leaving members do not count. */
-yyjson_val *pool_best_location(const struct pool *pool)
-{
-    yyjson_val *best = NULL, *location;
-    size_t best_load = SIZE_MAX;
-    for (size_t i = 0; (location = pool_location(pool, i)) != NULL; i++) {
-        size_t load = 0;
-        bool is_stuck = false;
-        for (size_t j = 0; j < pool->count; j++) {
-            const struct member *member = &pool->members[j];
-            if (member->location == (int64_t)i && member->state.step != POOL_LEAVING) {
-                load += member->state.step == POOL_FAILED ? 2 : 1;
-                is_stuck = is_stuck || member->state.is_stuck;
-            }
-        }
-        if (!is_stuck && load < best_load) {
-            best = location;
-            best_load = load;
-        }
-    }
-    return best;
-}
-
 static int64_t location_of(const struct pool *pool, const struct member *member)
 {
     yyjson_val *spec = yyjson_obj_get(member->server.root, "spec"), *location;
@@ -202,6 +172,9 @@ bool pool_has_ip(const struct member *member)
 
 struct tt_str pool_leaving_message(const struct member *member)
 {
+    if (member->has_undrained_node) {
+        return TT_STR("evicting the pods of its node");
+    }
     if (member->backend.item != NULL) {
         return tt_str_eq_c(ready_field(&member->backend, "reason"), "Unreachable")
                    ? ready_field(&member->backend, "message")
@@ -365,7 +338,10 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
     member->address = tt_view_str(&member->server, "status.address");
     member->location = location_of(pool, member);
     member->state.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
-    member->state.is_outdated = is_outdated(pool, member);
+    member->interruption = tt_view_str(&member->server, "status.interruptionTime");
+    member->state.is_outdated =
+        is_outdated(pool, member) || member->interruption.len > 0 ||
+        tt_str_eq(member->name, tt_view_str(&pool->view, "status.nodeAutoscaling.removing"));
     r = pool_load_health(pool, member, known, err);
     if (r != TT_OK) {
         return r;

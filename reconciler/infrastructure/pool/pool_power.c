@@ -6,6 +6,7 @@
  *
  * pool_decide sees only the other members, so a stopped one is never failed or replaced. */
 #include "model/cost/scaling.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
@@ -14,7 +15,7 @@ enum { REPLICAS_MAX = 100 }; /* as for spec.replicas */
 void pool_load_replicas(struct pool *pool)
 {
     bool is_deleting = tt_view_is_deleting(&pool->view);
-    int64_t wanted = tt_json_get_i64(pool->spec, "replicas", 0);
+    int64_t wanted = tt_pool_size(pool->view.root);
     int64_t bounded = tt_scaling_decide(pool->view.root, wanted).count;
     pool->replicas = is_deleting ? 0 : (size_t)(bounded < REPLICAS_MAX ? bounded : REPLICAS_MAX);
     pool->size = is_deleting ? 0 : (size_t)wanted;

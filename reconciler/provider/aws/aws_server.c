@@ -11,17 +11,22 @@
  * includes the previous instance's ID; otherwise EC2 would return that instance. If two instances
  * exist anyway, the newer one is terminated. */
 #include "reconciler/provider/aws/aws_server.h"
+#include "base/clock.h"
 #include "base/json.h"
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws.h"
 
 enum { UNSEEN_MAX = 3, STOP_POLL_MS = 3000, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
 
+enum { SPOT_NOTICE_MS = 120000 }; /* from the notice to the interruption; source: EC2 User Guide */
+
 struct machine {
-    struct tt_str group;    /* its security group; empty: securityGroupIds */
-    char dead[ID_SIZE_MAX]; /* the last known instance, or "" */
-    unsigned unseen;        /* consecutive responses without an instance */
-    bool is_new;            /* launched by this call */
+    bool has_read_notice;
+    uint64_t interruption_ms; /* announced for a spot instance; 0: none */
+    struct tt_str group;      /* its security group; empty: securityGroupIds */
+    char dead[ID_SIZE_MAX];   /* the last known instance, or "" */
+    unsigned unseen;          /* consecutive responses without an instance */
+    bool is_new;              /* launched by this call */
     bool is_deleting;
     bool is_stopping;
     bool is_refresh;        /* read-only */
@@ -159,6 +164,11 @@ static void put_tags(struct aws_work *work)
     }
 }
 
+static bool is_spot(struct aws_work *work)
+{
+    return tt_str_eq_c(tt_json_get_str(aws_input(work), "purchaseOption"), "Spot");
+}
+
 static void run(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
@@ -176,6 +186,9 @@ static void run(struct aws_work *work)
     aws_put(work, TT_STR("1"), "MaxCount");
     aws_put(work, tt_str_head(tt_str(token, (size_t)size), 64), "ClientToken");
     aws_put(work, TT_STR("required"), "MetadataOptions.HttpTokens");
+    if (is_spot(work)) {
+        aws_put(work, TT_STR("spot"), "InstanceMarketOptions.MarketType");
+    }
     if (subnet.len > 0) {
         aws_put(work, subnet, "SubnetId");
     }
@@ -225,6 +238,11 @@ static void report_running(struct aws_work *work, const struct aws_instance *ins
     tt_json_bool(&w, "created",
                  !tt_str_eq(instance->id, tt_json_get_str(aws_input(work), "machine")));
     tt_json_bool(&w, "looks", true);
+    if (machine_of(work)->interruption_ms > 0) {
+        char when[TT_TIME_TEXT_SIZE];
+        tt_json_str(&w, "interruptionTime",
+                    tt_str(when, tt_time_format(machine_of(work)->interruption_ms, when)));
+    }
     if (machine_of(work)->firewall.len > 0) {
         tt_json_raw(&w, "firewall", machine_of(work)->firewall);
     } else if (!machine_of(work)->is_refresh) {
@@ -271,6 +289,31 @@ static void continue_stop(struct aws_work *work, const struct aws_instance *inst
     }
 }
 
+static void on_spot_request(struct aws_work *work, const struct aws_response *response)
+{
+    const struct xml_node *request = xml_first(response->root, "spotInstanceRequestSet");
+    uint64_t notice_ms;
+    if (request != NULL && tt_str_starts(xml_text(request, "status.code"), TT_STR("marked-for-")) &&
+        tt_time_parse(xml_text(request, "status.updateTime"), &notice_ms)) {
+        machine_of(work)->interruption_ms = notice_ms + SPOT_NOTICE_MS;
+    }
+    describe(work);
+}
+
+/* Reports a running instance. For a spot instance, first reads its interruption notice. */
+static void handle_running(struct aws_work *work, const struct aws_instance *instance)
+{
+    if (!is_spot(work) || machine_of(work)->has_read_notice) {
+        report_running(work, instance);
+        return;
+    }
+    machine_of(work)->has_read_notice = true;
+    aws_query(work, "ec2", "DescribeSpotInstanceRequests");
+    aws_put(work, TT_STR("instance-id"), "Filter.1.Name");
+    aws_put(work, instance->id, "Filter.1.Value.1");
+    aws_send(work, "", on_spot_request);
+}
+
 static void handle_live(struct aws_work *work, const struct aws_instance *instance)
 {
     bool is_refresh = machine_of(work)->is_refresh;
@@ -280,7 +323,7 @@ static void handle_live(struct aws_work *work, const struct aws_instance *instan
     }
     switch (instance->state) {
     case AWS_INSTANCE_RUNNING:
-        report_running(work, instance);
+        handle_running(work, instance);
         break;
     case AWS_INSTANCE_STOPPED:
         if (is_refresh) {

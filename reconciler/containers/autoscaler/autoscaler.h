@@ -1,0 +1,28 @@
+/* The node autoscaler sizes the ServerPools whose members are nodes, and drains their nodes. It
+ * runs in the scheduler's controller, because it simulates placements on the scheduler's cache
+ * (ADR 0383). It writes a pool's status.nodeAutoscaling, on which the pool controller acts.
+ *
+ * Ownership: borrows the cache during a call, and leaves it unchanged.
+ * Thread: the engine's loop.
+ * Errors: those of a pass. */
+#ifndef RECONCILER_CONTAINERS_AUTOSCALER_AUTOSCALER_H
+#define RECONCILER_CONTAINERS_AUTOSCALER_AUTOSCALER_H
+
+#include "model/cost/price.h"
+#include "reconciler/containers/scheduler/cache.h"
+
+struct autoscaler {
+    struct tt_pass *pass;           /* borrowed */
+    struct sched_cache *cache;      /* borrowed */
+    const struct tt_prices *prices; /* borrowed */
+};
+
+/* Enqueues the autoscaler's keys, which are longer than one character, for a change. *has_pools
+ * records that an autoscaled pool was seen. */
+void autoscaler_observe(bool *has_pools, const struct tt_change *change,
+                        const struct tt_object_ref *ref, struct tt_observer *observer);
+/* Reconciles a key that autoscaler_observe enqueued. */
+int autoscaler_reconcile(const struct autoscaler *scaler, struct tt_str key,
+                         struct tt_err *err) TT_MUST_USE;
+
+#endif

@@ -1,0 +1,416 @@
+/* Removes one underused node of a pool at a time:
+ *
+ *   underused for consolidateAfterSeconds → consolidation_decide → draining (drain.c)
+ *   → empty: the pool shrinks by one, and `removing` names the member
+ *
+ * A drain is abandoned if it times out or the remaining pods no longer fit elsewhere, so a
+ * consolidation never overrides a PodDisruptionBudget. The workloads that it moves are recorded in
+ * the pool's status, and no pool moves them again for a day. */
+#include "base/hash.h"
+#include "lib/json/build.h"
+#include "model/cost/scaling.h"
+#include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/engine/eviction/pass_evict.h"
+
+#define SAFE_TO_EVICT "cluster-autoscaler.kubernetes.io/safe-to-evict"
+#define KEEP_NODE     "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+enum {
+    DAY_MS = 86400000,
+    PODS_MAX = 256,       /* on one node */
+    WORKLOADS_MAX = 1024, /* recorded per pool */
+    EVALUATIONS_MAX = 8,  /* nodes with pods per pass */
+    IDLE_PERIOD_MS = 30000,
+};
+
+struct candidate {
+    const struct pool_node *member;
+    struct consolidation facts;
+    struct movable pods[PODS_MAX];
+    size_t count;
+};
+
+/* ---- pods ---- */
+
+static int load_pods(const struct node_pool *pool, struct candidate *candidate, struct tt_err *err)
+{
+    const struct node_info *node = candidate->member->node;
+    int r = TT_OK;
+    candidate->count = 0;
+    for (struct tt_list *at = node != NULL ? node->pods.next : NULL;
+         r == TT_OK && at != NULL && at != &node->pods; at = at->next) {
+        struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (info->is_daemon || info->is_deleting) {
+            continue;
+        }
+        if (candidate->count == PODS_MAX) {
+            candidate->facts.lacks_room = true;
+            break;
+        }
+        r = movable_load(pool->scaler->pass, info, &candidate->pods[candidate->count++], err);
+    }
+    return r;
+}
+
+/* Reports whether evicting the pod would lose data or work, or nothing would recreate it. */
+static bool is_pinned(const struct tt_view *pod)
+{
+    struct tt_str safe = tt_node_annotation(pod->root, SAFE_TO_EVICT), kind, name, uid;
+    bool is_safe = tt_view_controller(pod, &kind, &name, &uid) && !tt_str_eq_c(kind, "Job");
+    yyjson_val *volume;
+    size_t i, count;
+    yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, count, volume)
+    {
+        if (yyjson_obj_get(volume, "persistentVolumeClaim") != NULL) {
+            return true; /* the volume is on this node */
+        }
+        is_safe = is_safe && yyjson_obj_get(volume, "hostPath") == NULL &&
+                  (yyjson_obj_get(volume, "emptyDir") == NULL ||
+                   tt_str_eq_c(tt_json_get_str(volume, "emptyDir.medium"), "Memory"));
+    }
+    return safe.len > 0 ? !tt_str_eq_c(safe, "true") : !is_safe;
+}
+
+/* Returns an identifier of the pod's workload that is the same for all revisions of a Deployment.
+ * It is a hash because the pool's readers may not read the pod's namespace. */
+static struct tt_str workload_of(struct tt_pass *pass, const struct tt_view *pod)
+{
+    struct tt_str kind = TT_STR("Pod"), name = pod->ref.name, uid;
+    struct tt_str revision = tt_view_str(pod, "metadata.labels.pod-template-hash");
+    if (tt_view_controller(pod, &kind, &name, &uid) && tt_str_ends(name, revision)) {
+        name.len -= revision.len;
+    }
+    uint64_t hash = tt_fnv1a_str(tt_fnv1a_str(TT_FNV_OFFSET_BASIS, pod->ref.ns), kind);
+    const char *text =
+        tt_arena_printf(pass->arena, "%016llx", (unsigned long long)tt_fnv1a_str(hash, name));
+    return tt_str_c(text != NULL ? text : "");
+}
+
+static int stop_search(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    (void)ctx, (void)view, (void)err;
+    return TT_EEXISTS;
+}
+
+/* Reports whether the text of any object of the resource contains `needle`. */
+static bool is_mentioned(struct tt_pass *pass, const char *resource, struct tt_str needle)
+{
+    const struct tt_object_ref all = {.group = TT_STR(NODE_POOL_GROUP),
+                                      .resource = tt_str_c(resource)};
+    const struct tt_pass_search search = {&all, needle, stop_search, NULL};
+    return tt_pass_search(pass, &search, NULL) != TT_OK;
+}
+
+/* Reports whether the pods fit on the other nodes. An empty pool member is no destination, because
+ * removing it instead saves as much without any disruption. */
+static bool fits_elsewhere(struct sched_cache *cache, const struct candidate *candidate)
+{
+    struct node_info *from = candidate->member->node;
+    TT_AUTO_FREE struct node_info **others = tt_xcalloc(cache->node_count + 1, sizeof *others);
+    size_t count = 0;
+    bool fits = true;
+    for (size_t i = 0; candidate->count > 0 && i < cache->node_count; i++) {
+        struct node_info *node = cache->nodes[i];
+        if (node != from &&
+            (drain_count(node) > 0 ||
+             tt_node_annotation(node->view.root, TT_NODE_SERVER_ANNOTATION).len == 0)) {
+            others[count++] = node;
+        }
+    }
+    for (size_t i = 0; i < candidate->count; i++) {
+        sched_cache_move(cache, candidate->pods[i].info, NULL);
+    }
+    for (size_t i = 0; fits && i < candidate->count; i++) {
+        fits = simulation_place(cache, &candidate->pods[i], others, count);
+    }
+    for (size_t i = 0; i < candidate->count; i++) {
+        sched_cache_move(cache, candidate->pods[i].info, from);
+    }
+    return fits;
+}
+
+/* ---- choosing a node ---- */
+
+static bool is_spot(const struct node_pool *pool, const struct pool_node *member)
+{
+    return member->location >= 0 &&
+           tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)member->location));
+}
+
+/* Returns the facts about a member that follow from the pool alone. */
+static struct consolidation facts_of(const struct node_pool *pool, const struct pool_node *member)
+{
+    struct consolidation facts = {.rate = node_pool_rate(pool, member->location),
+                                  .pods = (int64_t)drain_count(member->node)};
+    bool is_priced = true, has_spot = false, has_on_demand = false;
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct pool_node *other = &pool->nodes[i];
+        int64_t rate = node_pool_rate(pool, other->location);
+        if (!pool_node_is_retired(other)) {
+            is_priced &= rate != AUTOSCALER_UNPRICED;
+            facts.pool_rate = tt_money_add(facts.pool_rate, rate);
+            facts.pool_nodes++;
+            facts.pool_pods += (int64_t)drain_count(other->node);
+            has_spot |= is_spot(pool, other);
+            has_on_demand |= other != member && !is_spot(pool, other);
+        }
+    }
+    facts.pool_rate = is_priced ? facts.pool_rate : 0;
+    facts.is_last_on_demand = !is_spot(pool, member) && has_spot && !has_on_demand;
+    return facts;
+}
+
+static int examine(const struct node_pool *pool, struct candidate *candidate, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    struct consolidation *facts = &candidate->facts;
+    bool is_full = yyjson_arr_size(yyjson_obj_get(pool->state, "movedWorkloads")) >= WORKLOADS_MAX;
+    *facts = facts_of(pool, candidate->member);
+    int r = load_pods(pool, candidate, err);
+    for (size_t i = 0; r == TT_OK && i < candidate->count; i++) {
+        const struct tt_view *pod = &candidate->pods[i].view;
+        facts->has_pinned_pod |= is_pinned(pod);
+        facts->has_disrupted_pod = facts->has_disrupted_pod || is_full ||
+                                   is_mentioned(pass, "serverpools", workload_of(pass, pod));
+        facts->is_budget_exhausted = facts->is_budget_exhausted || !tt_pass_may_evict(pass, pod);
+    }
+    if (r == TT_OK && consolidation_decide(facts) == CONSOLIDATE) {
+        facts->lacks_room = !fits_elsewhere(pool->scaler->cache, candidate);
+    }
+    return r;
+}
+
+/* Reports whether pods other than those of DaemonSets request less than half of the node's CPU and
+ * memory. A member that never joined is unused; a node that is not ready or that a user cordoned is
+ * left alone. */
+static bool is_underused(const struct node_pool *pool, const struct pool_node *member)
+{
+    const struct node_info *node = member->node;
+    tt_i128 cpu_milli = 0, memory = 0;
+    if (node == NULL) {
+        return pool_node_is_overdue(pool, member);
+    }
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        cpu_milli += pod->is_daemon ? 0 : pod->requests.cpu_milli;
+        memory += pod->is_daemon ? 0 : pod->requests.memory;
+    }
+    return pool_node_is(member, "Serving") && node->is_ready && !node->is_cordoned &&
+           !tt_str_eq_c(tt_node_annotation(node->view.root, KEEP_NODE), "true") &&
+           2 * cpu_milli < node->allocatable.cpu_milli && 2 * memory < node->allocatable.memory;
+}
+
+static yyjson_val *find_named(yyjson_val *list, struct tt_str name)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(list, i, count, item)
+    {
+        if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+static bool record_workloads(struct node_pool *pool, const struct candidate *candidate)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    yyjson_mut_doc *doc = pool->object.doc;
+    yyjson_mut_val *list = yyjson_mut_obj_get(pool->next, "movedWorkloads");
+    bool is_new = list == NULL, ok = true;
+    struct tt_str names[PODS_MAX];
+    list = is_new ? yyjson_mut_arr(doc) : list;
+    for (size_t i = 0; ok && i < candidate->count; i++) {
+        size_t first = 0;
+        names[i] = workload_of(pass, &candidate->pods[i].view);
+        while (!tt_str_eq(names[first], names[i])) {
+            first++;
+        }
+        ok = first < i ||
+             yyjson_mut_arr_append(list, TT_JSON_BUILD(doc, "{name: %, since: %}", TT_IN(names[i]),
+                                                       TT_IN(autoscaler_now(pass))));
+    }
+    return ok && (!is_new || node_pool_set(pool, "movedWorkloads", list));
+}
+
+static int start_drain(struct node_pool *pool, struct candidate *candidate, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    struct tt_str name = candidate->member->name;
+    int r = load_pods(pool, candidate, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_pass_event(pass, &pool->view, TT_EVENT_NORMAL, "Consolidating",
+                  "draining the underused node %.*s, which runs %zu pods", TT_STR_ARG(name),
+                  candidate->count);
+    yyjson_mut_val *entry = TT_JSON_BUILD(pool->object.doc, "{name: %, since: %}", TT_IN(name),
+                                          TT_IN(autoscaler_now(pass)));
+    return record_workloads(pool, candidate) && node_pool_set(pool, "draining", entry)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the pool status");
+}
+
+/* Reports whether the pool is settled and above its minimum. A Quarantine may hide pods. */
+static bool may_shrink(const struct node_pool *pool)
+{
+    int64_t least = tt_json_get_i64(pool->view.root, "spec.replicas", 0);
+    return pool->active == pool->size && pool->size > least &&
+           tt_scaling_decide(pool->view.root, pool->size - 1).count < pool->size &&
+           !is_mentioned(pool->scaler->pass, "quarantines", TT_STR(""));
+}
+
+struct survey {
+    struct candidate current;
+    const struct pool_node *best; /* NULL: no node can be removed */
+    struct consolidation best_facts;
+    yyjson_mut_val *list; /* the next status.nodeAutoscaling.underused */
+    bool may_shrink;
+};
+
+static int survey_member(struct node_pool *pool, struct survey *survey,
+                         const struct pool_node *member, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    yyjson_val *known = find_named(yyjson_obj_get(pool->state, "underused"), member->name);
+    struct tt_str since = known != NULL ? tt_json_get_str(known, "since") : autoscaler_now(pass);
+    struct tt_str message = tt_json_get_str(known, "message");
+    uint64_t wait_ms =
+        (uint64_t)tt_json_get_i64(pool->settings, "consolidateAfterSeconds", 0) * 1000;
+    /* Sampling bounds the work of a pass without starving any node. */
+    bool is_sampled =
+        drain_count(member->node) == 0 || tt_rng_below(&pass->rng, pool->count) < EVALUATIONS_MAX;
+    if (survey->may_shrink && autoscaler_age_ms(pass, since) >= wait_ms && is_sampled) {
+        survey->current.member = member;
+        int r = examine(pool, &survey->current, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        const struct consolidation *facts = &survey->current.facts;
+        enum consolidation_verdict verdict = consolidation_decide(facts);
+        message = tt_str_c(consolidation_reason(verdict));
+        if (verdict == CONSOLIDATE &&
+            (survey->best == NULL || consolidation_is_better(facts, &survey->best_facts))) {
+            survey->best = member;
+            survey->best_facts = *facts;
+        }
+    }
+    yyjson_mut_val *entry = TT_JSON_BUILD(pool->object.doc, "{name: %, since: %, message: %?}",
+                                          TT_IN(member->name), TT_IN(since), TT_IN(message));
+    return yyjson_mut_arr_append(survey->list, entry) ? TT_OK
+                                                      : TT_TOO_LARGE(err, "the pool status");
+}
+
+static int choose_node(struct node_pool *pool, struct tt_err *err)
+{
+    TT_AUTO_FREE struct survey *survey = TT_NEW(struct survey);
+    survey->list = yyjson_mut_arr(pool->object.doc);
+    survey->may_shrink = may_shrink(pool);
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct pool_node *member = &pool->nodes[i];
+        int r = is_underused(pool, member) ? survey_member(pool, survey, member, err) : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    if (!node_pool_set(pool, "underused", survey->list)) {
+        return TT_TOO_LARGE(err, "the pool status");
+    }
+    survey->current.member = survey->best;
+    return survey->best != NULL ? start_drain(pool, &survey->current, err) : TT_OK;
+}
+
+/* ---- following a drain ---- */
+
+static const struct pool_node *member_named(const struct node_pool *pool, struct tt_str name)
+{
+    for (size_t i = 0; i < pool->count; i++) {
+        if (tt_str_eq(pool->nodes[i].name, name) && !pool_node_is_retired(&pool->nodes[i])) {
+            return &pool->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+static int shrink(struct node_pool *pool, struct tt_str name, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = pool->object.doc;
+    tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledDown",
+                  "shrinking from %lld to %lld members by removing %.*s", (long long)pool->size,
+                  (long long)pool->size - 1, TT_STR_ARG(name));
+    node_pool_unset(pool, "draining");
+    return node_pool_set(pool, "replicas", yyjson_mut_sint(doc, pool->size - 1)) &&
+                   node_pool_set(pool, "removing", yyjson_mut_strncpy(doc, name.ptr, name.len))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the pool status");
+}
+
+static int follow_drain(struct node_pool *pool, yyjson_val *drain, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    struct tt_str name = tt_json_get_str(drain, "name");
+    TT_AUTO_FREE struct candidate *candidate = TT_NEW(struct candidate);
+    const char *problem = "the pool has changed";
+    candidate->member = member_named(pool, name);
+    if (candidate->member != NULL && may_shrink(pool)) {
+        const struct node_info *node = candidate->member->node;
+        if (node == NULL || (node->is_cordoned && drain_count(node) == 0)) {
+            return shrink(pool, name, err);
+        }
+        int r = examine(pool, candidate, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        bool is_late = autoscaler_age_ms(pass, tt_json_get_str(drain, "since")) >
+                       tt_pool_drain_timeout_ms(pool->view.root);
+        problem = is_late ? "its pods were not evicted within nodeDrainTimeoutSeconds"
+                  : candidate->facts.has_pinned_pod ? "a pod is not safe to evict"
+                  : !fits_elsewhere(pool->scaler->cache, candidate)
+                      ? "its pods no longer fit on other nodes"
+                      : NULL;
+    }
+    if (problem != NULL) {
+        tt_pass_event(pass, &pool->view, TT_EVENT_WARNING, "ConsolidationCancelled",
+                      "keeping the node %.*s: %s", TT_STR_ARG(name), problem);
+        node_pool_unset(pool, "draining");
+        node_pool_unset(pool, "underused");
+    }
+    return TT_OK;
+}
+
+static bool expire_workloads(struct node_pool *pool)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(pool->object.doc);
+    yyjson_val *item;
+    size_t i, count;
+    bool ok = true;
+    yyjson_arr_foreach(yyjson_obj_get(pool->state, "movedWorkloads"), i, count, item)
+    {
+        ok = ok &&
+             (autoscaler_age_ms(pool->scaler->pass, tt_json_get_str(item, "since")) >= DAY_MS ||
+              yyjson_mut_arr_append(list, yyjson_val_mut_copy(pool->object.doc, item)));
+    }
+    return ok && node_pool_set(pool, "movedWorkloads", list);
+}
+
+int consolidate_reconcile(struct node_pool *pool, struct tt_err *err)
+{
+    yyjson_val *drain = yyjson_obj_get(pool->state, "draining");
+    uint64_t wait_ms =
+        (uint64_t)tt_json_get_i64(pool->settings, "consolidateAfterSeconds", 0) * 1000;
+    tt_pass_requeue_after(pool->scaler->pass, drain != NULL || wait_ms < IDLE_PERIOD_MS
+                                                  ? NODE_POOL_PERIOD_MS
+                                                  : IDLE_PERIOD_MS);
+    if (!expire_workloads(pool)) {
+        return TT_TOO_LARGE(err, "the pool status");
+    }
+    if (pool->active >= pool->size) {
+        node_pool_unset(pool, "location");
+    }
+    if (member_named(pool, tt_json_get_str(pool->state, "removing")) != NULL &&
+        pool->active > pool->size) {
+        return TT_OK; /* the pool controller has not acted yet */
+    }
+    node_pool_unset(pool, "removing");
+    return drain != NULL ? follow_drain(pool, drain, err) : choose_node(pool, err);
+}

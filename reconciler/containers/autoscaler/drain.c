@@ -1,0 +1,163 @@
+/* Keeps each member's Node in the state that the pool's status requires:
+ *
+ *   joined → labelled → cordoned → pods evicted → Drained → Server deleted → Node deleted
+ *
+ * A member is drained when it is Leaving or chosen for consolidation. An interrupted member is only
+ * cordoned until its replacement serves and it is Leaving, or until the interruption is imminent.
+ * Evictions that a PodDisruptionBudget forbids are retried; the pool controller bounds the wait. */
+#include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/eviction/pass_evict.h"
+
+enum { EVICTIONS_MAX = 32, IMMINENT_MS = 45000, DRAIN_PERIOD_MS = 1000 };
+
+enum drain_goal { GOAL_SCHEDULABLE, GOAL_CORDONED, GOAL_DRAINED };
+
+size_t drain_count(const struct node_info *node)
+{
+    size_t count = 0;
+    for (const struct tt_list *at = node != NULL ? node->pods.next : NULL;
+         at != NULL && at != &node->pods; at = at->next) {
+        count += !TT_CONTAINER_OF(at, struct pod_info, on_node)->is_daemon;
+    }
+    return count;
+}
+
+/* Reads the next status, so that a drain ends in the pass that cancels it. */
+static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_node *member)
+{
+    uint64_t interruption_ms;
+    if (pool_node_is(member, "Leaving") ||
+        tt_str_eq(tt_json_mut_get_str(pool->next, "draining.name"), member->name) ||
+        tt_str_eq(tt_json_mut_get_str(pool->next, "removing"), member->name)) {
+        return GOAL_DRAINED;
+    }
+    if (!tt_time_parse(tt_json_get_str(member->member, "interruptionTime"), &interruption_ms)) {
+        return GOAL_SCHEDULABLE;
+    }
+    return pool->scaler->pass->now_ms + IMMINENT_MS >= interruption_ms ? GOAL_DRAINED
+                                                                       : GOAL_CORDONED;
+}
+
+static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct tt_err *err)
+{
+    for (struct tt_list *at = node->pods.next;
+         at != &node->pods && pass->write_count < EVICTIONS_MAX && !tt_pass_is_full(pass);
+         at = at->next) {
+        struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        struct movable pod;
+        bool is_evicted = false;
+        if (info->is_daemon || info->is_deleting || !tt_list_empty(&info->link)) {
+            continue; /* a linked pod's binding is not committed yet */
+        }
+        int r = movable_load(pass, info, &pod, err);
+        if (r == TT_OK) {
+            r = tt_pass_evict(pass, &pod.view, &is_evicted, err);
+        }
+        if (r != TT_OK) {
+            return r;
+        }
+        if (is_evicted) {
+            tt_pass_event(pass, &pod.view, TT_EVENT_NORMAL, "Evicted",
+                          "Evicted because the node %s is being removed from its pool", node->name);
+        }
+    }
+    return TT_OK;
+}
+
+static yyjson_mut_val *metadata_map(struct tt_object *object, const char *path)
+{
+    if (!yyjson_mut_is_obj(tt_json_mut_get(object->root, path)) &&
+        !tt_json_set(object->doc, object->root, path, yyjson_mut_obj(object->doc))) {
+        return NULL;
+    }
+    return tt_json_mut_get(object->root, path);
+}
+
+/* Sets the drain annotation and cordons the Node, or reverts both if `state` is "". */
+static bool set_state(struct tt_object *node, yyjson_mut_val *annotations, const char *state)
+{
+    const struct tt_str name = TT_STR(TT_NODE_DRAIN_ANNOTATION);
+    if (state[0] != '\0') {
+        return tt_json_put_str(node->doc, annotations, name, tt_str_c(state)) &&
+               tt_json_set(node->doc, node->root, "spec.unschedulable", yyjson_mut_true(node->doc));
+    }
+    if (tt_json_member(annotations, name) != NULL) {
+        (void)tt_json_remove(annotations, name);                     /* present */
+        (void)tt_json_remove_path(node->root, "spec.unschedulable"); /* may be absent */
+    }
+    return true;
+}
+
+static int update_node(const struct node_pool *pool, const struct pool_node *member,
+                       const char *state, struct tt_err *err)
+{
+    struct tt_pass *pass = pool->scaler->pass;
+    const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = member->name};
+    struct tt_view view;
+    struct tt_object node;
+    int r = tt_pass_get(pass, &ref, &view, err);
+    if (r != TT_OK || view.item == NULL || tt_pass_has_written(pass, view.item->key)) {
+        return r;
+    }
+    r = tt_pass_edit(pass, &view, &node, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *annotations = metadata_map(&node, "metadata.annotations");
+    const char *server = tt_arena_printf(pass->arena, "%.*s/%.*s", TT_STR_ARG(pool->view.ref.ns),
+                                         TT_STR_ARG(member->name));
+    bool ok = annotations != NULL && server != NULL && set_state(&node, annotations, state) &&
+              tt_json_put_str(node.doc, annotations, TT_STR(TT_NODE_SERVER_ANNOTATION),
+                              tt_str_c(server)) &&
+              template_add_labels(pool, member->location, node.doc,
+                                  metadata_map(&node, "metadata.labels"));
+    return ok ? tt_pass_update(pass, &view, &node, TT_PART_MAIN, err)
+              : TT_TOO_LARGE(err, "the Node");
+}
+
+int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
+                    struct tt_err *err)
+{
+    const struct node_info *node = member->node;
+    enum drain_goal goal = goal_of(pool, member);
+    if (node == NULL) {
+        return TT_OK;
+    }
+    bool is_empty = goal == GOAL_DRAINED && node->is_cordoned && drain_count(node) == 0;
+    const char *state = is_empty                   ? TT_NODE_DRAINED
+                        : goal != GOAL_SCHEDULABLE ? TT_NODE_DRAINING
+                                                   : "";
+    bool is_current =
+        pool_node_is_adopted(member) && (goal == GOAL_SCHEDULABLE || node->is_cordoned) &&
+        tt_str_eq_c(tt_node_annotation(node->view.root, TT_NODE_DRAIN_ANNOTATION), state);
+    if (!is_current || (goal != GOAL_SCHEDULABLE && !is_empty)) {
+        tt_pass_requeue_after(pool->scaler->pass, DRAIN_PERIOD_MS);
+    }
+    if (!is_current) {
+        return update_node(pool, member, state, err);
+    }
+    return goal == GOAL_DRAINED ? evict_pods(pool->scaler->pass, node, err) : TT_OK;
+}
+
+int drain_collect(const struct autoscaler *scaler, struct tt_str name, struct tt_err *err)
+{
+    struct tt_pass *pass = scaler->pass;
+    const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = name};
+    struct tt_object_ref server_ref = {.group = TT_STR(NODE_POOL_GROUP),
+                                       .resource = TT_STR("servers")};
+    struct tt_view node, server;
+    int r = tt_pass_get(pass, &ref, &node, err);
+    if (r != TT_OK || node.item == NULL ||
+        !tt_object_key_split(tt_node_annotation(node.root, TT_NODE_SERVER_ANNOTATION),
+                             &server_ref.ns, &server_ref.name) ||
+        !tt_str_eq(server_ref.name, name) || !node_is_owned_by(pass, name, server_ref.ns)) {
+        return r;
+    }
+    /* A working node stays even if its Server is missing, for example after a restore. */
+    bool is_in_use = tt_view_condition_true(&node, "Ready", NULL) &&
+                     tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION).len == 0;
+    r = tt_pass_get(pass, &server_ref, &server, err);
+    return r != TT_OK || server.item != NULL || is_in_use ? r
+                                                          : tt_pass_delete(pass, &node, -1, err);
+}

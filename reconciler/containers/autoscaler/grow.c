@@ -1,0 +1,330 @@
+/* Grows one pool per pass:
+ *
+ *   unschedulable pods → place them on the nodes that are already being created
+ *   → pack the rest onto new nodes of each location → choose the cheapest per pod
+ *
+ * If no known location fits, a location without a template gets one member, from which its template
+ * is learned. Pods beyond the limits of a pass are considered once the earlier ones are bound. */
+#include "model/cost/scaling.h"
+#include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/containers/scheduler/claims.h"
+#include "reconciler/containers/scheduler/ranking.h"
+
+enum {
+    POOLS_MAX = 128,
+    POOLS_PER_NAMESPACE_MAX = 16,
+    PODS_MAX = 1024,
+    PODS_PER_NAMESPACE_MAX = 256,
+    DAEMONS_MAX = 256,
+    NEW_NODES_MAX = 512,
+    WORK_MAX = 4000000, /* node evaluations per pass */
+};
+
+struct growth {
+    const struct autoscaler *scaler; /* borrowed */
+    struct node_pool pools[POOLS_MAX];
+    size_t pool_count;
+    struct movable pods[PODS_MAX];
+    size_t pod_count;
+    struct tt_view daemons[DAEMONS_MAX]; /* the pod templates of DaemonSets */
+    size_t daemon_count;
+    struct node_info *nodes[NEW_NODES_MAX]; /* simulated, in order of addition */
+    size_t node_count;
+    struct growth_option best;
+    struct node_pool *best_pool; /* NULL: no location fits */
+    int64_t best_location;
+};
+
+/* ---- loading ---- */
+
+/* Reports whether the pass has used half of its arena, so that it should read no more objects. */
+static bool is_crowded(const struct growth *growth)
+{
+    return tt_arena_used(growth->scaler->pass->arena) > TT_PASS_ARENA_MAX / 2;
+}
+
+static int add_pool(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+{
+    struct growth *growth = ctx;
+    size_t count = growth->pool_count;
+    struct tt_view view;
+    if (count == POOLS_MAX || is_crowded(growth) || tt_view_is_deleting(peeked) ||
+        tt_json_get(peeked->root, "spec.nodeAutoscaling") == NULL ||
+        (count >= POOLS_PER_NAMESPACE_MAX &&
+         tt_str_eq(growth->pools[count - POOLS_PER_NAMESPACE_MAX].view.ref.ns, peeked->ref.ns))) {
+        return TT_OK;
+    }
+    int r = tt_pass_view(growth->scaler->pass, peeked->item, &view, err);
+    if (r == TT_OK && node_pool_load(growth->scaler, &view, &growth->pools[count], NULL) == TT_OK) {
+        growth->pool_count++;
+    }
+    return r;
+}
+
+static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *err)
+{
+    struct growth *growth = ctx;
+    if (growth->daemon_count == DAEMONS_MAX || is_crowded(growth)) {
+        return TT_OK;
+    }
+    struct tt_view *view = &growth->daemons[growth->daemon_count++];
+    int r = tt_pass_view(growth->scaler->pass, peeked->item, view, err);
+    view->root = r == TT_OK ? tt_json_get(view->root, "spec.template") : NULL;
+    return r;
+}
+
+/* Adds a pod unless a new node cannot help it. As in Kubernetes' cluster autoscaler, a priority
+ * below -10 marks a pod that only fills spare capacity. */
+static void add_pod(struct growth *growth, struct pod_info *info)
+{
+    struct tt_pass *pass = growth->scaler->pass;
+    struct movable *pod = &growth->pods[growth->pod_count];
+    struct claims claims;
+    if (info->nominee == NULL && !info->is_daemon && info->priority >= -10 &&
+        movable_load(pass, info, pod, NULL) == TT_OK &&
+        claims_of_pod(pass, &pod->view, &claims, NULL) == TT_OK && claims.problem == NULL &&
+        claims.node.len == 0) {
+        growth->pod_count++;
+    }
+}
+
+static void add_pods(struct growth *growth, struct tt_list *waiting, size_t most)
+{
+    struct tt_map *counts = tt_map_new(PODS_MAX, tt_free);
+    most = growth->pod_count + most;
+    for (struct tt_list *at = waiting->next;
+         at != waiting && growth->pod_count < most && !is_crowded(growth); at = at->next) {
+        struct pod_info *info = TT_CONTAINER_OF(at, struct pod_info, link);
+        size_t *count = tt_map_get(counts, info->ns);
+        if (count == NULL && tt_map_count(counts) < PODS_MAX) {
+            count = TT_NEW(size_t);
+            int r = tt_map_set(counts, info->ns, count, NULL);
+            TT_ASSERT(r == TT_OK);
+        }
+        if (count != NULL && (*count)++ < PODS_PER_NAMESPACE_MAX) {
+            add_pod(growth, info);
+        }
+    }
+    tt_map_free(counts);
+}
+
+/* Orders pods by decreasing size, which packs them onto the fewest nodes. */
+static int compare_pods(const void *a, const void *b)
+{
+    const struct pod_info *x = ((const struct movable *)a)->info;
+    const struct pod_info *y = ((const struct movable *)b)->info;
+    if (x->requests.cpu_milli != y->requests.cpu_milli) {
+        return x->requests.cpu_milli > y->requests.cpu_milli ? -1 : 1;
+    }
+    if (x->requests.memory != y->requests.memory) {
+        return x->requests.memory > y->requests.memory ? -1 : 1;
+    }
+    return tt_str_cmp(x->key, y->key);
+}
+
+static int load(struct growth *growth, struct tt_err *err)
+{
+    const struct tt_object_ref pools = {.group = TT_STR(NODE_POOL_GROUP),
+                                        .resource = TT_STR("serverpools")};
+    const struct tt_object_ref daemons = {.group = TT_STR("apps"),
+                                          .resource = TT_STR("daemonsets")};
+    const struct tt_pass_search search = {&pools, TT_STR("\"nodeAutoscaling\""), add_pool, growth};
+    struct sched_cache *cache = growth->scaler->cache;
+    int r = tt_pass_search(growth->scaler->pass, &search, err);
+    if (r != TT_OK || growth->pool_count == 0) {
+        return r;
+    }
+    /* Inter-pod terms make each placement visit every node. */
+    size_t affordable = WORK_MAX / (growth->pool_count * 4 * (cache->node_count + 100)) + 1;
+    add_pods(growth, &cache->waiting_for_others,
+             affordable < PODS_MAX / 2 ? affordable : PODS_MAX / 2);
+    add_pods(growth, &cache->waiting, PODS_MAX - growth->pod_count);
+    qsort(growth->pods, growth->pod_count, sizeof *growth->pods, compare_pods);
+    return tt_pass_each(growth->scaler->pass, &daemons, add_daemon, growth, err);
+}
+
+/* ---- simulated nodes ---- */
+
+/* Adds a node of the location, charged with the DaemonSet pods that it would run. */
+static bool push_node(struct growth *growth, const struct node_pool *pool, int64_t location)
+{
+    struct node_info *node =
+        growth->node_count < NEW_NODES_MAX ? template_add_node(pool, location) : NULL;
+    if (node == NULL) {
+        return false;
+    }
+    growth->nodes[growth->node_count++] = node;
+    for (size_t i = 0; i < growth->daemon_count; i++) {
+        const struct demand demand = {.pod = &growth->daemons[i]};
+        struct resources requests;
+        struct tt_str extra;
+        if (!ranking_allows(node, &demand)) {
+            continue;
+        }
+        resources_of_pod(demand.pod, &requests);
+        if (resources_check(&node->allocatable, &node->requested, &requests, &extra) ==
+            RESOURCES_FIT) {
+            resources_add(&node->requested, &requests);
+        }
+        resources_fini(&requests);
+    }
+    return true;
+}
+
+static void pop_nodes(struct growth *growth, size_t count)
+{
+    while (growth->node_count > count) {
+        sched_cache_remove_simulated(growth->scaler->cache, growth->nodes[--growth->node_count]);
+    }
+}
+
+/* Adds the nodes that the pool is about to have. Returns false if some could not be added. */
+static bool push_upcoming(struct growth *growth, const struct node_pool *pool)
+{
+    int64_t location = tt_json_get_i64(pool->state, "location", 0);
+    bool ok = true;
+    for (size_t i = 0; ok && i < pool->count; i++) {
+        const struct pool_node *member = &pool->nodes[i];
+        bool has_joined = yyjson_is_true(yyjson_obj_get(member->member, "served")) ||
+                          (member->node != NULL && member->node->is_ready);
+        bool is_unlabelled = member->node != NULL && !pool_node_is_adopted(member);
+        if ((!has_joined || is_unlabelled) && member->location >= 0 &&
+            !pool_node_is_retired(member) && !pool_node_is_overdue(pool, member)) {
+            ok = push_node(growth, pool, member->location);
+        }
+    }
+    for (int64_t i = pool->active; ok && i < pool->size; i++) {
+        ok = push_node(growth, pool, location);
+    }
+    return ok;
+}
+
+/* ---- options ---- */
+
+/* Returns how many members the pool may add at the location. A pool whose Nodes it cannot identify
+ * would never see its demand met. */
+static int64_t headroom_of(const struct node_pool *pool, int64_t location)
+{
+    int64_t most = tt_json_get_i64(pool->settings, "maxReplicas", 0);
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct pool_node *member = &pool->nodes[i];
+        bool is_avoided = pool_node_is_overdue(pool, member) ||
+                          yyjson_obj_get(member->member, "interruptionTime") != NULL;
+        if ((member->location == location && is_avoided) ||
+            (pool_node_is(member, "Serving") && member->node == NULL)) {
+            return 0;
+        }
+    }
+    return pool->active < pool->size ? 0
+                                     : tt_scaling_decide(pool->view.root, most).count - pool->size;
+}
+
+static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
+                                 int64_t location, int64_t headroom)
+{
+    struct sched_cache *cache = growth->scaler->cache;
+    struct growth_option option = {
+        .rate = node_pool_rate(pool, location),
+        .is_spot = tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)location))};
+    size_t first = growth->node_count;
+    bool has_spare = push_node(growth, pool, location); /* the last node is empty */
+    option.cpu_milli = has_spare ? (int64_t)growth->nodes[first]->allocatable.cpu_milli : 0;
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        const struct movable *pod = &growth->pods[i];
+        if (pod->info->node != NULL ||
+            !simulation_place(cache, pod, growth->nodes + first, growth->node_count - first)) {
+            continue;
+        }
+        option.pods++;
+        if (has_spare && pod->info->node == growth->nodes[growth->node_count - 1]) {
+            has_spare = ++option.nodes < headroom && push_node(growth, pool, location);
+        }
+    }
+    pop_nodes(growth, first);
+    return option;
+}
+
+/* Evaluates the locations that have a template or, with `is_probe`, those that have none. */
+static void evaluate(struct growth *growth, struct node_pool *pool, bool is_probe)
+{
+    for (int64_t i = 0; i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
+        if (tt_pool_location(pool->view.root, (size_t)i) == NULL || is_crowded(growth)) {
+            return;
+        }
+        int64_t headroom = headroom_of(pool, i);
+        bool is_probed = false;
+        for (size_t k = 0; is_probe && k < pool->count; k++) {
+            is_probed |= pool->nodes[k].location == i && !pool_node_is_retired(&pool->nodes[k]);
+        }
+        if (headroom <= 0 || is_probed || is_probe != (template_of(pool, i) == NULL)) {
+            continue;
+        }
+        struct growth_option option = pack(growth, pool, i, is_probe ? 1 : headroom);
+        if (growth_is_better(&option, &growth->best)) {
+            growth->best = option;
+            growth->best_pool = pool;
+            growth->best_location = i;
+        }
+    }
+}
+
+static void choose(struct growth *growth)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < growth->pool_count; i++) {
+        ok = push_upcoming(growth, &growth->pools[i]);
+    }
+    for (size_t i = 0; ok && i < growth->pod_count; i++) {
+        /* A pod that does not fit remains for the options. */
+        (void)simulation_place(growth->scaler->cache, &growth->pods[i], growth->nodes,
+                               growth->node_count);
+    }
+    /* A random start keeps costly pools from using up every pass before the others. */
+    size_t first = tt_rng_below(&growth->scaler->pass->rng, growth->pool_count);
+    for (int round = 0; ok && round < 2 && growth->best_pool == NULL; round++) {
+        for (size_t i = 0; i < growth->pool_count; i++) {
+            evaluate(growth, &growth->pools[(first + i) % growth->pool_count], round == 1);
+        }
+    }
+    pop_nodes(growth, 0);
+}
+
+static int grow(struct growth *growth, struct tt_err *err)
+{
+    struct node_pool *pool = growth->best_pool;
+    int64_t size = pool->size + growth->best.nodes;
+    int r = node_pool_edit(pool, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_doc *doc = pool->object.doc;
+    if (!node_pool_set(pool, "replicas", yyjson_mut_sint(doc, size)) ||
+        !node_pool_set(pool, "location", yyjson_mut_sint(doc, growth->best_location))) {
+        return TT_TOO_LARGE(err, "the pool status");
+    }
+    tt_pass_event(growth->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledUp",
+                  "growing from %lld to %lld members at location %lld for %lld unschedulable pods",
+                  (long long)pool->size, (long long)size, (long long)growth->best_location,
+                  (long long)growth->best.pods);
+    return tt_pass_update_status(growth->scaler->pass, &pool->view, &pool->object, err);
+}
+
+int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
+{
+    const struct sched_cache *cache = scaler->cache;
+    if (!tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry)) {
+        tt_pass_requeue_after(scaler->pass, NODE_POOL_PERIOD_MS);
+    }
+    if (tt_list_empty(&cache->waiting) && tt_list_empty(&cache->waiting_for_others)) {
+        return TT_OK;
+    }
+    TT_AUTO_FREE struct growth *growth = TT_NEW(struct growth);
+    growth->scaler = scaler;
+    int r = load(growth, err);
+    if (r != TT_OK || growth->pool_count == 0) {
+        return r;
+    }
+    tt_pass_requeue_after(scaler->pass, 5 * NODE_POOL_PERIOD_MS); /* members become overdue */
+    choose(growth);
+    return growth->best_pool != NULL ? grow(growth, err) : TT_OK;
+}

@@ -1,0 +1,36 @@
+/* Places pods on the scheduler's cache with the scheduler's own filters, so that the autoscaler
+ * never expects a placement that the scheduler would refuse. */
+#include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/containers/scheduler/ranking.h"
+
+int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,
+                 struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(pass->version, info->key);
+    ret_pod->info = info;
+    return item != NULL ? tt_pass_view(pass, item, &ret_pod->view, err)
+                        : TT_FAIL(err, TT_ENOTFOUND, "read %.*s", TT_STR_ARG(info->key));
+}
+
+bool simulation_place(struct sched_cache *cache, const struct movable *pod,
+                      struct node_info *const *nodes, size_t count)
+{
+    struct pod_info *info = pod->info;
+    struct topology *topology = NULL;
+    struct tt_str extra;
+    if (count > 0 && topology_applies(&info->counted)) {
+        topology = topology_new(cache, &pod->view, &info->counted);
+        topology_count(topology);
+    }
+    const struct demand demand = {&pod->view, &info->requests, TT_STR(""), info, topology};
+    for (size_t i = 0; info->node == NULL && i < count; i++) {
+        struct node_info *node = nodes[i];
+        if (resources_check(&node->allocatable, &node->requested, &info->requests, &extra) ==
+                RESOURCES_FIT &&
+            sched_cache_slots_left(node, info->ns) > 0 && ranking_allows(node, &demand)) {
+            sched_cache_move(cache, info, node);
+        }
+    }
+    topology_free(topology);
+    return info->node != NULL;
+}

@@ -1,0 +1,168 @@
+/* A template describes the nodes that a location produces. A learned template takes precedence over
+ * a declared one, so a wrong declaration costs one round of nodes instead of growing the pool to
+ * its maximum. It is learned once per revision of the location and the software, so labels that an
+ * administrator later gives to one node are not expected of the next. */
+#include "base/hash.h"
+#include "lib/json/build.h"
+#include "model/kinds/core/system_namespace.h"
+#include "model/schema/format.h"
+#include "reconciler/containers/autoscaler/node_pool.h"
+
+#define HOSTNAME_LABEL "kubernetes.io/hostname"
+enum { TEMPLATE_ENTRIES_MAX = 128 };
+
+bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_mut_doc *doc,
+                         yyjson_mut_val *labels)
+{
+    yyjson_val *spec = location >= 0 ? tt_pool_location(pool->view.root, (size_t)location) : NULL;
+    const struct tt_price_query query = tt_price_query_of_server(spec);
+    const struct {
+        const char *key;
+        struct tt_str value;
+    } rows[] = {{NODE_POOL_LABEL, pool->view.ref.name},
+                {TT_LABEL_PRICE_PROVIDER, query.provider},
+                {"topology.kubernetes.io/region", query.region},
+                {"node.kubernetes.io/instance-type", query.sku},
+                {TT_LABEL_PURCHASE_OPTION, tt_str_c(query.is_spot ? "Spot" : "")}};
+    bool ok = labels != NULL;
+    for (size_t i = 0; ok && i < sizeof rows / sizeof rows[0]; i++) {
+        ok = rows[i].value.len == 0 || format_label_value(rows[i].value) != NULL ||
+             yyjson_mut_obj_get(labels, rows[i].key) != NULL ||
+             tt_json_put_str(doc, labels, tt_str_c(rows[i].key), rows[i].value);
+    }
+    return ok;
+}
+
+static struct tt_str revision_of(const struct node_pool *pool, int64_t location)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    yyjson_val *parts[] = {tt_pool_location(pool->view.root, (size_t)location),
+                           tt_json_get(pool->view.root, "spec.software")};
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    for (size_t i = 0; i < 2 && parts[i] != NULL; i++) {
+        tt_json_write(&text, parts[i]);
+    }
+    const char *hash =
+        tt_arena_printf(pool->scaler->pass->arena, "%016llx",
+                        (unsigned long long)tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_buf_view(&text)));
+    return tt_str_c(hash != NULL ? hash : "");
+}
+
+static yyjson_val *find(yyjson_val *list, int64_t location)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(list, i, count, item)
+    {
+        if (tt_json_get_i64(item, "location", 0) == location) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+static yyjson_val *learned(const struct node_pool *pool, int64_t location)
+{
+    yyjson_val *item = find(yyjson_obj_get(pool->state, "templates"), location);
+    return item != NULL && tt_str_eq(tt_json_get_str(item, "revision"), revision_of(pool, location))
+               ? item
+               : NULL;
+}
+
+yyjson_val *template_of(const struct node_pool *pool, int64_t location)
+{
+    yyjson_val *item = learned(pool, location);
+    return item != NULL ? item : find(yyjson_obj_get(pool->settings, "templates"), location);
+}
+
+/* Returns a ready Node of the location that is small enough to be copied, or NULL. */
+static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
+{
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct pool_node *member = &pool->nodes[i];
+        if (member->location != location || member->node == NULL || !member->node->is_ready) {
+            continue;
+        }
+        yyjson_val *root = member->node->view.root;
+        size_t resources = yyjson_obj_size(tt_json_get(root, "status.allocatable"));
+        size_t labels = yyjson_obj_size(tt_json_get(root, "metadata.labels"));
+        if (resources > 0 && resources + labels <= TEMPLATE_ENTRIES_MAX) {
+            return root;
+        }
+    }
+    return NULL;
+}
+
+bool template_learn(struct node_pool *pool)
+{
+    yyjson_mut_doc *doc = pool->object.doc;
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    bool ok = list != NULL;
+    for (int64_t i = 0; ok && i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
+        yyjson_val *known = learned(pool, i), *node = sample_of(pool, i);
+        if (known != NULL) {
+            ok = yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, known));
+        } else if (node != NULL) {
+            yyjson_mut_val *item = TT_JSON_BUILD(
+                doc, "{location: %?, revision: %, allocatable: %, labels: %?}", TT_IN(i),
+                TT_IN(revision_of(pool, i)), TT_IN(tt_json_get(node, "status.allocatable")),
+                TT_IN(tt_json_get(node, "metadata.labels")));
+            ok = yyjson_mut_arr_append(list, item);
+        }
+    }
+    return ok && node_pool_set(pool, "templates", list);
+}
+
+/* Labels a new node as admission would (ADR 0367), whatever its template says. */
+static bool dedicate(const struct node_pool *pool, yyjson_mut_doc *doc, yyjson_mut_val *labels)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = pool->view.ref.ns};
+    struct tt_view ns;
+    if (tt_pass_get(pool->scaler->pass, &ref, &ns, NULL) != TT_OK) {
+        return false;
+    }
+    if (tt_namespace_is_system(ref.name) ||
+        tt_str_eq_c(tt_node_annotation(ns.root, TT_SHARED_NODES_ANNOTATION), "true")) {
+        (void)tt_json_remove(labels, TT_STR(TT_DEDICATED_LABEL)); /* may be absent */
+        return true;
+    }
+    return tt_json_put_str(doc, labels, TT_STR(TT_DEDICATED_LABEL), ref.name);
+}
+
+static yyjson_mut_val *labels_of(const struct node_pool *pool, int64_t location,
+                                 yyjson_mut_doc *doc, const char *name)
+{
+    yyjson_val *given = yyjson_obj_get(template_of(pool, location), "labels");
+    yyjson_mut_val *labels = given != NULL ? yyjson_val_mut_copy(doc, given) : yyjson_mut_obj(doc);
+    bool ok = template_add_labels(pool, location, doc, labels) && dedicate(pool, doc, labels) &&
+              tt_json_put_str(doc, labels, TT_STR("kubernetes.io/os"), TT_STR("linux")) &&
+              tt_json_put_str(doc, labels, TT_STR(HOSTNAME_LABEL), tt_str_c(name));
+    return ok ? labels : NULL;
+}
+
+struct node_info *template_add_node(const struct node_pool *pool, int64_t location)
+{
+    struct sched_cache *cache = pool->scaler->cache;
+    struct tt_arena *arena = pool->scaler->pass->arena;
+    yyjson_val *given = yyjson_obj_get(template_of(pool, location), "allocatable");
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    /* No pod can refer to this name, because it is not a valid one. */
+    const char *name = tt_arena_printf(arena, "new node %zu", cache->node_count);
+    if (doc == NULL || name == NULL) {
+        return NULL;
+    }
+    yyjson_mut_val *allocatable =
+        given != NULL ? yyjson_val_mut_copy(doc, given)
+                      : TT_JSON_BUILD(doc, "{cpu: %, memory: %}", TT_IN("1000"), TT_IN("100Ti"));
+    yyjson_mut_val *root =
+        TT_JSON_BUILD(doc, "{metadata: {name: %, labels: %}, status: {allocatable: %}}",
+                      TT_IN(name), TT_IN(labels_of(pool, location, doc, name)), TT_IN(allocatable));
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    if (root != NULL) {
+        tt_json_mut_write(&text, root);
+    }
+    return root != NULL && tt_buf_ok(&text)
+               ? sched_cache_add_simulated(cache, tt_str_c(name), tt_buf_view(&text))
+               : NULL;
+}
