@@ -8,7 +8,7 @@ Usage: schedule_test.py [unittest arguments]
 import datetime
 import json
 import os
-import ssl
+import re
 import time
 import unittest
 from unittest import mock
@@ -61,6 +61,11 @@ class Schedules(unittest.TestCase):
         cls.enterClassContext(mock.patch.dict(  # for the server and tuttictl
             os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
             FAKETIME_TIMESTAMP_FILE=cls.clock, FAKETIME_DONT_FAKE_MONOTONIC="1"))  # fmt: skip
+        # The server renews its short-lived certificate at some point after each step.
+        with open(cls.ctl.kubeconfig, encoding="ascii") as file:
+            text = re.sub("certificate-authority.*", "insecure-skip-tls-verify: true", file.read())
+        with open(cls.ctl.kubeconfig, "w", encoding="ascii") as file:
+            file.write(text)
         for user in ("admin", "ann"):
             cls.cluster.context(user).verify_flags |= NO_CHECK_TIME
         cls.server.start(wait=True)
@@ -106,12 +111,7 @@ class Schedules(unittest.TestCase):
             self.call("POST", item["kind"], "", item, user=user)
 
     def run_ctl(self, *args, code=0, **more):
-        """Runs tuttictl on a day on which the server's short-lived certificate is valid."""
-        with self.cluster.client() as client:
-            client.call("GET", "/version")
-            since = ssl.cert_time_to_seconds(client.connection.sock.getpeercert()["notBefore"])
-        with mock.patch.dict(os.environ, FAKETIME=f"{int(since - time.time()) + 60:+d}"):
-            done = self.ctl.run(*args, "-n", self.ns, **more)
+        done = self.ctl.run(*args, "-n", self.ns, **more)
         self.assertEqual(done.returncode, code, done.stderr)
         return done.stdout
 
