@@ -39,7 +39,8 @@ struct table {
     X(NULL, ctl_history_commands)                                                                  \
     X(NULL, ctl_flow_commands)                                                                     \
     X(NULL, ctl_workflow_commands)                                                                 \
-    X("Cost", ctl_waste_commands)                                                                  \
+    X("Cost", ctl_cost_import_commands)                                                            \
+    X(NULL, ctl_waste_commands)                                                                    \
     X(NULL, ctl_cost_commands)                                                                     \
     X("Cluster management", ctl_cluster_commands)                                                  \
     X(NULL, ctl_check_commands)                                                                    \

@@ -27,7 +27,7 @@ struct tt_prices *api_prices_new(struct tt_version *version)
     return prices;
 }
 
-bool api_may_read_costs(struct api_request *rq, struct tt_version *version, struct tt_str ns)
+static bool may_read_costs(struct api_request *rq, struct tt_version *version, struct tt_str ns)
 {
     struct tt_admission admission = {.version = version,
                                      .arena = rq->arena,
@@ -41,6 +41,14 @@ bool api_may_read_costs(struct api_request *rq, struct tt_version *version, stru
                                             .ns = ns,
                                             .name = TT_STR("")};
     return tt_admission_allows(&admission, &request);
+}
+
+struct tt_prices *api_plan_prices_new(struct api_request *rq, struct tt_version *version,
+                                      struct tt_str ns)
+{
+    bool has_books = tt_version_count_range(version, TT_STR(TT_PRICE_BOOKS_PREFIX),
+                                            TT_STR(TT_PRICE_BOOKS_PREFIX "~")) > 0;
+    return has_books && may_read_costs(rq, version, ns) ? api_prices_new(version) : NULL;
 }
 
 static struct tt_str parameter(const struct tt_query *parameters, const char *name)
@@ -156,7 +164,7 @@ static int respond(struct api_request *rq, struct tt_version *version, struct tt
     if (r != TT_OK) {
         return r;
     }
-    if (!api_may_read_costs(rq, version, query.ns)) {
+    if (!may_read_costs(rq, version, query.ns)) {
         return TT_FAIL(
             err, TT_EFORBIDDEN, "you need permission to get costreports.cost.tutti.dev in %s%.*s",
             query.ns.len > 0 ? "the namespace " : "all namespaces", TT_STR_ARG(query.ns));

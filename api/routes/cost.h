@@ -11,7 +11,9 @@
 
 /* Returns the prices in `version`. The caller frees them. */
 struct tt_prices *api_prices_new(struct tt_version *version);
-/* Reports whether the caller may see the costs of the namespace `ns`, or of all if it is empty. */
-bool api_may_read_costs(struct api_request *rq, struct tt_version *version, struct tt_str ns);
+/* Returns the prices for a plan in the namespace `ns`, which the caller frees. Returns NULL if
+ * there is no PriceBook or the user may not see the namespace's costs. */
+struct tt_prices *api_plan_prices_new(struct api_request *rq, struct tt_version *version,
+                                      struct tt_str ns);
 
 #endif

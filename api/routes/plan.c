@@ -15,6 +15,7 @@
 #include "api/admission/plugins/stack.h"
 #include "api/admission/preview.h"
 #include "api/admission/seal.h"
+#include "api/routes/cost.h"
 #include "api/routes/plan_kinds.h"
 #include "api/routes/plan_review.h"
 #include "api/serve/convert.h"
@@ -338,9 +339,13 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
     TT_AUTO(tt_kinds)
     extended = r ? NULL : plan_kinds_new(rq->kinds, yyjson_obj_get(body, "objects"));
     planning.admission.kinds = extended ? extended : rq->kinds;
+    ns = ns.len > 0 ? ns : TT_STR("default");
+    TT_AUTO(tt_prices) prices = api_plan_prices_new(rq, version, ns);
     const struct tt_plan_source source = {.version = version,
+                                          .prices = prices,
+                                          .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock),
                                           .kinds = planning.admission.kinds,
-                                          .ns = ns.len > 0 ? ns : TT_STR("default"),
+                                          .ns = ns,
                                           .objects = yyjson_obj_get(body, "objects"),
                                           .stacks = yyjson_obj_get(body, "stacks"),
                                           .is_full = yyjson_is_true(yyjson_obj_get(body, "whole")),

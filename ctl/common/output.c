@@ -82,6 +82,11 @@ void ctl_print_value(enum ctl_format format, yyjson_val *val)
     ctl_print_buf(&buf);
 }
 
+double ctl_number(yyjson_val *val)
+{
+    return yyjson_is_raw(val) ? strtod(yyjson_get_raw(val), NULL) : yyjson_get_num(val);
+}
+
 void ctl_print_buf(const struct tt_buf *buf)
 {
     if (buf->len > 0) {

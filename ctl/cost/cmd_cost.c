@@ -1,7 +1,6 @@
 /* tuttictl cost, cost savings and cost export: print the reports that the server computes. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "ctl/common/output.h"
 #include "ctl/common/session.h"
@@ -43,15 +42,9 @@ static int fetch(const struct ctl_args *args, const char *view, struct ctl_respo
                                                                    err);
 }
 
-/* Returns an amount of the report as a floating-point number, which is only displayed. */
-static double number_of(yyjson_val *val)
-{
-    return yyjson_is_raw(val) ? strtod(yyjson_get_raw(val), NULL) : yyjson_get_num(val);
-}
-
 static double amount(yyjson_val *val, const char *dotted)
 {
-    return number_of(tt_json_get(val, dotted));
+    return ctl_number(tt_json_get(val, dotted));
 }
 
 static void number_cell(struct ctl_table *table, double number, const char *suffix)
@@ -130,7 +123,7 @@ static void show_chart(yyjson_val *series, struct tt_buf *text)
     size_t count = yyjson_arr_size(costs), width = count <= 36 ? 2 : 1;
     double top = 0;
     for (size_t i = 0; i < count; i++) {
-        double cost = number_of(yyjson_arr_get(costs, i));
+        double cost = ctl_number(yyjson_arr_get(costs, i));
         top = cost > top ? cost : top;
     }
     if (top <= 0 || count < 2) {
@@ -142,7 +135,7 @@ static void show_chart(yyjson_val *series, struct tt_buf *text)
     for (int line = CHART_HEIGHT; line > 0; line--) {
         tt_buf_printf(text, "%9.2f ┤", top * line / CHART_HEIGHT);
         for (size_t i = 0; i < count * width; i++) {
-            double cost = number_of(yyjson_arr_get(costs, i / width));
+            double cost = ctl_number(yyjson_arr_get(costs, i / width));
             int eighths = (int)(cost / top * CHART_HEIGHT * 8 + 0.5) - (line - 1) * 8;
             tt_buf_c(text, blocks[eighths < 0 ? 0 : eighths > 8 ? 8 : eighths]);
         }

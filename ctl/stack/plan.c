@@ -232,6 +232,42 @@ static void show_destroyed(yyjson_val *plan, struct tt_buf *text)
     }
 }
 
+/* Appends an amount with two decimals, or "unpriced" if it is absent. */
+static void show_money(yyjson_val *amount, bool has_sign, struct tt_buf *text)
+{
+    if (amount == NULL) {
+        tt_buf_c(text, "unpriced");
+    } else {
+        tt_buf_printf(text, has_sign ? "%+.2f" : "%.2f", ctl_number(amount));
+    }
+}
+
+static void show_cost(yyjson_val *cost, struct tt_buf *text)
+{
+    yyjson_val *change;
+    size_t i, n, unpriced_count = 0;
+    if (cost == NULL) {
+        return;
+    }
+    tt_buf_c(text, "\nMonthly cost\n");
+    yyjson_arr_foreach(yyjson_obj_get(cost, "changes"), i, n, change)
+    {
+        yyjson_val *before = tt_json_get(change, "before"), *after = tt_json_get(change, "after");
+        tt_buf_printf(text, "  %.*s ", TT_STR_ARG(tt_json_get_str(change, "kind")));
+        (void)ctl_write_printable(text, tt_json_get_str(change, "name"));
+        tt_buf_c(text, ": ");
+        show_money(before, false, text);
+        tt_buf_c(text, " -> ");
+        show_money(after, false, text);
+        tt_buf_char(text, '\n');
+        unpriced_count += before == NULL || after == NULL;
+    }
+    tt_buf_c(text, "  Change: ");
+    show_money(tt_json_get(cost, "monthlyChange"), true, text);
+    tt_buf_printf(text, " %.*s per month", TT_STR_ARG(tt_json_get_str(cost, "currency")));
+    tt_buf_printf(text, unpriced_count > 0 ? ", without %zu unpriced\n" : "\n", unpriced_count);
+}
+
 void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
 {
     yyjson_val *change;
@@ -252,4 +288,5 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
         show_change(change, text);
     }
     show_destroyed(plan, text);
+    show_cost(tt_json_get(plan, "cost"), text);
 }

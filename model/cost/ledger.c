@@ -32,7 +32,8 @@ void tt_ledger_read(yyjson_val *row, struct tt_ledger_account *ret_account)
                                                     .name = tt_json_get_str(row, "name"),
                                                     .owner = tt_json_get_str(row, "owner"),
                                                     .stack = tt_json_get_str(row, "stack"),
-                                                    .labels = tt_json_get(row, "labels")};
+                                                    .labels = tt_json_get(row, "labels"),
+                                                    .is_usage = tt_json_get(row, "usage") != NULL};
     for (size_t i = 0; i < TT_COST_CLASS_COUNT; i++) {
         if (tt_str_eq_c(tt_json_get_str(row, "class"), CLASSES[i])) {
             ret_account->target.class = (enum tt_cost_class)i;
@@ -86,6 +87,9 @@ void tt_ledger_write(const struct tt_ledger_account *account, struct tt_buf *row
     tt_json_c(&w, "class", CLASSES[target->class]);
     tt_json_str(&w, "owner", target->owner);
     tt_json_str(&w, "stack", target->stack);
+    if (target->is_usage) {
+        tt_json_bool(&w, "usage", true);
+    }
     tt_json_object(&w, "labels");
     size_t start = row->len;
     yyjson_obj_iter labels = yyjson_obj_iter_with(target->labels);

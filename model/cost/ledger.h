@@ -38,6 +38,7 @@ struct tt_ledger_target {
     struct tt_str owner; /* a store key; the account is closed when that object is gone */
     struct tt_str stack; /* NAMESPACE/NAME of the Stack that manages it, or "" */
     yyjson_val *labels;  /* an object of strings, or NULL */
+    bool is_usage;       /* the target's second account, for usage beyond its requests */
 };
 
 struct tt_ledger_state {

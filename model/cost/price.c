@@ -326,8 +326,13 @@ bool tt_price_pod(const struct tt_prices *prices, yyjson_val *spec, uint64_t at_
 {
     struct tt_quantity cpu, memory;
     int64_t millicores, memory_bytes;
-    tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu);
-    tt_pod_amount(spec, "requests", TT_STR("memory"), &memory);
+    /* In a template, a limit has not yet become the default of its request. */
+    if (!tt_pod_amount(spec, "requests", TT_STR("cpu"), &cpu)) {
+        tt_pod_amount(spec, "limits", TT_STR("cpu"), &cpu);
+    }
+    if (!tt_pod_amount(spec, "requests", TT_STR("memory"), &memory)) {
+        tt_pod_amount(spec, "limits", TT_STR("memory"), &memory);
+    }
     *ret_rate = 0;
     return tt_quantity_milli(&cpu, &millicores) && tt_quantity_value(&memory, &memory_bytes) &&
            tt_price_resources(prices, millicores, memory_bytes, at_ms, ret_rate);
@@ -423,12 +428,17 @@ static bool price_server(const struct tt_prices *prices, yyjson_val *object, uin
     return tt_price(prices, &query, at_ms, ret_rate);
 }
 
+yyjson_val *tt_price_pod_spec(yyjson_val *workload)
+{
+    yyjson_val *spec = tt_json_get(workload, "spec.template.spec");
+    spec = spec != NULL ? spec : tt_json_get(workload, "spec.jobTemplate.spec.template.spec");
+    return spec != NULL ? spec : tt_json_get(workload, "spec");
+}
+
 static bool price_workload(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                            int64_t *ret_rate)
 {
-    yyjson_val *spec = tt_json_get(object, "spec.template.spec");
-    spec = spec != NULL ? spec : tt_json_get(object, "spec.jobTemplate.spec.template.spec");
-    return tt_price_pod(prices, spec != NULL ? spec : tt_json_get(object, "spec"), at_ms, ret_rate);
+    return tt_price_pod(prices, tt_price_pod_spec(object), at_ms, ret_rate);
 }
 
 enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,

@@ -59,6 +59,8 @@ struct tt_price_query tt_price_query_of_server(yyjson_val *spec);
 /* Stores the rate of CPU and memory at the prices of the provider "cluster". */
 bool tt_price_resources(const struct tt_prices *prices, int64_t millicores, int64_t memory_bytes,
                         uint64_t at_ms, int64_t *ret_rate);
+/* Returns the pod spec of a Pod or of a workload with a pod template. */
+yyjson_val *tt_price_pod_spec(yyjson_val *workload);
 /* Stores the rate of the requests of one pod with this spec. */
 bool tt_price_pod(const struct tt_prices *prices, yyjson_val *spec, uint64_t at_ms,
                   int64_t *ret_rate);

@@ -283,6 +283,11 @@ struct tt_ledger_amounts tt_report_total(const struct tt_report *report)
     return report->total;
 }
 
+uint64_t tt_report_first_ms(const struct tt_report *report)
+{
+    return report->first_hour * TT_HOUR_MS;
+}
+
 int64_t tt_report_rate(const struct tt_report *report)
 {
     return report->rate;
@@ -426,7 +431,9 @@ void tt_report_write(struct tt_report *report, struct tt_buf *out)
     tt_json_object(&w, NULL);
     tt_json_c(&w, "currency", tt_prices_currency(query->prices));
     tt_json_u64(&w, "ignoredPriceBooks", tt_prices_ignored_count(query->prices));
-    write_time(&w, "from", tt_u64_max(report->from_hour, report->first_hour) * TT_HOUR_MS);
+    write_time(&w, "from",
+               (report->first_hour < report->to_hour ? report->first_hour : report->from_hour) *
+                   TT_HOUR_MS);
     write_time(&w, "to", tt_u64_min(report->to_hour * TT_HOUR_MS, query->now_ms));
     if (report->is_allocating) {
         allocate(report, groups, count, &idle, &w);
@@ -469,11 +476,12 @@ struct charge {
     char cost[TT_MONEY_TEXT_SIZE], hours[TT_MONEY_TEXT_SIZE], price[TT_MONEY_TEXT_SIZE];
     char start[TT_TIME_TEXT_SIZE], end[TT_TIME_TEXT_SIZE];
     char month_start[TT_TIME_TEXT_SIZE], month_end[TT_TIME_TEXT_SIZE];
-    char id[KEY_SIZE_MAX], account[KEY_SIZE_MAX];
+    char id[KEY_SIZE_MAX], price_id[KEY_SIZE_MAX], account[KEY_SIZE_MAX];
     const char *currency;
 };
 
-/* Writes one row, or the header. The table keeps each column's name beside its value. */
+/* Writes one row, or the header. ChargeType, InvoiceIssuer, Provider, Publisher and ResourceID are
+ * names from before FOCUS 1.0, which focus-validator still requires. */
 static void write_columns(const struct group *group, const struct charge *c, bool is_header,
                           struct tt_buf *out)
 {
@@ -487,7 +495,8 @@ static void write_columns(const struct group *group, const struct charge *c, boo
         {"BillingPeriodEnd", c->month_end}, {"BillingPeriodStart", c->month_start},
         {"ChargeCategory", "Usage"}, {"ChargeClass", ""}, {"ChargeDescription", group->name},
         {"ChargeFrequency", "Usage-Based"}, {"ChargePeriodEnd", c->end},
-        {"ChargePeriodStart", c->start}, {"CommitmentDiscountCategory", ""},
+        {"ChargePeriodStart", c->start}, {"ChargeType", "Usage"},
+        {"CommitmentDiscountCategory", ""},
         {"CommitmentDiscountId", ""}, {"CommitmentDiscountName", ""},
         {"CommitmentDiscountStatus", ""}, {"CommitmentDiscountType", ""},
         {"ConsumedQuantity", c->hours}, {"ConsumedUnit", "Hours"}, {"ContractedCost", c->cost},
@@ -499,7 +508,7 @@ static void write_columns(const struct group *group, const struct charge *c, boo
         {"RegionId", ""}, {"RegionName", ""}, {"ResourceID", c->id}, {"ResourceId", c->id},
         {"ResourceName", group->name}, {"ResourceType", group->kind},
         {"ServiceCategory", category}, {"ServiceName", group->kind}, {"SkuId", group->kind},
-        {"SkuPriceId", c->price}, {"SubAccountId", group->ns}, {"SubAccountName", group->ns},
+        {"SkuPriceId", c->price_id}, {"SubAccountId", group->ns}, {"SubAccountName", group->ns},
         {"Tags", group->tags},
     };
     /* clang-format on */
@@ -533,6 +542,7 @@ void tt_report_write_focus(const struct tt_report *report, struct tt_str account
         tt_time_format(tt_month_start_ms(day_ms), c.month_start);
         tt_time_format(tt_month_end_ms(day_ms), c.month_end);
         snprintf(c.id, sizeof c.id, "%s/%s", group->ns, group->name);
+        snprintf(c.price_id, sizeof c.price_id, "%s@%s", group->kind, c.price);
         write_columns(group, &c, false, out);
     }
 }

@@ -43,6 +43,8 @@ void tt_report_range(const struct tt_report_query *query, struct tt_buf *ret_fro
 int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *err) TT_MUST_USE;
 /* Returns the sum of everything that was added. */
 struct tt_ledger_amounts tt_report_total(const struct tt_report *report);
+/* Returns the start of the first hour with any cost or running time, or else the end. */
+uint64_t tt_report_first_ms(const struct tt_report *report);
 /* Returns the rate at which the added targets cost money now. */
 int64_t tt_report_rate(const struct tt_report *report);
 /* Appends the report as JSON, as docs/reference/api.md describes it. Call it once. */

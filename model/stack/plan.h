@@ -22,6 +22,8 @@
 #include "model/stack/change.h"
 #include "model/stack/edit.h"
 
+struct tt_prices;
+
 enum { TT_PLAN_OBJECTS_MAX = 1000 };
 
 /* An object as it would be written, or as it remains; all members are borrowed. */
@@ -32,13 +34,15 @@ struct tt_plan_write {
     bool is_changing;                 /* false if nothing would be written */
 };
 struct tt_plan_source {
-    struct tt_version *version;   /* borrowed */
-    const struct tt_kinds *kinds; /* borrowed */
-    struct tt_str ns;             /* the default namespace */
-    yyjson_val *objects;          /* array of desired objects; borrowed; may be NULL */
-    yyjson_val *stacks;           /* names of stored Stacks; borrowed; may be NULL */
-    bool is_full;                 /* also lists unchanged objects and dependencies */
-    bool is_destroy;              /* plans the deletion of the objects and Stacks */
+    struct tt_version *version;     /* borrowed */
+    const struct tt_kinds *kinds;   /* borrowed */
+    struct tt_str ns;               /* the default namespace */
+    yyjson_val *objects;            /* array of desired objects; borrowed; may be NULL */
+    yyjson_val *stacks;             /* names of stored Stacks; borrowed; may be NULL */
+    bool is_full;                   /* also lists unchanged objects and dependencies */
+    bool is_destroy;                /* plans the deletion of the objects and Stacks */
+    const struct tt_prices *prices; /* for the cost (plan_cost.h); NULL: none is shown */
+    uint64_t now_ms;                /* the wall time of the prices */
     /* As in tt_stack_world. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                  struct tt_str *ret_text);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "model/stack/cost/plan_cost.h"
 #include "model/stack/diff.h"
 #include "model/stack/parameters.h"
 
@@ -69,6 +70,7 @@ int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line 
         return TT_OK;
     }
     bool ok = put_names(output, item, line) && put_within(output, item, line) &&
+              plan_cost_add(output, line) &&
               tt_json_put_i64(doc, item, TT_STR("object"), (int64_t)output->object) &&
               (line->needs == NULL || tt_json_put(doc, item, TT_STR("needs"), line->needs)) &&
               (line->fields == NULL || tt_json_put(doc, item, TT_STR("fields"), line->fields)) &&
@@ -282,6 +284,7 @@ int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_sta
         line.why = why != NULL ? why : line.why;
     }
     if (tt_stack_change_writes(change)) {
+        line.desired = change->desired.root;
         r = add_fields(output, change, &line, err);
     }
     if (r == TT_OK && output->source->is_full && !is_plain) {
@@ -295,7 +298,8 @@ int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **
 {
     yyjson_mut_val *plan = yyjson_mut_obj(output->doc), *summary = yyjson_mut_obj(output->doc);
     bool ok = tt_json_put(output->doc, plan, TT_STR("summary"), summary) &&
-              tt_json_put(output->doc, plan, TT_STR("changes"), output->changes);
+              tt_json_put(output->doc, plan, TT_STR("changes"), output->changes) &&
+              plan_cost_finish(output, plan);
     for (size_t i = 0; ok && i < TT_ACTION_COUNT; i++) {
         ok = tt_json_put_i64(output->doc, summary, tt_str_c(action_names[i]), output->counts[i]);
     }

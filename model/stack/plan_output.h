@@ -27,6 +27,8 @@ struct tt_plan_output {
     size_t object;                       /* index of the current input object */
     /* The names of the resources that are the nested Stacks being planned; may be NULL. */
     const struct tt_field_path *within;
+    yyjson_mut_val *costs;  /* the changes in cost; NULL: none */
+    int64_t monthly_change; /* their sum */
 };
 /* One line of the plan. */
 struct tt_plan_line {
@@ -36,6 +38,7 @@ struct tt_plan_line {
     struct tt_str api_version, kind; /* api_version may be empty */
     const struct tt_object_ref *ref;
     const struct tt_item *item; /* the stored item, or NULL */
+    yyjson_mut_val *desired;    /* the object to write, or NULL */
     const char *why;            /* may be NULL */
     struct tt_str successor;    /* may be empty */
     yyjson_mut_val *fields;     /* may be NULL */

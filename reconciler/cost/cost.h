@@ -16,6 +16,7 @@ struct tt_controller *tt_arbiter_controller_new(void);
 struct tt_controller *tt_schedule_controller_new(void);
 /* Creates the controller of the savings ledger. */
 struct tt_controller *tt_ledger_controller_new(void);
+struct tt_controller *tt_budget_controller_new(void);
 /* Creates the controller of IdlePolicies. */
 struct tt_controller *tt_idle_controller_new(void);
 

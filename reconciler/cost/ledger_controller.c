@@ -12,15 +12,17 @@
 #include "base/map.h"
 #include "model/cost/scaling.h"
 #include "model/patch/three_way.h"
-#include "reconciler/engine/cost/ledger.h"
+#include "reconciler/cost/ledger_usage.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/cost/scheduled_field.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 
-#define SWEEP "sweep"
-#define INFRA "infra.tutti.dev"
-enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000 };
+#define SWEEP     "sweep"
+#define TERRAFORM "terraform.tutti.dev"
+#define INFRA     "infra.tutti.dev"
+enum { SERVERS_MAX = 1000000, SWEEP_MS = 3600000, SWEEP_DELAY_MS = 1000 };
+enum { USAGE_DELAY_MS = 300000 /* after the hour, until its usage summaries are stored */ };
 
 struct ledger_controller {
     struct tt_controller controller;
@@ -179,7 +181,7 @@ static const struct billable {
     {"batch", "cronjobs", TT_COST_WORKLOAD, read_cron_job, false},
     {"batch", "jobs", TT_COST_WORKLOAD, read_job, true},
     {INFRA, "servers", TT_COST_MACHINE, read_server, false},
-    {"terraform.tutti.dev", NULL, TT_COST_OTHER, read_provider_kind, false},
+    {TERRAFORM, NULL, TT_COST_OTHER, read_provider_kind, false},
 };
 enum { BILLABLE_COUNT = sizeof BILLABLE / sizeof BILLABLE[0] };
 
@@ -243,6 +245,23 @@ static void observe_machine(struct ledger_controller *self, const struct tt_chan
     }
 }
 
+/* Enqueues the provider resources that a version of a Schedule lists. */
+static void enqueue_scheduled(struct tt_observer *observer, const struct tt_item *item)
+{
+    struct tt_view schedule;
+    if (!tt_observe_view(observer, item, &schedule)) {
+        return;
+    }
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(schedule.root, "status.instances"));
+    for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        const struct tt_object_ref ref = {TT_STR(TERRAFORM), tt_json_get_str(one, "resource"),
+                                          schedule.ref.ns, tt_json_get_str(one, "name")};
+        if (ref.resource.len > 0) {
+            enqueue(observer, &ref);
+        }
+    }
+}
+
 static void observe_cost_kind(const struct tt_change *change, const struct tt_object_ref *ref,
                               struct tt_observer *observer)
 {
@@ -251,8 +270,13 @@ static void observe_cost_kind(const struct tt_change *change, const struct tt_ob
             enqueue_all(observer, &BILLABLE[i]);
         }
     }
+    if (tt_str_eq_c(ref->resource, "schedules")) {
+        enqueue_scheduled(observer, change->prev);
+        enqueue_scheduled(observer, change->item);
+    }
     if (change->item == NULL && !tt_str_eq_c(ref->resource, TT_SCALING_BOUNDS)) {
-        tt_observe_add(observer, TT_STR(SWEEP), 0); /* it may have owned accounts */
+        /* It may have owned accounts. The delay bounds how often tenants can cause a sweep. */
+        tt_observe_add(observer, TT_STR(SWEEP), SWEEP_DELAY_MS);
     }
 }
 
@@ -304,6 +328,29 @@ static uint64_t change_time_ms(const struct tt_pass *pass)
     return time_ms > 0 ? time_ms : pass->now_ms;
 }
 
+/* Returns when the entry's state replaced that of the account. */
+static uint64_t transition_time_ms(const struct entry *entry,
+                                   const struct tt_ledger_account *account,
+                                   const struct tt_prices *prices)
+{
+    uint64_t now_ms = entry->pass->now_ms, at_ms = change_time_ms(entry->pass);
+    if (account->since_ms == 0) {
+        return at_ms;
+    }
+    if (entry->state.running != account->state.running) {
+        return entry->at_ms >= account->since_ms ? entry->at_ms : at_ms;
+    }
+    /* A price changes at its startDate if the recorded rate was valid until then. */
+    uint64_t start_ms = tt_prices_next_start_ms(prices, account->since_ms);
+    int64_t old_rate;
+    bool has_started =
+        entry->state.rate != account->state.rate && start_ms <= now_ms &&
+        tt_prices_next_start_ms(prices, start_ms) > now_ms &&
+        tt_price_object(prices, entry->view.root, start_ms - 1, &old_rate) == TT_PRICED &&
+        old_rate == account->state.rate;
+    return has_started ? start_ms : at_ms;
+}
+
 static int record(struct entry *entry, struct tt_err *err)
 {
     struct tt_pass *pass = entry->pass;
@@ -318,22 +365,18 @@ static int record(struct entry *entry, struct tt_err *err)
     state->is_priced =
         tt_price_object(prices, entry->view.root, pass->now_ms, &state->rate) == TT_PRICED;
     set_baseline(entry, &account.state);
-    uint64_t at_ms = change_time_ms(pass);
-    uint64_t start_ms = tt_prices_next_start_ms(prices, account.since_ms);
-    bool is_same = state->running == account.state.running;
-    if (!is_same && account.since_ms > 0 && entry->at_ms >= account.since_ms) {
-        at_ms = entry->at_ms;
-    } else if (is_same && state->rate != account.state.rate && start_ms <= pass->now_ms &&
-               tt_prices_next_start_ms(prices, start_ms) > pass->now_ms) {
-        int64_t old_rate; /* a startDate has passed if it explains the recorded rate */
-        (void)tt_price_object(prices, entry->view.root, start_ms - 1, &old_rate);
-        at_ms = old_rate == account.state.rate ? start_ms : at_ms;
-    }
-    start_ms = tt_prices_next_start_ms(prices, pass->now_ms);
+    uint64_t at_ms = transition_time_ms(entry, &account, prices);
+    uint64_t start_ms = tt_prices_next_start_ms(prices, pass->now_ms);
     if (start_ms != UINT64_MAX) {
         tt_pass_requeue_after(pass, tt_u64_min(start_ms - pass->now_ms, SWEEP_MS));
     }
-    return tt_pass_ledger_record(pass, &entry->target, state, at_ms, err);
+    r = tt_pass_ledger_record(pass, &entry->target, state, at_ms, err);
+    if (r != TT_OK || entry->target.class != TT_COST_WORKLOAD ||
+        !tt_ledger_is_enabled(pass->version)) {
+        return r;
+    }
+    tt_pass_requeue_after(pass, TT_HOUR_MS - (pass->now_ms - USAGE_DELAY_MS) % TT_HOUR_MS);
+    return ledger_usage_charge(pass, prices, &entry->target, entry->view.root, err);
 }
 
 static int reconcile_object(struct ledger_controller *self, struct tt_pass *pass,

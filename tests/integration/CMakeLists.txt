@@ -40,6 +40,7 @@ tt_integration_test(token 10 API_SERVER)
 tt_integration_test(webhooks 30)
 tt_integration_test(why 10)
 tt_integration_test(schedule 30)
+tt_integration_test(cost 10)
 
 # Replication, security and upgrades
 tt_integration_test(abuse 40)

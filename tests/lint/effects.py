@@ -97,6 +97,7 @@ SATISFIED = {
     "Stack.spec.attempt": "any change of the spec causes a retry",
     "Placement.spec.kinds": "compared with those of model/kinds/site/placed.c",
     "Schedule.spec.targets.kinds": "compared with those of model/cost/scaling.c",
+    "Budget.spec.targets.kinds": "likewise",
     "PodSpec.enableServiceLinks": "no Service variables are created",
     "PodSpec.containers.volumeMounts.recursiveReadOnly": "only Enabled needs an action",
     "PodSpec.dnsPolicy": "Default is the fallback",

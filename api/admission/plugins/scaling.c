@@ -174,7 +174,8 @@ static int schedule_create(struct tt_admission *admission, struct tt_object *sch
 
 const struct tt_admission_plugin admission_schedule_plugin = {
     .name = "Schedule",
-    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, "schedules")},
+    .resources = {ADMISSION_RESOURCE(TT_COST_GROUP, "schedules"),
+                  ADMISSION_RESOURCE(TT_COST_GROUP, "budgets") /* has the same targets */},
     .on_create = schedule_create,
     .on_update = schedule_update,
 };

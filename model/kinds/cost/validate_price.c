@@ -1,4 +1,4 @@
-/* Validation of PriceBooks. */
+/* Validation of PriceBooks and Budgets. */
 #include "model/cost/price.h"
 #include "model/kinds/cost/hooks.h"
 
@@ -57,7 +57,24 @@ static void validate_price(struct rule_check *ctx, yyjson_mut_val *val,
     check_unit(ctx, val, path);
 }
 
+static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
+                            const struct tt_field_path *path)
+{
+    enum { TARGETS_MAX = 32 };
+    int64_t amount;
+    yyjson_mut_val *number = tt_json_mut_get(val, "amount");
+    if (number != NULL && (!tt_money_of_mut(number, &amount) || amount == 0)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "amount",
+                   "must be greater than 0 and at most 1000000000");
+    }
+    if (yyjson_mut_arr_size(tt_json_mut_get(val, "targets")) > TARGETS_MAX) {
+        rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "targets", "Too many: must have at most %d items",
+                   TARGETS_MAX);
+    }
+}
+
 const struct tt_rule kinds_validate_price[] = {
+    {"budget", NULL, validate_budget, NULL},
     {"price", NULL, validate_price, NULL},
     {"priceBook", NULL, validate_book, NULL},
     {.name = NULL},

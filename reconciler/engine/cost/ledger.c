@@ -21,6 +21,7 @@ static void open_id(struct tt_buf *id, const struct tt_ledger_target *target)
     tt_buf_init(id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_printf(id, "%.*s:open:%.*s:%.*s", TT_STR_ARG(target->ns), TT_STR_ARG(target->kind),
                   TT_STR_ARG(target->name));
+    tt_buf_c(id, target->is_usage ? ":usage" : "");
 }
 
 static int read_account(struct tt_pass *pass, struct tt_str id, struct tt_ledger_account *ret,
@@ -94,6 +95,7 @@ static int archive(struct tt_pass *pass, struct tt_ledger_account *account, size
     tt_buf_printf(&id, "%.*s:done:%015" PRIu64 ":%.*s:%.*s:%" PRIu64, TT_STR_ARG(done.target.ns),
                   done.since_ms, TT_STR_ARG(done.target.kind), TT_STR_ARG(done.target.name),
                   tt_version_revision(pass->version));
+    tt_buf_c(&id, done.target.is_usage ? ":usage" : "");
     int r = make_room(pass, done.target.ns, err);
     return r != TT_OK ? r : put_account(pass, tt_buf_view(&id), &done, err);
 }
@@ -149,6 +151,37 @@ int tt_pass_ledger_record(struct tt_pass *pass, const struct tt_ledger_target *t
             r = update_account(pass, tt_buf_view(&id), &account, state, at_ms, err);
         }
     }
+    if (r != TT_OK) {
+        tt_pass_truncate(pass, write_count);
+    }
+    return r;
+}
+
+int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *target,
+                          uint64_t first_hour, const int64_t *costs, size_t count,
+                          struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf id;
+    struct tt_ledger_target usage = *target;
+    struct tt_ledger_account account;
+    struct tt_str stored;
+    TT_ASSERT(count <= 3);
+    usage.is_usage = true;
+    open_id(&id, &usage);
+    int r = read_account(pass, tt_buf_view(&id), &account, &stored, err);
+    size_t span_count = account.span_count, write_count = pass->write_count;
+    account.target = usage;
+    for (size_t i = 0; i < count; i++) {
+        if (costs[i] > 0 && (first_hour + i) * TT_HOUR_MS >= account.since_ms) {
+            account.spans[account.span_count++] = (struct tt_ledger_span){
+                first_hour + i, 1, {.cost = costs[i], .baseline_cost = costs[i]}, TT_STR("")};
+            account.since_ms = (first_hour + i + 1) * TT_HOUR_MS;
+        }
+    }
+    if (r != TT_OK || account.span_count == span_count) {
+        return r;
+    }
+    r = update_account(pass, tt_buf_view(&id), &account, &(struct tt_ledger_state){0}, 0, err);
     if (r != TT_OK) {
         tt_pass_truncate(pass, write_count);
     }

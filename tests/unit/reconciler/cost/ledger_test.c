@@ -1,5 +1,6 @@
 /* Tests the savings ledger from transitions of objects to the report. */
 #include "model/cost/report.h"
+#include "model/metrics/usage.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/engine/cost/ledger.h"
 #include "reconciler/engine/cost/prices.h"
@@ -189,6 +190,30 @@ static void allocation_adds_up_and_idle_is_never_negative(void **state)
            "\"overhead\":1.000000000,\"excess\":20.000000000");
 }
 
+static void usage_beyond_the_request_is_charged_once(void **state)
+{
+    struct world *world = *state;
+    const struct tt_workload_ref web = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
+    const struct tt_usage_hour hours[] = {
+        {"c", MONDAY / TT_HOUR_MS, 3600, 3600, .cpu_average_nanocores = 500000000},
+        {"c", MONDAY / TT_HOUR_MS + 1, 3600, 3600, .cpu_average_nanocores = 3000000000}};
+    char id[TT_USAGE_ID_SIZE];
+    TT_AUTO_BUF struct tt_buf row;
+    create_deployment(world, "dev", 1);
+    tt_buf_init(&row, 4096);
+    assert_true(tt_usage_row_merge(TT_STR(""), hours, 2, &row));
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_put_row(pass, TT_STR(TT_USAGE_TABLE),
+                                     tt_usage_row_id(&web, MONDAY / TT_DAY_MS, id), &row, NULL),
+                     0);
+    world_commit(world, pass);
+    for (uint64_t hour = 1; hour <= 4; hour++) {
+        world->now_ms = MONDAY + hour * TT_HOUR_MS + TT_HOUR_MS / 2;
+        world_settle(world);
+    }
+    expect(world, (struct tt_report_query){.ns = TT_STR("dev")}, "\"cost\":6.500000000");
+}
+
 static void server_that_is_a_node_is_billed_once(void **state)
 {
     struct world *world = *state;
@@ -235,6 +260,7 @@ int main(void)
         TEST(unpriced_is_not_free),
         TEST(new_price_applies_from_its_start_date),
         TEST(allocation_adds_up_and_idle_is_never_negative),
+        TEST(usage_beyond_the_request_is_charged_once),
         TEST(server_that_is_a_node_is_billed_once),
         TEST(account_of_another_controller_closes_with_its_owner_and_expires),
     };

@@ -1,0 +1,257 @@
+/* Compares each Budget with the ledger, and stops its targets through ScalingBounds while the
+ * month's amount is spent.
+ *
+ * Every pass derives the state from the ledger, so a new month or a larger amount releases the
+ * targets. A Budget without prices, or whose identity has lost its permissions, stops nothing. */
+#include "reconciler/cost/cost.h"
+
+#include "api/admission/cost/schedule_targets.h"
+#include "api/admission/scaling.h"
+#include "base/intmath.h"
+#include "model/cost/report.h"
+#include "reconciler/cost/bounds.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/deputy.h"
+
+enum { POLL_MS = 60000, CHANGE_DELAY_MS = 1000, AVERAGE_DAYS = 7 };
+
+struct budget_controller {
+    struct tt_controller base;
+    struct tt_price_cache prices;
+    struct tt_rbac *rbac; /* owned; NULL until it is needed */
+};
+
+struct budget_pass {
+    struct tt_pass *pass;
+    const struct tt_view *view;
+    yyjson_val *spec;
+    const struct tt_prices *prices;
+    int64_t amount, spent, projected;
+    bool has_unpriced;
+    struct tt_condition ready;
+};
+
+static int fill_report(const struct budget_pass *rec, const struct tt_report_query *query,
+                       struct tt_report *report, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_report_range(query, &from, &to);
+    int r = tt_scan_new(rec->pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        r = tt_report_add(report, item->value.bytes, err);
+    }
+    return r;
+}
+
+/* Projects with the average of the last whole days, which includes nights and weekends. The first
+ * day has only the current rate. */
+static int64_t project(const struct budget_pass *rec, const struct tt_report *week)
+{
+    uint64_t now_ms = rec->pass->now_ms;
+    int64_t left_ms = (int64_t)(tt_month_end_ms(now_ms) - now_ms);
+    uint64_t known_ms = now_ms - tt_u64_min(now_ms, tt_report_first_ms(week));
+    return tt_money_add(rec->spent,
+                        known_ms >= TT_DAY_MS
+                            ? tt_money_scale(tt_report_total(week).cost, left_ms, (int64_t)known_ms)
+                            : tt_money_scale(tt_report_rate(week), left_ms, TT_HOUR_MS));
+}
+
+static int measure(struct budget_pass *rec, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    yyjson_val *selector = yyjson_obj_get(rec->spec, "selector");
+    struct tt_report_query this_month = {.ns = rec->view->ref.ns,
+                                         .from_ms = tt_month_start_ms(pass->now_ms),
+                                         .to_ms = pass->now_ms,
+                                         .now_ms = pass->now_ms};
+    int r = selector != NULL
+                ? tt_label_selector_ifrom(pass->arena, selector, &this_month.selector, err)
+                : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_report_query this_week = this_month;
+    this_week.from_ms = pass->now_ms - tt_u64_min(pass->now_ms, AVERAGE_DAYS * TT_DAY_MS);
+    TT_AUTO(tt_report) month = tt_report_new(&this_month);
+    TT_AUTO(tt_report) week = tt_report_new(&this_week);
+    if ((r = fill_report(rec, &this_month, month, err)) != TT_OK ||
+        (r = fill_report(rec, &this_week, week, err)) != TT_OK) {
+        return r;
+    }
+    rec->spent = tt_report_total(month).cost;
+    rec->has_unpriced = tt_report_total(month).unpriced_ms > 0;
+    rec->projected = project(rec, week);
+    tt_pass_requeue_after(pass, tt_u64_min(POLL_MS, tt_month_end_ms(pass->now_ms) - pass->now_ms));
+    return TT_OK;
+}
+
+static bool open_item(const void *seal, const struct tt_item *item, struct tt_arena *arena,
+                      struct tt_str *ret_text)
+{
+    return tt_item_json(seal, item, arena, ret_text);
+}
+
+/* Finds the objects to stop, which are none unless the amount is spent. */
+static int find_targets(struct budget_controller *self, struct budget_pass *rec,
+                        struct tt_schedule_targets *ret_targets, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    struct tt_identity identity;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_prices_currency(rec->prices)[0] == '\0') {
+        rec->ready = (struct tt_condition){
+            "Ready", "False", "NoPrices",
+            TT_STR("the cluster has no PriceBook, so no cost is recorded; create one")};
+        return TT_OK;
+    }
+    if (yyjson_arr_size(yyjson_obj_get(rec->spec, "targets")) == 0) {
+        return TT_OK;
+    }
+    struct tt_str ns = rec->view->ref.ns;
+    if (tt_pass_identity(pass, &self->rbac, ns, rec->view->root, &identity, &cause) != TT_OK ||
+        tt_authorize_schedule(&identity.admission, ns, rec->spec, &cause) != TT_OK) {
+        rec->ready = (struct tt_condition){"Ready", "False", TT_REASON_PAUSED,
+                                           tt_pass_pause(pass, &identity, &cause)};
+        return TT_OK;
+    }
+    pass->deputy = identity.deputy;
+    const struct tt_schedule_query query = {.version = pass->version,
+                                            .arena = pass->arena,
+                                            .ns = ns,
+                                            .spec = rec->spec,
+                                            .now_ms = pass->now_ms,
+                                            .text = open_item,
+                                            .ctx = pass->seal};
+    return rec->spent >= rec->amount ? tt_schedule_find_targets(&query, ret_targets, err) : TT_OK;
+}
+
+static int write_bounds(const struct budget_pass *rec, const struct tt_schedule_targets *targets,
+                        struct tt_err *err)
+{
+    const struct tt_scaling_bound stop = {.source = TT_SOURCE_BUDGET,
+                                          .reason = TT_STR("this month's amount is spent"),
+                                          .until_ms = tt_month_end_ms(rec->pass->now_ms)};
+    TT_AUTO_FREE struct tt_str *names = tt_xcalloc(targets->count + 1, sizeof *names);
+    size_t count = 0;
+    for (size_t i = 0; i < targets->count; i++) {
+        const struct tt_schedule_target *target = &targets->items[i];
+        struct bound_slot slot;
+        if (target->is_covered) {
+            continue;
+        }
+        int r = bounds_get(rec->pass, rec->view, target->kind, target->name, &slot, err);
+        if (r != TT_OK || (r = bounds_put(rec->pass, &slot, &stop, err)) != TT_OK) {
+            return r;
+        }
+        names[count++] = slot.name;
+    }
+    return bounds_prune(rec->pass, rec->view, names, count, err);
+}
+
+static struct tt_condition judge(const struct budget_pass *rec)
+{
+    int64_t percent = tt_json_get_i64(rec->spec, "warnAtPercent", 80);
+    char spent[TT_MONEY_TEXT_SIZE], projected[TT_MONEY_TEXT_SIZE], amount[TT_MONEY_TEXT_SIZE];
+    bool is_exceeded = rec->spent >= rec->amount;
+    bool is_at_risk = is_exceeded || rec->projected > tt_money_scale(rec->amount, percent, 100);
+    return (struct tt_condition){
+        "WithinBudget", is_at_risk ? "False" : "True",
+        is_exceeded  ? "Exceeded"
+        : is_at_risk ? "AtRisk"
+                     : "WithinBudget",
+        bounds_text(rec->pass, "spent %s of %s %s this month; the projection is %s%s",
+                    tt_money_format(rec->spent, 2, spent), tt_money_format(rec->amount, 2, amount),
+                    tt_prices_currency(rec->prices), tt_money_format(rec->projected, 2, projected),
+                    rec->has_unpriced ? "; some objects are unpriced and not counted" : "")};
+}
+
+static bool put_money(yyjson_mut_doc *doc, yyjson_mut_val *status, const char *name, int64_t amount)
+{
+    char text[TT_MONEY_TEXT_SIZE];
+    return tt_json_put(doc, status, tt_str_c(name),
+                       yyjson_mut_rawcpy(doc, tt_money_format(amount, 2, text)));
+}
+
+static int write_status(const struct budget_pass *rec, struct tt_err *err)
+{
+    struct tt_object object;
+    int r = tt_pass_edit(rec->pass, rec->view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_condition within = judge(rec);
+    yyjson_mut_doc *doc = object.doc;
+    yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
+    bool ok = tt_json_put_i64(doc, status, TT_STR("observedGeneration"),
+                              tt_view_i64(rec->view, "metadata.generation", 0)) &&
+              tt_json_put_str(doc, status, TT_STR("state"), tt_str_c(within.reason)) &&
+              put_money(doc, status, "spent", rec->spent) &&
+              put_money(doc, status, "projected", rec->projected) &&
+              tt_json_put_str(doc, status, TT_STR("currency"),
+                              tt_str_c(tt_prices_currency(rec->prices))) &&
+              tt_pass_set_condition(rec->pass, rec->view, &object, &rec->ready) &&
+              tt_pass_set_condition(rec->pass, rec->view, &object, &within);
+    return ok ? tt_pass_update_status(rec->pass, rec->view, &object, err)
+              : TT_TOO_LARGE(err, "the status");
+}
+
+static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
+{
+    struct budget_controller *self = (struct budget_controller *)base;
+    struct budget_pass rec = {
+        .pass = pass,
+        .view = view,
+        .spec = yyjson_obj_get(view->root, "spec"),
+        .prices = tt_price_cache_get(&self->prices, pass->version),
+        .ready = {"Ready", "True", "Tracking", TT_STR("spending is tracked")}};
+    struct tt_schedule_targets targets = {0};
+    if (!tt_money_of(yyjson_obj_get(rec.spec, "amount"), &rec.amount)) {
+        return TT_FAIL(err, TT_EINVALID, "spec.amount is not an amount of money");
+    }
+    int r = measure(&rec, err);
+    if (r != TT_OK || (r = find_targets(self, &rec, &targets, err)) != TT_OK ||
+        (r = write_bounds(&rec, &targets, err)) != TT_OK) {
+        return r;
+    }
+    return write_status(&rec, err);
+}
+
+static void budget_free(struct tt_controller *base)
+{
+    struct budget_controller *self = (struct budget_controller *)base;
+    tt_rbac_unref(self->rbac);
+    tt_price_cache_fini(&self->prices);
+    tt_free(self);
+}
+
+static const struct tt_controller declaration = {
+    .name = "budget",
+    .component = "budget-controller",
+    /* The status follows the clock, so its own write must not start the next pass. */
+    .resource = {.group = TT_COST_GROUP,
+                 .plural = "budgets",
+                 .kind = "Budget",
+                 .predicate = tt_predicate_generation_changed},
+    .watches = {{.group = TT_COST_GROUP,
+                 .plural = "pricebooks",
+                 .enqueue = TT_ENQUEUE_ALL,
+                 .delay_ms = CHANGE_DELAY_MS},
+                {.group = TT_COST_GROUP,
+                 .plural = TT_SCALING_BOUNDS,
+                 .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
+                 .delay_ms = CHANGE_DELAY_MS}},
+    .reconcile_object = reconcile_budget,
+    .free = budget_free,
+};
+
+struct tt_controller *tt_budget_controller_new(void)
+{
+    struct budget_controller *self = TT_NEW(struct budget_controller);
+    tt_controller_init(&self->base, &declaration);
+    return &self->base;
+}
