@@ -8,10 +8,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+enum { DATAGRAM_SIZE_MAX = 8 << 10 }; /* NLMSG_GOODSIZE; larger only if a reader offers more */
+
 int netlink_open(struct netlink *netlink, struct tt_err *err)
 {
     netlink->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
     return netlink->fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "open a netlink socket");
+}
+
+int netlink_open_netfilter(struct netlink *netlink, struct tt_err *err)
+{
+    netlink->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
+    return netlink->fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "open a netfilter socket");
 }
 
 int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *err)
@@ -105,4 +113,71 @@ int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err)
     }
     memcpy(&ack, in.bytes + NLMSG_HDRLEN, sizeof ack);
     return ack.error == 0 ? TT_OK : TT_FAIL_ERRNO(err, -ack.error, "%s", what);
+}
+
+/* Visits the messages of a datagram. Sets *ret_is_done at the message that ends a response. */
+static int visit_all(struct tt_str rest, netlink_visit *visit, void *ctx, bool *ret_is_done,
+                     struct tt_err *err)
+{
+    struct nlmsghdr header;
+    while (rest.len >= sizeof header) {
+        memcpy(&header, rest.ptr, sizeof header);
+        if (header.nlmsg_len < sizeof header + sizeof(int) || header.nlmsg_len > rest.len) {
+            return TT_FAIL(err, TT_EPROTO, "invalid netlink response");
+        }
+        if (header.nlmsg_type == NLMSG_DONE || header.nlmsg_type == NLMSG_ERROR) {
+            int error;
+            memcpy(&error, rest.ptr + sizeof header, sizeof error);
+            *ret_is_done = true;
+            return error == 0 ? TT_OK : TT_FAIL_ERRNO(err, -error, "netlink request");
+        }
+        int r = visit(ctx, tt_str_skip(tt_str_head(rest, header.nlmsg_len), sizeof header));
+        if (r != TT_OK) {
+            return TT_FAIL(err, r, "handle a netlink message");
+        }
+        rest = tt_str_skip(rest, NLMSG_ALIGN(header.nlmsg_len));
+    }
+    return TT_OK;
+}
+
+int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx, struct tt_err *err)
+{
+    char in[DATAGRAM_SIZE_MAX];
+    if (send(netlink->fd, netlink->out.bytes, netlink->out.header.nlmsg_len, 0) < 0) {
+        return TT_FAIL_ERRNO(err, errno, "send a netlink request");
+    }
+    int r = TT_OK;
+    for (bool is_done = false; r == TT_OK && !is_done;) {
+        ssize_t size = recv(netlink->fd, in, sizeof in, 0);
+        r = size >= 0 ? visit_all(tt_str(in, (size_t)size), visit, ctx, &is_done, err)
+                      : TT_FAIL_ERRNO(err, errno, "receive a netlink response");
+    }
+    return r;
+}
+
+bool netlink_receive(struct netlink *netlink, netlink_visit *visit, void *ctx)
+{
+    char in[DATAGRAM_SIZE_MAX];
+    bool is_done;
+    ssize_t size = recv(netlink->fd, in, sizeof in, MSG_DONTWAIT);
+    if (size > 0) {
+        TT_IGNORE(visit_all(tt_str(in, (size_t)size), visit, ctx, &is_done, NULL)); /* no request */
+    }
+    return size > 0;
+}
+
+struct tt_str netlink_find(struct tt_str attributes, uint16_t type)
+{
+    struct rtattr attr;
+    while (attributes.len >= sizeof attr) {
+        memcpy(&attr, attributes.ptr, sizeof attr);
+        if (attr.rta_len < sizeof attr || attr.rta_len > attributes.len) {
+            break;
+        }
+        if ((attr.rta_type & NLA_TYPE_MASK) == type) {
+            return tt_str_skip(tt_str_head(attributes, attr.rta_len), sizeof attr);
+        }
+        attributes = tt_str_skip(attributes, RTA_ALIGN(attr.rta_len));
+    }
+    return TT_STR("");
 }

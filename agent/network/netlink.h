@@ -1,4 +1,4 @@
-/* Sends rtnetlink requests for links, addresses, routes and neighbours, one at a time.
+/* Sends netlink requests for links, addresses, routes, neighbours and netfilter, one at a time.
  *
  * Start a message with netlink_begin, add attributes with netlink_attr or netlink_nest and
  * netlink_nest_end, then call netlink_send.
@@ -24,6 +24,7 @@ struct netlink {
     bool is_full; /* an attribute did not fit */
 };
 int netlink_open(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
+int netlink_open_netfilter(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
 /* Opens the socket in the network namespace `namespace_fd`. The calling thread returns to its own
  * namespace afterwards. */
 int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *err) TT_MUST_USE;
@@ -44,5 +45,15 @@ void netlink_nest_end(struct netlink *netlink, size_t nest);
 /* Sends the message under construction and blocks until the kernel acknowledges or rejects it.
  * Returns TT_ETOOLARGE if an attribute did not fit. `what` names the operation in errors. */
 int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err) TT_MUST_USE;
+
+/* Handles the body of a received message. A result other than TT_OK ends a dump. */
+typedef int netlink_visit(void *ctx, struct tt_str body);
+/* Sends the dump request under construction and calls `visit` for each message of the response. */
+int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx,
+                 struct tt_err *err) TT_MUST_USE;
+/* Calls `visit` for the messages of one waiting datagram. Returns false if none was waiting. */
+bool netlink_receive(struct netlink *netlink, netlink_visit *visit, void *ctx);
+/* Returns the payload of the attribute `type`, or an empty string if there is none. */
+struct tt_str netlink_find(struct tt_str attributes, uint16_t type);
 
 #endif

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/network/activators.h"
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"
 #include "agent/network/dns_server.h"
@@ -35,7 +36,7 @@ enum {
     TICK_MS = 2000,
     BATCH_MS = 5,
     CONNECTIONS_MAX = 2,
-    INFORMERS = 4,
+    INFORMERS = 5,
     STALL_MS = 1000, /* this thread is expected to block */
     RANGE_BITS_MIN = 8,
     RANGE_BITS_MAX = 29,
@@ -62,6 +63,8 @@ struct network {
     struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
     struct isolation *isolation;              /* owned */
+    struct activators *activators; /* closed before the loop exits; NULL = not open */
+    bool lacks_activators; /* their watch has failed, as it does with older servers */
     struct tt_list draining;                  /* network_wait_drained requests */
     struct dns_server *dns;                   /* closed before the loop exits; NULL = not open */
     struct overlay_node own;                  /* this node; address 0 = no overlay */
@@ -401,6 +404,7 @@ static void sync_network(struct network *network)
         complete_drained(network, false);
     }
     if (r == TT_OK && network->is_set_up) {
+        activators_settle(network->activators);
         r = serve(network, &err);
     }
     if (r != TT_OK) {
@@ -512,12 +516,26 @@ static void isolation_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
+static void activator_changed(void *ctx, enum tt_informer_change change,
+                              const struct tt_informer_object *object)
+{
+    struct network *network = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 32 << 20);
+    yyjson_doc *doc = NULL;
+    bool exists =
+        change != TT_INFORMER_DELETED && tt_json_read(arena, object->json, &doc, NULL) == TT_OK;
+    activators_set(network->activators, object->namespace, object->name,
+                   exists ? yyjson_doc_get_root(doc) : NULL);
+    tt_timer_start(&network->batch, BATCH_MS, 0);
+}
+
 static void synced(void *ctx)
 {
     struct network *network = ctx;
     size_t count = 0;
     for (size_t i = 0; i < network->informer_count; i++) {
-        count += tt_informer_is_synced(network->informers[i]) ? 1 : 0;
+        bool is_waived = i == INFORMERS - 1 && network->lacks_activators;
+        count += is_waived || tt_informer_is_synced(network->informers[i]) ? 1 : 0;
     }
     network->synced_count = count;
     sync_network(network);
@@ -527,6 +545,16 @@ static void watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "network", "failed to watch nodes or services", TT_F_ERR(err));
+}
+
+static void activator_watch_failed(void *ctx, const struct tt_err *err)
+{
+    struct network *network = ctx;
+    if (!network->lacks_activators) {
+        TT_LOG(TT_LOG_WARN, "network", "failed to watch Activators", TT_F_ERR(err));
+        network->lacks_activators = true;
+        synced(network);
+    }
 }
 
 /* ---- runtime events ---- */
@@ -602,7 +630,11 @@ static int open_informers(struct network *network, struct tt_err *err)
     } watched[INFORMERS] = {{{"", "v1", "nodes"}, node_changed},
                             {{"", "v1", "services"}, service_changed},
                             {{"discovery.k8s.io", "v1", "endpointslices"}, slice_changed},
-                            {{"network.tutti.dev", "v1", "networkisolations"}, isolation_changed}};
+                            {{"network.tutti.dev", "v1", "networkisolations"}, isolation_changed},
+                            {{"network.tutti.dev", "v1", "activators"}, activator_changed}};
+    const struct activators_config activators = {network->loop, network->client, network->services,
+                                                 &network->batch};
+    network->activators = activators_new(&activators);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < INFORMERS; i++) {
         const struct tt_informer_config config = {.loop = network->loop,
@@ -610,7 +642,7 @@ static int open_informers(struct network *network, struct tt_err *err)
                                                   .resource = watched[i].resource,
                                                   .changed = watched[i].changed,
                                                   .synced = synced,
-                                                  .on_error = watch_failed,
+                                                  .on_error = i == INFORMERS - 1 ? activator_watch_failed : watch_failed,
                                                   .ctx = network};
         r = tt_informer_new(&config, &network->informers[i], err);
         network->informer_count += r == TT_OK ? 1 : 0;
@@ -648,6 +680,7 @@ static void loop_stopping(void *ctx)
     struct network *network = ctx;
     tt_timer_close(&network->tick, NULL);
     tt_timer_close(&network->batch, NULL);
+    activators_close(network->activators);
     if (network->dns != NULL) {
         dns_server_close(network->dns);
     }

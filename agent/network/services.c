@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/network/packets.h"
 #include "base/cidr.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -29,6 +30,7 @@ enum {
     PORT_NAME_SIZE = 64,
     KEY_SIZE = 520,
     VARIABLE_SIZE = 64, /* one DNS label in a variable name */
+    HOLDS_PER_S = 5000, /* logged for each port, so that one Service cannot flood the agent */
     TEXT_MAX = 16 << 20,
     RULES_SIZE_MAX = 32 << 20 /* bytes of commands for all Services */
 };
@@ -60,6 +62,7 @@ struct service {
     char *external_name; /* owned; NULL unless type is ExternalName */
     size_t rules_size;   /* bytes of its section in the ruleset */
     size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
+    enum services_mode mode;
     bool exists;         /* false if known only from its slices */
     bool is_sticky;      /* sessionAffinity is ClientIP */
     bool is_changed;     /* not yet applied to the ruleset */
@@ -257,6 +260,17 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     read_ports(yyjson_obj_get(object, "ports"), &slice->ports);
     read_addresses(yyjson_obj_get(object, "endpoints"), slice);
     mark_changed(services, slice->service);
+}
+
+bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode)
+{
+    struct service *service = ensure_service(services, key);
+    if (service == NULL || service->mode == mode) {
+        return false;
+    }
+    service->mode = mode;
+    mark_changed(services, service);
+    return true;
 }
 
 /* ---- DNS lookups ---- */
@@ -458,6 +472,47 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 
 /* ---- rules ---- */
 
+static bool has_endpoints(const struct service *service, const struct port *port)
+{
+    const struct services_port query = {tt_str_c(port->name), tt_str_c(port->protocol)};
+    const struct tt_list *head = &service->slices;
+    for (const struct tt_list *node = head->next; node != head; node = node->next) {
+        const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
+        if (slice->address_count > 0 && find_port(&slice->ports, &query) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool can_hold(const struct service *service, const struct port *port)
+{
+    return service->mode != SERVICES_HOLD_NONE && strcmp(port->protocol, "tcp") == 0;
+}
+
+static enum services_route route_of(const struct service *service, const struct port *port)
+{
+    bool is_ready = has_endpoints(service, port);
+    if (can_hold(service, port) && (!is_ready || service->mode == SERVICES_HOLD_ALL)) {
+        return SERVICES_HOLD;
+    }
+    return is_ready ? SERVICES_FORWARD : SERVICES_REFUSE;
+}
+
+enum services_route services_route(const struct services *services, struct tt_str key,
+                                   uint32_t address, uint16_t port)
+{
+    const struct service *service = tt_map_get(services->all, key);
+    for (size_t i = 0; service != NULL && i < service->ports.count; i++) {
+        const struct port *own = &service->ports.all[i];
+        if (port == (address == service->address ? own->number : own->node_port) &&
+            strcmp(own->protocol, "tcp") == 0) {
+            return route_of(service, own);
+        }
+    }
+    return SERVICES_REFUSE;
+}
+
 /* Appends map elements ("0 : 10.244.1.2 . 80, 1 : ...") and returns their number. */
 static size_t write_endpoints(const struct service *service, const struct port *port,
                               struct tt_buf *out)
@@ -490,6 +545,20 @@ struct rules {
     struct tt_buf *chains;   /* borrowed; commands that delete chains */
 };
 
+/* Appends a rule that logs new connections: all of them if they are held, or else a sample. */
+static void write_log(const struct service *service, const char *chain, bool is_held,
+                      const struct rules *to)
+{
+    struct tt_str ns = TT_STR(""), name = tt_str_c(service->key);
+    TT_IGNORE(tt_str_cut(&name, '/', &ns)); /* every key has a slash */
+    unsigned rate = is_held ? HOLDS_PER_S : 2;
+    tt_buf_printf(to->add,
+                  "add rule ip %s %s limit rate %u/second burst %u packets "
+                  "log prefix \"%.*s%c%.*s\" group %d\n",
+                  to->table, chain, rate, rate, TT_STR_ARG(ns),
+                  is_held ? '/' : SERVICES_SAMPLE_MARK, TT_STR_ARG(name), PACKETS_LOG_GROUP);
+}
+
 static void write_port(const struct service *service, const struct port *port, unsigned number,
                        const struct rules *to)
 {
@@ -498,19 +567,29 @@ static void write_port(const struct service *service, const struct port *port, u
     char address[TT_IPV4_TEXT_SIZE];
     tt_buf_init(&endpoints, TEXT_MAX / 4);
     size_t count = write_endpoints(service, port, &endpoints);
-    if (count == 0) {
+    bool is_held = route_of(service, port) == SERVICES_HOLD;
+    if (count == 0 && !is_held) {
         return; /* no endpoints: the base rules reject the traffic */
     }
     /* The full name, because a tenant could choose a name with the hash of another Service. */
     (void)snprintf(chain, sizeof chain, "service/%s/%u", service->key, number);
     tt_ipv4_format(service->address, address);
-    tt_buf_printf(
-        to->add,
-        "add chain ip %s %s\nadd rule ip %s %s meta l4proto %s dnat ip addr . port to "
-        "%s mod %zu map { %.*s }\nadd element ip %s services { %s . %s . %u : goto %s }\n",
-        to->table, chain, to->table, chain, port->protocol,
-        service->is_sticky ? "jhash ip saddr" : "numgen random", count, (int)endpoints.len,
-        endpoints.ptr, to->table, address, port->protocol, port->number, chain);
+    tt_buf_printf(to->add, "add chain ip %s %s\n", to->table, chain);
+    if (can_hold(service, port)) {
+        write_log(service, chain, is_held, to);
+    }
+    if (is_held) {
+        tt_buf_printf(to->add, "add rule ip %s %s drop\n", to->table, chain);
+    } else {
+        tt_buf_printf(
+            to->add,
+            "add rule ip %s %s meta l4proto %s dnat ip addr . port to %s mod %zu map { %.*s }\n",
+            to->table, chain, port->protocol,
+            service->is_sticky ? "jhash ip saddr" : "numgen random", count, (int)endpoints.len,
+            endpoints.ptr);
+    }
+    tt_buf_printf(to->add, "add element ip %s services { %s . %s . %u : goto %s }\n", to->table,
+                  address, port->protocol, port->number, chain);
     tt_buf_printf(to->elements, "delete element ip %s services { %s . %s . %u }\n", to->table,
                   address, port->protocol, port->number);
     if (port->node_port != 0) {
@@ -620,7 +699,8 @@ static int apply_once(struct services *services, struct ruleset *rules, const ch
         r = put_rules(services, service, rules, table, err);
         *ret_has_shrunk = *ret_has_shrunk || service->rules_size < size;
         service->is_changed = r != TT_OK;
-        if (r == TT_OK && !service->exists && tt_list_empty(&service->slices)) {
+        if (r == TT_OK && !service->exists && tt_list_empty(&service->slices) &&
+            service->mode == SERVICES_HOLD_NONE) {
             (void)tt_map_remove(services->all, key); /* safe during iteration */
         }
     }

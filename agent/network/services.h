@@ -23,6 +23,18 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
  * slices with the label kubernetes.io/service-name are kept, and only their ready endpoints. */
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
+/* Which new TCP connections to a Service its rules drop and log for activators.h. Unless the mode
+ * is SERVICES_HOLD_NONE, the rules also log a sample of the forwarded connections, with
+ * SERVICES_SAMPLE_MARK in place of the slash in the key. */
+enum services_mode { SERVICES_HOLD_NONE, SERVICES_HOLD_UNTIL_READY, SERVICES_HOLD_ALL };
+enum { SERVICES_SAMPLE_MARK = '+' };
+/* Sets the mode of the Service `key` (namespace/name). Returns whether it has changed. */
+bool services_set_mode(struct services *services, struct tt_str key, enum services_mode mode);
+enum services_route { SERVICES_REFUSE, SERVICES_HOLD, SERVICES_FORWARD };
+/* Returns what the rules of the Service `key` do with a new TCP connection to `address` and `port`.
+ * An address other than the cluster IP selects a node port. */
+enum services_route services_route(const struct services *services, struct tt_str key,
+                                   uint32_t address, uint16_t port);
 /* The result of looking up a Service by name. */
 struct services_name {
     uint32_t address;          /* cluster IP; 0 = headless or ExternalName */

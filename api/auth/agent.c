@@ -199,6 +199,9 @@ bool auth_agent_allowed(struct tt_str node, const struct tt_auth_request *reques
         return volume_allowed(node, request, version);
     case TT_AGENT_READER:
         return is_read_only(request);
+    case TT_AGENT_REPORTER:
+        return is_read_only(request) ||
+               (request->verb == TT_VERB_PATCH && tt_str_eq_c(request->subresource, "status"));
     case TT_AGENT_NOTHING:
     case TT_AGENT_COUNT:
     default:

@@ -23,6 +23,7 @@ enum tt_agent_permission {
     TT_AGENT_EVENTS,     /* Events about its node and its pods */
     TT_AGENT_VOLUMES,    /* read all; write status of those on its node */
     TT_AGENT_READER,     /* read all */
+    TT_AGENT_REPORTER,   /* read all; patch their status */
     TT_AGENT_COUNT
 };
 

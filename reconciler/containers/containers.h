@@ -41,6 +41,8 @@ struct tt_controller *tt_endpoint_controller_new(void);
 struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
+/* Creates the controller that wakes a workload when a client connects to its Service. */
+struct tt_controller *tt_activator_controller_new(void);
 /* Creates the controller that assigns a free /24 of `all` to each Node without a spec.podCIDR, or
  * records a warning Event if none is free. `all` is the cluster's pod CIDR and must be /8 to
  * /24. */

@@ -27,6 +27,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_endpoint_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_api_service},
     {TT_ENGINE_MAIN, .create = tt_isolation_controller_new},
+    {TT_ENGINE_MAIN, .create = tt_activator_controller_new},
 };
 
 const struct tt_domain tt_containers_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

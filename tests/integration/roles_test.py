@@ -19,7 +19,7 @@ PIPELINE = "system:serviceaccount:ci:pipeline"
 # Kinds that none of ROLES can create, by the reason. Kubernetes' cluster-scoped kinds are exempt.
 NOT_CREATED = {
     "a controller writes it": "approvals controllerrevisions csistoragecapacities deliveries "
-                              "endpoints endpointslices networkisolations tasks",
+                              "endpoints endpointslices networkisolations activators tasks",
     "a server writes it when it crashes": "quarantines",
     "it limits the users of a namespace": "limitranges resourcequotas",
     "it decides which clusters receive Secrets": "sites",

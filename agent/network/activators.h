@@ -1,0 +1,29 @@
+/* Holds TCP connections to Services whose workload is scaled to zero, and reports connections to
+ * the leader through the Services' Activator objects.
+ *
+ * Ownership: borrows what the config points to; activators_close frees the object later.
+ * Thread: the network loop.
+ * Errors: logged and retried; clients retransmit in the meantime. */
+#ifndef AGENT_NETWORK_ACTIVATORS_H
+#define AGENT_NETWORK_ACTIVATORS_H
+
+#include "agent/network/services.h"
+#include "api/client/api_client.h"
+
+struct activators;
+struct activators_config {
+    struct tt_loop *loop;
+    struct tt_api_client *client;
+    struct services *services;
+    struct tt_timer *sync; /* started to request that rules are applied and activators_settle runs */
+};
+struct activators *activators_new(const struct activators_config *config);
+void activators_close(struct activators *activators); /* accepts NULL */
+/* Adds or updates the Activator of a Service. A NULL `object` deletes it. */
+void activators_set(struct activators *activators, struct tt_str ns, struct tt_str name,
+                    yyjson_val *object);
+/* Forwards or refuses the held connections that need not wait any longer, and sends the reports
+ * that are due. Call only while the kernel's rules match the table of Services. */
+void activators_settle(struct activators *activators);
+
+#endif
