@@ -7,12 +7,18 @@
  * tracking table shows the open ones. A node reports them only if no other node has done so for a
  * third of the idle time. In all other phases it reports them immediately.
  *
+ * A pod without a readiness probe is ready before it listens. The first connection therefore closes
+ * a gate, which opens once a test connection to a ready pod is not refused.
+ *
  * If the leader does not respond within PATIENCE_MS, the node forwards to whichever pods are ready,
  * so that an outage of the control plane does not interrupt a running workload. */
 #include "agent/network/activators.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/network/conntrack.h"
 #include "agent/network/packets.h"
@@ -30,6 +36,9 @@ enum {
     TICK_MS = 500,
     RETRY_MS = 1000, /* between reports, and between reads of the connection tracking table */
     PATIENCE_MS = 2000,
+    LISTEN_MS_MAX = 30000, /* for a ready pod to listen */
+    TEST_MS_MAX = 30,      /* a NetworkPolicy may drop the test connection */
+    TEST_STEP_MS = 10,
     SECONDS_MAX = 7 * 86400
 };
 
@@ -38,6 +47,12 @@ struct held {
     struct tt_share *share; /* owned */
     uint64_t since_ms;
 };
+struct gate {
+    bool is_closed;
+    struct syn_flow flow;        /* the held connection that closed it */
+    int fd;                      /* the test connection; -1 = none */
+    uint64_t ready_ms, began_ms; /* of the first and of the current test; 0 = none yet */
+};
 struct activator {
     char *key;           /* owned; namespace/name */
     struct tt_map *held; /* owned; struct syn_flow -> struct held */
@@ -45,6 +60,8 @@ struct activator {
     int64_t request;        /* status.request */
     uint64_t idle_ms, hold_ms;
     uint64_t due_ms;    /* earliest time of the next report */
+    struct gate gate;
+    bool is_overdue; /* the leader has not responded in this phase */
     bool has_arrivals;  /* connections have arrived since the last report of any node */
     bool may_have_open; /* connections may still be open */
 };
@@ -77,6 +94,17 @@ static bool is_in(const struct activator *activator, const char *phase)
 static bool is_enabled(const struct activator *activator)
 {
     return !is_in(activator, "") && !is_in(activator, "Refused");
+}
+
+static void update_mode(struct activators *activators, const struct activator *activator)
+{
+    bool forwards =
+        !activator->gate.is_closed && (is_in(activator, "Active") || activator->is_overdue);
+    enum services_mode mode = forwards ? SERVICES_HOLD_UNTIL_READY : SERVICES_HOLD_ALL;
+    if (services_set_mode(activators->config.services, tt_str_c(activator->key),
+                          is_enabled(activator) ? mode : SERVICES_HOLD_NONE)) {
+        tt_timer_start(activators->config.sync, 0, 0);
+    }
 }
 
 /* ---- reports ---- */
@@ -158,6 +186,58 @@ static void check_open(struct activators *activators, struct activator *activato
     activator->has_arrivals = activator->may_have_open = is_open;
 }
 
+/* ---- the gate ---- */
+
+static void end_test(struct gate *gate)
+{
+    if (gate->fd >= 0) {
+        (void)close(gate->fd); /* nothing was written */
+    }
+    gate->fd = -1;
+}
+
+/* Starts or continues a test connection. Returns true once it has ended other than by refusal. */
+static bool test_endpoint(struct gate *gate, const struct sockaddr_in *endpoint)
+{
+    int error = 0;
+    socklen_t size = sizeof error;
+    if (gate->fd < 0) {
+        gate->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        gate->began_ms = now_ms();
+        if (connect(gate->fd, (const struct sockaddr *)endpoint, sizeof *endpoint) != 0) {
+            error = errno != EINPROGRESS ? errno : 0;
+        }
+    }
+    struct pollfd result = {.fd = gate->fd, .events = POLLOUT};
+    if (error == 0 && poll(&result, 1, 0) <= 0) {
+        return now_ms() - gate->began_ms >= TEST_MS_MAX;
+    }
+    if (error == 0) {
+        (void)getsockopt(gate->fd, SOL_SOCKET, SO_ERROR, &error, &size); /* a valid socket */
+    }
+    end_test(gate);
+    return error != ECONNREFUSED;
+}
+
+static void check_gate(struct activators *activators, struct activator *activator)
+{
+    struct gate *gate = &activator->gate;
+    struct sockaddr_in endpoint;
+    if (tt_map_get(activator->held, tt_str((const char *)&gate->flow, sizeof gate->flow)) != NULL) {
+        if (!services_backend(activators->config.services, tt_str_c(activator->key),
+                              gate->flow.destination, gate->flow.destination_port, &endpoint)) {
+            return;
+        }
+        gate->ready_ms = gate->ready_ms != 0 ? gate->ready_ms : now_ms();
+        if (now_ms() - gate->ready_ms < LISTEN_MS_MAX && !test_endpoint(gate, &endpoint)) {
+            tt_timer_start(&activators->tick, TEST_STEP_MS, TICK_MS);
+            return;
+        }
+    }
+    end_test(gate);
+    gate->is_closed = false;
+}
+
 /* ---- held connections ---- */
 
 static void held_free(void *value)
@@ -192,6 +272,13 @@ static void hold(struct activators *activators, struct activator *activator, con
     *held = (struct held){.syn = *syn, .share = share, .since_ms = now_ms()};
     int r = tt_map_set(activator->held, flow, held, NULL);
     TT_ASSERT(r == TT_OK); /* the share is within HELD_MAX */
+    struct sockaddr_in endpoint;
+    if (!activator->gate.is_closed &&
+        !services_backend(activators->config.services, tt_str_c(activator->key),
+                          syn->flow.destination, syn->flow.destination_port, &endpoint)) {
+        activator->gate = (struct gate){.is_closed = true, .flow = syn->flow, .fd = -1};
+        update_mode(activators, activator);
+    }
 }
 
 static void received(void *ctx, struct tt_str key, const struct syn *syn)
@@ -224,12 +311,11 @@ static void release(struct activators *activators, struct activator *activator)
     struct tt_str flow;
     void *value;
     uint64_t now = now_ms();
-    bool is_overdue = false;
     while (tt_map_next(activator->held, &cursor, &flow, &value)) {
         const struct held *held = value;
         enum services_route route = route_of(activators, activator, &held->syn);
         if (route == SERVICES_HOLD && now - held->since_ms < activator->hold_ms) {
-            is_overdue = is_overdue || now - held->since_ms >= PATIENCE_MS;
+            activator->is_overdue |= now - held->since_ms >= PATIENCE_MS;
             activator->has_arrivals = true;
             continue;
         }
@@ -240,10 +326,6 @@ static void release(struct activators *activators, struct activator *activator)
             packets_refuse(activators->packets, &held->syn);
         }
         (void)tt_map_remove(activator->held, flow); /* safe during iteration */
-    }
-    if (is_overdue && services_set_mode(activators->config.services, tt_str_c(activator->key),
-                                        SERVICES_HOLD_UNTIL_READY)) {
-        tt_timer_start(activators->config.sync, 0, 0);
     }
     if (expired > 0) {
         TT_LOG(TT_LOG_WARN, "network", "refused held connections: no pod became ready in time",
@@ -280,6 +362,10 @@ void activators_settle(struct activators *activators)
     while (tt_map_next(activators->all, &cursor, &key, &value)) {
         struct activator *activator = value;
         release(activators, activator);
+        if (activator->gate.is_closed) {
+            check_gate(activators, activator);
+        }
+        update_mode(activators, activator);
         if (activator->may_have_open && !activator->has_arrivals && now_ms() >= activator->due_ms) {
             check_open(activators, activator, &open);
         }
@@ -296,6 +382,7 @@ void activators_settle(struct activators *activators)
 static void activator_free(void *value)
 {
     struct activator *activator = value;
+    end_test(&activator->gate);
     tt_map_free(activator->held);
     tt_free(activator->key);
     tt_free(activator);
@@ -315,6 +402,7 @@ static struct activator *ensure_activator(struct activators *activators, struct 
     }
     activator = TT_NEW(struct activator);
     activator->key = tt_str_xdup(key);
+    activator->gate.fd = -1;
     activator->held = tt_map_new(HELD_MAX, held_free);
     if (tt_map_set(activators->all, key, activator, NULL) != TT_OK) {
         activator_free(activator); /* more Activators than cluster IPs */
@@ -350,9 +438,8 @@ void activators_set(struct activators *activators, struct tt_str ns, struct tt_s
         activator->may_have_open = is_enabled(activator);
         activator->has_arrivals = activator->has_arrivals && is_enabled(activator);
         activator->due_ms = is_active || is_in(activator, "Waking") ? now_ms() + RETRY_MS : 0;
-        enum services_mode mode = is_active ? SERVICES_HOLD_UNTIL_READY : SERVICES_HOLD_ALL;
-        (void)services_set_mode(activators->config.services, tt_str_c(key),
-                                is_enabled(activator) ? mode : SERVICES_HOLD_NONE);
+        activator->is_overdue = false;
+        update_mode(activators, activator);
     }
 }
 

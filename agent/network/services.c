@@ -472,13 +472,18 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 
 /* ---- rules ---- */
 
-static bool has_endpoints(const struct service *service, const struct port *port)
+static bool first_endpoint(const struct service *service, const struct port *port,
+                           struct sockaddr_in *ret_endpoint)
 {
     const struct services_port query = {tt_str_c(port->name), tt_str_c(port->protocol)};
     const struct tt_list *head = &service->slices;
     for (const struct tt_list *node = head->next; node != head; node = node->next) {
         const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        if (slice->address_count > 0 && find_port(&slice->ports, &query) != NULL) {
+        const struct port *target = find_port(&slice->ports, &query);
+        if (slice->address_count > 0 && target != NULL) {
+            *ret_endpoint = (struct sockaddr_in){.sin_family = AF_INET,
+                                                 .sin_port = htons(target->number),
+                                                 .sin_addr.s_addr = htonl(slice->addresses[0])};
             return true;
         }
     }
@@ -492,25 +497,40 @@ static bool can_hold(const struct service *service, const struct port *port)
 
 static enum services_route route_of(const struct service *service, const struct port *port)
 {
-    bool is_ready = has_endpoints(service, port);
+    struct sockaddr_in endpoint;
+    bool is_ready = first_endpoint(service, port, &endpoint);
     if (can_hold(service, port) && (!is_ready || service->mode == SERVICES_HOLD_ALL)) {
         return SERVICES_HOLD;
     }
     return is_ready ? SERVICES_FORWARD : SERVICES_REFUSE;
 }
 
-enum services_route services_route(const struct services *services, struct tt_str key,
-                                   uint32_t address, uint16_t port)
+static const struct port *tcp_port(const struct service *service, uint32_t address, uint16_t port)
 {
-    const struct service *service = tt_map_get(services->all, key);
     for (size_t i = 0; service != NULL && i < service->ports.count; i++) {
         const struct port *own = &service->ports.all[i];
         if (port == (address == service->address ? own->number : own->node_port) &&
             strcmp(own->protocol, "tcp") == 0) {
-            return route_of(service, own);
+            return own;
         }
     }
-    return SERVICES_REFUSE;
+    return NULL;
+}
+
+enum services_route services_route(const struct services *services, struct tt_str key,
+                                   uint32_t address, uint16_t port)
+{
+    const struct service *service = tt_map_get(services->all, key);
+    const struct port *own = tcp_port(service, address, port);
+    return own != NULL ? route_of(service, own) : SERVICES_REFUSE;
+}
+
+bool services_backend(const struct services *services, struct tt_str key, uint32_t address,
+                      uint16_t port, struct sockaddr_in *ret_endpoint)
+{
+    const struct service *service = tt_map_get(services->all, key);
+    const struct port *own = tcp_port(service, address, port);
+    return own != NULL && first_endpoint(service, own, ret_endpoint);
 }
 
 /* Appends map elements ("0 : 10.244.1.2 . 80, 1 : ...") and returns their number. */

@@ -10,6 +10,8 @@
 #ifndef AGENT_NETWORK_SERVICES_H
 #define AGENT_NETWORK_SERVICES_H
 
+#include <netinet/in.h>
+
 #include "agent/network/ruleset.h"
 #include "lib/json/json.h"
 
@@ -35,6 +37,9 @@ enum services_route { SERVICES_REFUSE, SERVICES_HOLD, SERVICES_FORWARD };
  * An address other than the cluster IP selects a node port. */
 enum services_route services_route(const struct services *services, struct tt_str key,
                                    uint32_t address, uint16_t port);
+/* Finds a ready endpoint for such a connection. Returns false if there is none. */
+bool services_backend(const struct services *services, struct tt_str key, uint32_t address,
+                      uint16_t port, struct sockaddr_in *ret_endpoint);
 /* The result of looking up a Service by name. */
 struct services_name {
     uint32_t address;          /* cluster IP; 0 = headless or ExternalName */
