@@ -54,14 +54,14 @@ struct gate {
     uint64_t ready_ms, began_ms; /* of the first and of the current test; 0 = none yet */
 };
 struct activator {
-    char *key;           /* owned; namespace/name */
-    struct tt_map *held; /* owned; struct syn_flow -> struct held */
+    char *key;              /* owned; namespace/name */
+    struct tt_map *held;    /* owned; struct syn_flow -> struct held */
     char phase[PHASE_SIZE]; /* "" once the object is deleted */
     int64_t request;        /* status.request */
     uint64_t idle_ms, hold_ms;
-    uint64_t due_ms;    /* earliest time of the next report */
+    uint64_t due_ms; /* earliest time of the next report */
     struct gate gate;
-    bool is_overdue; /* the leader has not responded in this phase */
+    bool is_overdue;    /* the leader has not responded in this phase */
     bool has_arrivals;  /* connections have arrived since the last report of any node */
     bool may_have_open; /* connections may still be open */
 };
@@ -188,6 +188,14 @@ static void check_open(struct activators *activators, struct activator *activato
 
 /* ---- the gate ---- */
 
+static bool has_endpoints(const struct activators *activators, const struct activator *activator)
+{
+    struct tt_str ns, name;
+    uint32_t address;
+    split_key(activator, &ns, &name);
+    return services_endpoints(activators->config.services, ns, name, TT_STR(""), &address, 1) > 0;
+}
+
 static void end_test(struct gate *gate)
 {
     if (gate->fd >= 0) {
@@ -223,11 +231,14 @@ static void check_gate(struct activators *activators, struct activator *activato
 {
     struct gate *gate = &activator->gate;
     struct sockaddr_in endpoint;
-    if (tt_map_get(activator->held, tt_str((const char *)&gate->flow, sizeof gate->flow)) != NULL) {
-        if (!services_backend(activators->config.services, tt_str_c(activator->key),
-                              gate->flow.destination, gate->flow.destination_port, &endpoint)) {
-            return;
-        }
+    bool is_held =
+        tt_map_get(activator->held, tt_str((const char *)&gate->flow, sizeof gate->flow)) != NULL;
+    if (is_held && !has_endpoints(activators, activator)) {
+        return;
+    }
+    if (is_held &&
+        services_backend(activators->config.services, tt_str_c(activator->key),
+                         gate->flow.destination, gate->flow.destination_port, &endpoint)) {
         gate->ready_ms = gate->ready_ms != 0 ? gate->ready_ms : now_ms();
         if (now_ms() - gate->ready_ms < LISTEN_MS_MAX && !test_endpoint(gate, &endpoint)) {
             tt_timer_start(&activators->tick, TEST_STEP_MS, TICK_MS);
@@ -272,10 +283,7 @@ static void hold(struct activators *activators, struct activator *activator, con
     *held = (struct held){.syn = *syn, .share = share, .since_ms = now_ms()};
     int r = tt_map_set(activator->held, flow, held, NULL);
     TT_ASSERT(r == TT_OK); /* the share is within HELD_MAX */
-    struct sockaddr_in endpoint;
-    if (!activator->gate.is_closed &&
-        !services_backend(activators->config.services, tt_str_c(activator->key),
-                          syn->flow.destination, syn->flow.destination_port, &endpoint)) {
+    if (!activator->gate.is_closed && !has_endpoints(activators, activator)) {
         activator->gate = (struct gate){.is_closed = true, .flow = syn->flow, .fd = -1};
         update_mode(activators, activator);
     }

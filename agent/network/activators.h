@@ -15,7 +15,8 @@ struct activators_config {
     struct tt_loop *loop;
     struct tt_api_client *client;
     struct services *services;
-    struct tt_timer *sync; /* started to request that rules are applied and activators_settle runs */
+    struct tt_timer
+        *sync; /* started to request that rules are applied and activators_settle runs */
 };
 struct activators *activators_new(const struct activators_config *config);
 void activators_close(struct activators *activators); /* accepts NULL */

@@ -9,7 +9,7 @@
 #include "base/map.h"
 
 /* Adds to `addresses` each endpoint to which this node has translated a TCP connection that is
- * still open. A key is the four bytes of an IPv4 address in host byte order; values are not NULL. */
+ * still open. A key is the four bytes of an IPv4 address in host byte order. */
 int conntrack_open_endpoints(struct tt_map *addresses, struct tt_err *err) TT_MUST_USE;
 
 #endif

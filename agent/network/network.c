@@ -63,20 +63,20 @@ struct network {
     struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
     struct isolation *isolation;              /* owned */
-    struct activators *activators; /* closed before the loop exits; NULL = not open */
-    bool lacks_activators; /* their watch has failed, as it does with older servers */
-    struct tt_list draining;                  /* network_wait_drained requests */
-    struct dns_server *dns;                   /* closed before the loop exits; NULL = not open */
-    struct overlay_node own;                  /* this node; address 0 = no overlay */
-    uint32_t mtu;                             /* MTU of pod interfaces */
-    bool has_range;                           /* own.range is set from the podCIDR */
-    bool is_dirty;                            /* peer changes are not yet applied */
-    bool is_set_up;                           /* the kernel is configured for the CIDR */
-    bool is_listening;                        /* the CNI socket is open */
-    bool is_installed;                        /* the CNI configuration is installed */
-    char plugin_dir[PATH_SIZE];               /* "" until the runtime is ready */
-    char config_dir[PATH_SIZE];               /* "" until the runtime is ready */
-    struct tt_err failure;                    /* startup error raised on the loop */
+    struct activators *activators;            /* closed before the loop exits; NULL = not open */
+    bool lacks_activators;      /* their watch has failed, as it does with older servers */
+    struct tt_list draining;    /* network_wait_drained requests */
+    struct dns_server *dns;     /* closed before the loop exits; NULL = not open */
+    struct overlay_node own;    /* this node; address 0 = no overlay */
+    uint32_t mtu;               /* MTU of pod interfaces */
+    bool has_range;             /* own.range is set from the podCIDR */
+    bool is_dirty;              /* peer changes are not yet applied */
+    bool is_set_up;             /* the kernel is configured for the CIDR */
+    bool is_listening;          /* the CNI socket is open */
+    bool is_installed;          /* the CNI configuration is installed */
+    char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
+    char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
+    struct tt_err failure;      /* startup error raised on the loop */
 };
 
 static void path_in(const struct network *network, const char *name, char out[PATH_SIZE])
@@ -637,13 +637,14 @@ static int open_informers(struct network *network, struct tt_err *err)
     network->activators = activators_new(&activators);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < INFORMERS; i++) {
-        const struct tt_informer_config config = {.loop = network->loop,
-                                                  .client = network->client,
-                                                  .resource = watched[i].resource,
-                                                  .changed = watched[i].changed,
-                                                  .synced = synced,
-                                                  .on_error = i == INFORMERS - 1 ? activator_watch_failed : watch_failed,
-                                                  .ctx = network};
+        const struct tt_informer_config config = {
+            .loop = network->loop,
+            .client = network->client,
+            .resource = watched[i].resource,
+            .changed = watched[i].changed,
+            .synced = synced,
+            .on_error = i == INFORMERS - 1 ? activator_watch_failed : watch_failed,
+            .ctx = network};
         r = tt_informer_new(&config, &network->informers[i], err);
         network->informer_count += r == TT_OK ? 1 : 0;
     }

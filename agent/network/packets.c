@@ -50,9 +50,9 @@ bool syn_parse(struct tt_str packet, struct syn *ret_syn)
     if (!tcp.syn || tcp.ack || tcp.rst || size < sizeof tcp || packet.len < at + size) {
         return false;
     }
-    *ret_syn = (struct syn){
-        .flow = {ntohl(ip.saddr), ntohl(ip.daddr), ntohs(tcp.source), ntohs(tcp.dest)},
-        .tcp_size = (uint8_t)size};
+    *ret_syn =
+        (struct syn){.flow = {ntohl(ip.saddr), ntohl(ip.daddr), ntohs(tcp.source), ntohs(tcp.dest)},
+                     .tcp_size = (uint8_t)size};
     memcpy(ret_syn->tcp, packet.ptr + at, size);
     return true;
 }

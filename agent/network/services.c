@@ -63,9 +63,9 @@ struct service {
     size_t rules_size;   /* bytes of its section in the ruleset */
     size_t refused_size; /* bytes of the section that exceeded the share; 0 = none */
     enum services_mode mode;
-    bool exists;         /* false if known only from its slices */
-    bool is_sticky;      /* sessionAffinity is ClientIP */
-    bool is_changed;     /* not yet applied to the ruleset */
+    bool exists;     /* false if known only from its slices */
+    bool is_sticky;  /* sessionAffinity is ClientIP */
+    bool is_changed; /* not yet applied to the ruleset */
 };
 struct services {
     struct tt_map *all;    /* owned; key -> struct service */

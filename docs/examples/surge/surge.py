@@ -106,7 +106,7 @@ class Surge:
 
 
 class Load:
-    """Clients that send requests to the nodes in turn, each on a new connection, without retries."""
+    """Sends requests to the nodes in turn, each on a new connection, without retries."""
 
     def __init__(self, surge):
         self.surge = surge
@@ -171,8 +171,8 @@ def main():
     print("starting three servers and two nodes", flush=True)
     with Surge() as surge:
         load = play(surge)
-    print(f"requests: {len(load.responses)} succeeded, {len(load.failed)} failed", *load.failed[:10],
-          sep="\n")  # fmt: skip
+    print(f"requests: {len(load.responses)} succeeded, {len(load.failed)} failed",
+          *load.failed[:10], sep="\n")  # fmt: skip
     return 1 if load.failed else 0
 
 

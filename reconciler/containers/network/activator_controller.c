@@ -37,8 +37,9 @@ static const char *const phases[] = {"", "Idle", "Waking", "Active", "Draining",
 struct activator_controller {
     struct tt_controller base; /* first member */
     struct tt_index *services; /* owned; by namespace */
-    struct tt_index *enablers; /* owned; autoscalers and Schedules that allow waking, by namespace */
-    uint64_t started_ms;       /* monotonic time of this leader's first pass; 0: none yet */
+    struct tt_index
+        *enablers;       /* owned; autoscalers and Schedules that allow waking, by namespace */
+    uint64_t started_ms; /* monotonic time of this leader's first pass; 0: none yet */
 };
 struct target {
     const char *kind;
@@ -54,8 +55,8 @@ struct activator_pass {
     struct tt_view activator;
     struct target targets[TARGETS_MAX];
     size_t target_count;
-    const char *kind;   /* of the workloads that are being listed */
-    bool has_bounds;    /* the new phase needs the bounds */
+    const char *kind; /* of the workloads that are being listed */
+    bool has_bounds;  /* the new phase needs the bounds */
 };
 
 static int too_large(struct tt_err *err)
@@ -152,10 +153,10 @@ static int describe_target(struct activator_pass *rec, struct target *target, st
     {
         struct tt_scaling_bound bound = tt_scaling_bound_read(entry);
         if (bound.max == 0 && !bound.is_overruled && bound.source < target->source) {
-            target->refusal = tt_arena_printf(
-                arena, "%s/%.*s is stopped by the %s bound %.*s", target->kind,
-                TT_STR_ARG(target->view.ref.name), tt_scaling_sources[bound.source],
-                TT_STR_ARG(bound.name));
+            target->refusal =
+                tt_arena_printf(arena, "%s/%.*s is stopped by the %s bound %.*s", target->kind,
+                                TT_STR_ARG(target->view.ref.name), tt_scaling_sources[bound.source],
+                                TT_STR_ARG(bound.name));
             return target->refusal != NULL ? TT_OK : too_large(err);
         }
     }
@@ -228,7 +229,8 @@ static enum phase next_phase(const struct facts *facts, uint64_t *ret_wait_ms)
 
 static int64_t seconds_of(const struct activator_pass *rec, const char *name, int64_t fallback)
 {
-    yyjson_val *text = yyjson_obj_get(tt_json_get(rec->service->root, "metadata.annotations"), name);
+    yyjson_val *text =
+        yyjson_obj_get(tt_json_get(rec->service->root, "metadata.annotations"), name);
     uint64_t seconds;
     if (text == NULL) {
         return fallback;
@@ -373,11 +375,10 @@ static int write_bounds(struct activator_pass *rec, struct tt_err *err)
             continue;
         }
         ref.name = tt_str_c(target->bound_name);
-        yyjson_mut_val *spec =
-            TT_JSON_BUILD(rec->doc, "{targetRef: {kind: %, name: %}, min: %, source: %, reason: %}",
-                          TT_IN(target->kind), TT_IN(target->view.ref.name), TT_IN(1),
-                          TT_IN(tt_scaling_sources[target->source]),
-                          TT_IN("the Service has recent connections"));
+        yyjson_mut_val *spec = TT_JSON_BUILD(
+            rec->doc, "{targetRef: {kind: %, name: %}, min: %, source: %, reason: %}",
+            TT_IN(target->kind), TT_IN(target->view.ref.name), TT_IN(1),
+            TT_IN(tt_scaling_sources[target->source]), TT_IN("the Service has recent connections"));
         r = write_spec(rec, &ref, spec, err);
     }
     return r;
@@ -472,8 +473,9 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
                     const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     static const char *const enabling[] = {"spec", "status.state", NULL};
-    static const char *const targeting[] = {"spec.template.metadata.labels", "status.scaling.bounds",
-                                            "metadata.deletionTimestamp", NULL};
+    static const char *const targeting[] = {"spec.template.metadata.labels",
+                                            "status.scaling.bounds", "metadata.deletionTimestamp",
+                                            NULL};
     struct activator_controller *self = TT_CONTAINER_OF(base, struct activator_controller, base);
     const struct tt_item *item = change->item != NULL ? change->item : change->prev;
     bool is_autoscaler = is_resource(ref, "autoscaling", "horizontalpodautoscalers");
@@ -490,7 +492,8 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
         is_relevant =
             (enables || has_enablers(self, ref->ns)) && changes(change, observer, enabling);
         set_indexed(self->enablers, ref->ns, item->key, enables);
-    } else if (is_resource(ref, "apps", "deployments") || is_resource(ref, "apps", "statefulsets")) {
+    } else if (is_resource(ref, "apps", "deployments") ||
+               is_resource(ref, "apps", "statefulsets")) {
         is_relevant = has_enablers(self, ref->ns) && changes(change, observer, targeting);
     }
     if (is_relevant) {
